@@ -3,7 +3,7 @@ import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/repli
 import { counted } from '../output/rows.ts'
 import type { Cluster } from './cluster.ts'
 import { newNameProblem } from './problem-text.ts'
-import { isChosenByAddress, type Registered, type Report, reportOf } from './replication-report.ts'
+import { type BrokerReport, isChosenByAddress, type Registered, reportOf } from './replication-report.ts'
 import type { BrokerAddress } from './servers.ts'
 import { slaveEntries } from './slave-entries.ts'
 
@@ -58,7 +58,7 @@ async function masterElsewhere(
   cluster: Cluster,
   clock: Clock,
   registered: readonly Registered[],
-): Promise<Report | undefined> {
+): Promise<BrokerReport | undefined> {
   if (registered.some(isMaster)) return undefined
   const slave = registered.find((broker) => {
     const { masterAddress, self } = broker.status ?? {}
@@ -86,7 +86,7 @@ function isMaster({ brokerId, status }: Registered): boolean {
 }
 
 /** @param elsewhere the master, if it is not one of these brokers */
-function groupOf(registered: readonly Registered[], elsewhere: Report | undefined): ReplicationGroup {
+function groupOf(registered: readonly Registered[], elsewhere: BrokerReport | undefined): ReplicationGroup {
   const [first] = registered as [Registered]
   const masters = registered.filter(isMaster)
   const master = masters.find(({ status }) => status)?.status

@@ -1,23 +1,23 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from './cluster.ts'
+import { runtimeInfo } from './runtime-info.ts'
 import type { BrokerAddress } from './servers.ts'
 
 /** The state of a broker of TernMQ or RocketMQ, as far as its requests tell. */
-export interface Report extends ReplicationStatus {
+export interface BrokerReport extends ReplicationStatus {
   /** Whether it tells nothing about its connections to master and slaves, as brokers of RocketMQ 4. */
   readonly hasLogEndOnly?: boolean
 }
 
 /** A registered broker and its report, or why there is none. */
 export interface Registered extends BrokerAddress {
-  readonly status: Report | undefined
+  readonly status: BrokerReport | undefined
   readonly failure: string
 }
 
@@ -55,7 +55,7 @@ async function bodyIfSupported(
 /** What brokers of RocketMQ do not report. */
 const UNKNOWN = { processId: 0, lagBytes: 0, lagMs: 0, problem: '', isDiverged: false }
 
-async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<Report> {
+async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<BrokerReport> {
   const { address, brokerId } = broker
   const settings = parseJavaProperties(
     (await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString(),
@@ -98,6 +98,5 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
 }
 
 async function logEndOf(cluster: Cluster, address: string): Promise<number> {
-  const { body } = await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO)
-  return Number(decodeKvTable(body).get('commitLogMaxOffset') ?? 0)
+  return Number((await runtimeInfo(cluster, address)).get('commitLogMaxOffset') ?? 0)
 }

@@ -1,5 +1,5 @@
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
-import type { Registered, Report } from './replication-report.ts'
+import type { BrokerReport, Registered } from './replication-report.ts'
 
 /** Brokers of RocketMQ close a connection without data after this time (haHousekeepingInterval). */
 const SILENT_MS_MAX = 20_000
@@ -19,7 +19,7 @@ interface SlaveEntries {
  * did not authenticate, are known there by their host only. Of several slaves on one machine, each gets
  * the entry that fits its own report best.
  */
-export function slaveEntries(master: Report | undefined, slaves: readonly Registered[]): SlaveEntries {
+export function slaveEntries(master: BrokerReport | undefined, slaves: readonly Registered[]): SlaveEntries {
   const listed = master?.hasLogEndOnly ? slaves.flatMap((slave) => guessed(master, slave)) : master?.slaves
   const unmatched = new Set(listed)
   const pairs = slaves.flatMap((slave) =>
@@ -37,7 +37,7 @@ export function hostOf(address: string): string {
 }
 
 /** The entry of a slave whose master has no list. */
-function guessed(master: Report, { address, status }: Registered): ReplicaStatus[] {
+function guessed(master: BrokerReport, { address, status }: Registered): ReplicaStatus[] {
   if (!status || isCopying(status) === false) return []
   const lagBytes = Math.max(master.self.logEnd - status.self.logEnd, 0)
   return [{ ...status.self, address, lagBytes, lagMs: 0, isInSync: lagBytes < IN_SYNC_BYTES }]
@@ -77,7 +77,7 @@ function doubt({ entry, slave: { address, status } }: Pair): number {
  * Whether a slave says that it copies a master. One of RocketMQ 5 only tells when it last heard from it,
  * and one of RocketMQ 4 nothing.
  */
-function isCopying({ hasLogEndOnly, masterReadMs, self }: Report): boolean | undefined {
+function isCopying({ hasLogEndOnly, masterReadMs, self }: BrokerReport): boolean | undefined {
   if (hasLogEndOnly) return undefined
   const isOfRocketmq = self.processId === 0
   return isOfRocketmq ? masterReadMs > 0 && self.lagMs < SILENT_MS_MAX : self.isInSync

@@ -2,11 +2,11 @@ import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeBrokerStats } from '../../protocol/body/broker-stats-data.ts'
 import { decodeBrokerConsumeStats } from '../../protocol/body/consume-stats.ts'
-import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { lagRow } from '../cluster/group-progress.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { flag, integer, moment, required, text, timeMs } from '../option.ts'
 import { counted, localText, namesOf } from '../output/rows.ts'
 import { done, type Row, table, type Value, type Verb, verb } from '../verb.ts'
@@ -224,11 +224,6 @@ const cleanLog = clean('clean-log', RequestCode.DELETE_EXPIRED_COMMITLOG, {
 export const brokerVerbs: readonly Verb[] = [
   ...[list, status, config, set, lag, stats, earliest, cleanQueues, cleanLog],
 ]
-
-/** Runtime information of a broker by name, as in RocketMQ. */
-export async function runtimeInfo(cluster: Cluster, address: string): Promise<ReadonlyMap<string, string>> {
-  return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO)).body)
-}
 
 function identity({ cluster, brokerName, brokerId, address }: BrokerAddress): Row {
   return { cluster, broker: brokerName, id: brokerId, address }

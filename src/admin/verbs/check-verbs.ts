@@ -13,10 +13,10 @@ import { clientCount, mustExist, progressOf } from '../cluster/group-progress.ts
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
-import { runtimeInfo } from './broker-verbs.ts'
 import { choice } from './topic-verbs.ts'
 
 const AMOUNT = { min: 0, max: Number.MAX_SAFE_INTEGER }

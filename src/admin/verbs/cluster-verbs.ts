@@ -5,10 +5,11 @@ import { prettyFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { clientCount, groupsOfBroker, progressOf } from '../cluster/group-progress.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, optionalInteger, text } from '../option.ts'
 import { counted, localText } from '../output/rows.ts'
 import { done, type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { runtimeInfo, statsOf } from './broker-verbs.ts'
+import { statsOf } from './broker-verbs.ts'
 import { choice, topicsOf } from './topic-verbs.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }

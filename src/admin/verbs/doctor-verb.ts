@@ -7,9 +7,9 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { refusedBrokers, statusOfRefused } from '../cluster/refused-brokers.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { localText } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
-import { runtimeInfo } from './broker-verbs.ts'
 import { checkReplication, type Report } from './doctor-replication.ts'
 
 /** Smaller differences between clocks have no effect. Brokers report their time in seconds. */

@@ -135,8 +135,11 @@ const remove = verb('group', 'delete', {
     const hasOffsets = offsets && !isKnown && (await progressOf(cluster, group, input)).rows.length > 0
     // without the group, brokers may still have its offsets and topics
     const notes = await deleteGroup(cluster, group, masters, offsets)
-    if (!isKnown && !hasOffsets)
-      throw new NothingDeletedError('groupNotExist', `group ${group} does not exist on ${namesOf(masters)}`)
+    if (!isKnown && !hasOffsets) {
+      const atSlaves = offsets ? '. If a slave has offsets of it, they are deleted' : ''
+      const message = `group ${group} does not exist on ${namesOf(masters)}${atSlaves}`
+      throw new NothingDeletedError('groupNotExist', message)
+    }
     return done([`Deleted group ${group} on ${namesOf(masters)}.`, ...notes].join('\n'), {
       group,
       brokers: masters.length,

@@ -1,4 +1,5 @@
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { type GroupMember, missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
 import { type Row, table, type Value, type Verb, verb } from '../verb.ts'
@@ -38,12 +39,22 @@ const replication = verb('broker', 'replication', {
       },
       isInSync: { heading: 'in sync' },
       bytesPerSecond: { heading: 'B/s' },
+      problem: { heading: 'problem', text: (problem: Value) => partsOfProblem(String(problem ?? '')).reason },
     }
-    return { ...table(rows, COLUMNS), shown }
+    return { ...table(rows, COLUMNS, adviceOf(rows)), shown }
   },
 })
 
 export const replicationVerbs: readonly Verb[] = [replication]
+
+/** What to do about the problems of these rows. It is too long for a column. */
+function adviceOf(rows: readonly Row[]): string | undefined {
+  const lines = rows.flatMap(({ address, problem }) => {
+    const { advice } = partsOfProblem(String(problem ?? ''))
+    return advice === undefined ? [] : [`${address}: ${advice}`]
+  })
+  return lines.length === 0 ? undefined : lines.join('\n')
+}
 
 function rowOf(broker: string, member: GroupMember): Row {
   const { lagMs } = member

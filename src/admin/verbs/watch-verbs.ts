@@ -6,10 +6,10 @@ import { isSystemTopic } from '../../protocol/model/names.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
 import { done, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
-import { runtimeInfo } from './broker-verbs.ts'
 import { systemTopics, topicsOf } from './topic-verbs.ts'
 
 const POLL_MS = 200

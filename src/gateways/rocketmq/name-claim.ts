@@ -180,7 +180,9 @@ export class NameClaim {
     this.#registeredAt.delete(namesrv)
     if (this.#holders.get(namesrv) === holder) return
     this.#holders.set(namesrv, holder)
-    this.#broker.host.log.error({ namesrv, heldBy: holder }, this.#nameTakenText(namesrv, holder))
+    // a broker that stands by has logged the reason at its start
+    if (!this.isStandby)
+      this.#broker.host.log.error({ namesrv, heldBy: holder }, this.#nameTakenText(namesrv, holder))
     this.#note.put(holder)
     // lets tools find this broker, even if the other one does not know about it
     void this.#list(namesrv, RequestCode.PUT_KV_CONFIG, { value: this.#broker.settings.brokerName })

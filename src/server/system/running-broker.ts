@@ -125,7 +125,7 @@ export class RunningBroker {
     noteBrokerName(host, values.storePathRootDir, values.brokerName)
     this.#followConfig(broker)
     if (replication instanceof StandbyReplication)
-      host.log.warn({ master: replication.rival }, replication.problem)
+      host.log.error({ master: replication.rival }, replication.problem)
     await search?.takeCommits(broker)
     await this.#search?.stop()
     if (replication instanceof MasterReplication) await replication.start()
