@@ -1,4 +1,4 @@
-import type { OwnCommit } from './stream/handshake.ts'
+import type { OwnCommit } from '../protocol/model/own-commit.ts'
 
 /** Tables of the broker that slaves copy in addition to the log. `server` connects them. */
 export interface ReplicaTables {

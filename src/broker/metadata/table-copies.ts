@@ -2,10 +2,11 @@ import { readFile, replaceFile } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { type Commit, commitOf, type OwnCommits } from '../offsets/own-commits.ts'
+import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
 import type { Metadata } from './metadata.ts'
 import type { SubscriptionGroupTable } from './subscription-group-table.ts'
 import type { TopicTable } from './topic-table.ts'
@@ -145,14 +146,14 @@ export class TableCopies {
   }
 
   /** Offsets that clients have committed at this slave, and that the master does not have. */
-  ownCommits(): readonly Commit[] {
+  ownCommits(): readonly OwnCommit[] {
     const { ownCommits } = this.#parts
     ownCommits.remove(ownCommits.list().filter((commit) => this.#isBeforeReset(commit)))
     return ownCommits.list()
   }
 
   /** The master has taken over these offsets. */
-  ownCommitsSent(commits: readonly Commit[]): void {
+  ownCommitsSent(commits: readonly OwnCommit[]): void {
     this.#parts.ownCommits.remove(commits)
   }
 
@@ -161,7 +162,7 @@ export class TableCopies {
    * beyond the end of a queue, and those of a group that an admin has moved since, as the group
    * would miss messages.
    */
-  takeCommits(commits: readonly Commit[]): void {
+  takeCommits(commits: readonly OwnCommit[]): void {
     const { endOf, groups, log, offsets } = this.#parts
     for (const group of new Set(commits.map((commit) => commit.group)))
       try {
@@ -184,13 +185,13 @@ export class TableCopies {
   }
 
   /** A slave accepts no commits before it has moved the group by all resets that it knows. */
-  #isBeforeReset(commit: Commit): boolean {
+  #isBeforeReset(commit: OwnCommit): boolean {
     const { group, queueId, resetCount, topic } = commit
     if (resetCount === undefined) return this.#parts.offsets.hasReset(group, topic, queueId)
     return resetCount < this.#resetCountOf(commit)
   }
 
-  #resetCountOf({ group, topic }: Commit): number {
+  #resetCountOf({ group, topic }: OwnCommit): number {
     return this.#parts.offsets.resetCountOf(group, topic)
   }
 

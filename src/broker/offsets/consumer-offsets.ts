@@ -290,7 +290,8 @@ export class ConsumerOffsets implements MetadataTable {
     if (text[0] === '-') {
       const known = this.#offsets.get(key)
       if (known) this.#forget(key, known)
-      this.#resetCounts.add(key, Number(text.split(' ')[1] ?? 0))
+      // the second field of a deletion is its count
+      this.#resetCounts.add(key, Number(queueId ?? 0))
       this.#resets.delete(key)
     } else if (text[0] === '.') this.#takenReset(key, Number(queueId))
     else if (text[0] === '!') {
@@ -329,7 +330,7 @@ export class ConsumerOffsets implements MetadataTable {
   #delete(offsets: GroupTopicState): void {
     const key = keyOf(offsets.topic, offsets.group)
     this.#forget(key, offsets)
-    this.#changed(`-${key} ${this.#resetCounts.add(key)}`)
+    this.#changed(`-${key}`)
   }
 
   #changed(text: string): void {

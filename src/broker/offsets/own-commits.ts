@@ -1,16 +1,7 @@
 import type { LocalReads } from '../../protocol/body/consumer-offsets-body.ts'
 import { type JsonBody, JsonFields, readText } from '../../protocol/json/json-fields.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { MetadataTable } from '../metadata/metadata.ts'
-
-/** An offset that a client has committed. */
-export interface Commit {
-  readonly group: string
-  readonly topic: string
-  readonly queueId: number
-  readonly offset: number
-  /** The `resetCount` of the group and topic then. Undefined if the broker does not count resets. */
-  readonly resetCount?: number | undefined
-}
 
 /** Lines that store whether messages of a master may be missing here. */
 const [INCOMPLETE, COMPLETE] = ['incomplete', 'complete'] as const
@@ -28,7 +19,7 @@ export class OwnCommits implements MetadataTable {
   readonly isVital = false
   readonly isOwn = true
   onChange: (text: string) => void = () => undefined
-  readonly #commits = new Map<string, Commit>()
+  readonly #commits = new Map<string, OwnCommit>()
   #isIncomplete = false
 
   /**
@@ -45,7 +36,7 @@ export class OwnCommits implements MetadataTable {
     this.onChange(isIncomplete ? INCOMPLETE : COMPLETE)
   }
 
-  list(): readonly Commit[] {
+  list(): readonly OwnCommit[] {
     return [...this.#commits.values()]
   }
 
@@ -54,13 +45,13 @@ export class OwnCommits implements MetadataTable {
   }
 
   /** Adds a commit, which replaces an earlier one of the group in this queue. */
-  add(commit: Commit): void {
+  add(commit: OwnCommit): void {
     this.#note(commit)
     this.onChange(lineOf(commit))
   }
 
   /** Removes commits, except those that were replaced since. */
-  remove(commits: readonly Commit[]): void {
+  remove(commits: readonly OwnCommit[]): void {
     for (const commit of commits) {
       if (this.#commits.get(keyOf(commit))?.offset !== commit.offset) continue
       this.#commits.delete(keyOf(commit))
@@ -88,14 +79,14 @@ export class OwnCommits implements MetadataTable {
     return Buffer.from(`${JSON.stringify(content, undefined, 2)}\n`)
   }
 
-  #note(commit: Commit): void {
+  #note(commit: OwnCommit): void {
     if (commit.offset === REMOVED) this.#commits.delete(keyOf(commit))
     else this.#commits.set(keyOf(commit), commit)
   }
 }
 
 /** Reads a commit from the beginning of its line, or of a line of `ConsumerOffsets`. */
-export function commitOf(text: string): Commit {
+export function commitOf(text: string): OwnCommit {
   const [key = '', queueId, offset] = text.split(' ')
   const at = key.indexOf('@')
   return {
@@ -107,7 +98,7 @@ export function commitOf(text: string): Commit {
 }
 
 /** These commits as a slave reports them. */
-export function readsOf(commits: readonly Commit[]): LocalReads {
+export function readsOf(commits: readonly OwnCommit[]): LocalReads {
   const pulls = new Map<string, Map<number, number>>()
   const resetCounts = new Map<string, number>()
   for (const { group, offset, queueId, resetCount, topic } of commits) {
@@ -118,11 +109,11 @@ export function readsOf(commits: readonly Commit[]): LocalReads {
   return { pulls, resetCounts }
 }
 
-function lineOf(commit: Commit): string {
+function lineOf(commit: OwnCommit): string {
   const line = `${keyOf(commit)} ${commit.offset}`
   return commit.resetCount === undefined ? line : `${line} ${commit.resetCount}`
 }
 
-function keyOf({ group, queueId, topic }: Commit): string {
+function keyOf({ group, queueId, topic }: OwnCommit): string {
   return `${topic}@${group} ${queueId}`
 }

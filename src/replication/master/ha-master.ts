@@ -1,19 +1,13 @@
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
-import {
-  ControlKind,
-  encodeControl,
-  encodeTable,
-  type Member,
-  type OwnCommit,
-  type SlaveHello,
-} from '../stream/handshake.ts'
+import { ControlKind, encodeControl, encodeTable, type Member, type SlaveHello } from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
 import { CopyWait } from './copy-wait.ts'
 import { type Greeted, MasterGreeting } from './master-greeting.ts'

@@ -1,4 +1,5 @@
 import type { Random } from '../../base/host.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
 import {
   ControlKind,
@@ -8,7 +9,6 @@ import {
   encodeControl,
   isProof,
   NOT_AUTHENTICATED,
-  type OwnCommit,
   proofOf,
   type Refusal,
   type SlaveHello,

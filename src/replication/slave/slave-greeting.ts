@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Connection, Host } from '../../base/host.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { type Epochs, reached } from '../epochs.ts'
@@ -15,7 +16,6 @@ import {
   isProof,
   type Member,
   NOT_AUTHENTICATED,
-  type OwnCommit,
   proofOf,
   type Refusal,
 } from '../stream/handshake.ts'

@@ -1,6 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
 
@@ -32,16 +33,6 @@ export const ControlKind = {
   /** Changes of tables, one per line. */
   CHANGES: 5,
 } as const
-
-/** An offset that a client has committed at the slave, while the master was down. */
-export interface OwnCommit {
-  readonly group: string
-  readonly topic: string
-  readonly queueId: number
-  readonly offset: number
-  /** Number of resets of the group in this topic that the slave knew then. */
-  readonly resetCount?: number | undefined
-}
 
 /** A record by its offset and checksum, to compare two logs. */
 export interface RecordMark {

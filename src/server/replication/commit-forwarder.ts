@@ -4,8 +4,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-
-type Commit = ReturnType<Broker['tableCopies']['ownCommits']>[number]
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 
 interface Parts {
   readonly clock: Clock
@@ -64,7 +63,7 @@ export class CommitForwarder {
   }
 
   /** @returns false if the commit must be sent again later */
-  async #isTaken(address: string, commit: Commit): Promise<boolean> {
+  async #isTaken(address: string, commit: OwnCommit): Promise<boolean> {
     const { invoke, log } = this.#parts
     const { group: consumerGroup, offset, queueId, topic } = commit
     const queue = { consumerGroup, topic, queueId: String(queueId) }

@@ -1,6 +1,6 @@
 import type { UserCopies } from '../../auth/user-copies.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { ReplicaTables } from '../../replication/replica-tables.ts'
-import type { OwnCommit } from '../../replication/stream/handshake.ts'
 
 /** Name of users and policies among the tables. Slaves without authentication ignore it. */
 const USERS = 'usersAndPolicies'

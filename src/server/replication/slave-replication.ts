@@ -1,5 +1,4 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Commit } from '../../broker/offsets/own-commits.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import { GroupRequests } from '../../gateways/rocketmq/group-requests.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -7,6 +6,7 @@ import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import { endpointOf } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
@@ -140,7 +140,7 @@ export class SlaveReplication implements Replication {
   }
 
   /** Takes over offsets that consumers have committed at other slaves. */
-  takeCommits(commits: readonly Commit[]): void {
+  takeCommits(commits: readonly OwnCommit[]): void {
     this.#parts.broker.tableCopies.takeCommits(commits)
   }
 
