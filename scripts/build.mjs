@@ -26,7 +26,7 @@ const settings = [
 /** Folders in dist/ that scripts/bundle.mjs writes. */
 const bundled = ['program', 'entry-points', 'types']
 
-const stamp = `${hashOf(settings)}\n${hashOf(sourceFiles())}`
+const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), 'engine/raft.wasm'])}`
 const last = existsSync(STAMP) ? readFileSync(STAMP, 'utf8') : ''
 if (last !== stamp) {
   process.stderr.write('Building TernMQ. This takes about 15 s.\n')

@@ -11,6 +11,7 @@
 import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
+  copyFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -49,6 +50,7 @@ const cached = {
   define: { 'import.meta.url': 'bundleUrl' },
 }
 
+copyEngine('dist/base/host/real')
 await Promise.all([
   replaceFolder('dist/program', bundleProgram),
   replaceFolder('dist/entry-points', bundleEntryPoints),
@@ -97,6 +99,7 @@ async function bundleProgram(folder) {
   chmodSync(`${folder}/main.js`, 0o755)
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs))
   writeFileSync(`${folder}/LICENSES.txt`, licences(inputs))
+  copyEngine(folder)
   keepCode('program', folder)
 }
 
@@ -136,6 +139,7 @@ async function bundleEntryPoints(folder) {
     packages: 'external',
     plugins: [{ name: 'cached-broker', setup: loadBroker }],
   })
+  copyEngine(folder)
   keepCode('broker', folder)
 }
 
@@ -182,6 +186,11 @@ function loadBroker(build) {
       export const { ${names.join(', ')} } = bundle.exports`
     return { contents, resolveDir: join(path, '..') }
   })
+}
+
+/** Puts the Raft engine where src/base/host/real/raft-module.ts looks for it. */
+function copyEngine(folder) {
+  copyFileSync('engine/raft.wasm', `${folder}/raft.wasm`)
 }
 
 /** Escapes other characters than ASCII: bundles are read as Latin-1, which is faster. */

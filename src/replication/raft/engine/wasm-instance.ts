@@ -1,0 +1,50 @@
+import { readRaftModule } from '../../../base/host/real/raft-module.ts'
+
+/** The functions of engine/src/exports.rs. Addresses and lengths come back as signed integers. */
+export interface EngineExports {
+  readonly memory: { readonly buffer: ArrayBuffer }
+  input(length: number): number
+  output(): number
+  start(): void
+  tick(): void
+  campaign(): void
+  transfer(to: number): void
+  propose(kind: number, node: number): number
+  step(from: number): void
+  ready(): number
+  persisted(number: number): void
+  applied(index: number): void
+  offer_snapshot(index: number, term: number): void
+  compact(index: number): void
+  matched(node: number): number
+  awaits_snapshot(node: number): number
+  reset_progress(node: number): void
+  unreachable(node: number): void
+  snapshot_failed(node: number): void
+}
+
+/** The functions of engine/src/host.rs. */
+export interface EngineImports {
+  random(): number
+  panicked(address: number, length: number): void
+  ignored(address: number, length: number): void
+}
+
+/** TypeScript has these types only together with those of browsers. */
+declare const WebAssembly: {
+  Module: new (bytes: Uint8Array) => object
+  Instance: new (module: object, imports: { host: EngineImports }) => { exports: EngineExports }
+}
+
+let shipped: object | undefined
+
+export function compileEngine(bytes: Uint8Array): object {
+  return new WebAssembly.Module(bytes)
+}
+
+/** Without a module, it takes that of this program, which is read and compiled at the first call. */
+export function instantiate(host: EngineImports, module: object | undefined): EngineExports {
+  if (module !== undefined) return new WebAssembly.Instance(module, { host }).exports
+  shipped ??= compileEngine(readRaftModule())
+  return instantiate(host, shipped)
+}
