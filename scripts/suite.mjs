@@ -6,7 +6,11 @@ import { runProgram } from './run-program.mjs'
 /** By kind and suite: the program to run. */
 const suites = {
   crash: { '': 'dist/test/crash/run.js', replication: 'dist/test/crash/replication/run.js' },
-  faults: { '': 'dist/test/faults/run.js', simulation: 'dist/test/simulation/run.js' },
+  faults: {
+    '': 'dist/test/faults/run.js',
+    simulation: 'dist/test/simulation/run.js',
+    engine: 'dist/test/engine/run.js',
+  },
 }
 
 const audit = ['test/interop/run.mjs', '--only', 'sdk', '--check', 'kill-audit,loss-audit']

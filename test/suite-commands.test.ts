@@ -15,6 +15,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
     { command: ['scripts/suite.mjs', 'faults'], names: ['simulation', 'full-disk'] },
+    { command: ['scripts/suite.mjs', 'faults', 'engine'], names: ['--seeds', 'etcd'] },
     { command: ['scripts/bench.mjs'], names: ['--scenarios', 'gate'] },
     { command: ['scripts/bench.mjs', 'gate'], names: ['--write'] },
   ]
@@ -36,6 +37,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'crash', 'no-such-name'], known: 'replication' },
     { command: ['scripts/suite.mjs', 'faults', '--only', 'no-such-name'], known: 'full-disk' },
     { command: ['scripts/suite.mjs', 'faults', 'simulation', '--only', 'no-such-name'], known: 'planted' },
+    { command: ['scripts/suite.mjs', 'faults', 'engine', '--only', 'no-such-name'], known: 'etcd' },
     { command: ['scripts/bench.mjs', '--scenarios', 'no-such-name'], known: 'pull-raw' },
   ]
   for (const { command, known } of refusals) {

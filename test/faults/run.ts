@@ -15,6 +15,7 @@ const help = `npm run test:faults -- [options]
 ${suites.map(({ name, about, needs }) => `  ${name.padEnd(10)} ${about}; requires ${needs.join(', ') || 'nothing else'}`).join('\n')}
 
 npm run test:faults -- simulation runs a store, and a cluster with clients, on simulated machines.
+npm run test:faults -- engine compares the Raft engine with a new build of it, and with etcd's.
 
 Exit code: 0 all passed, 1 some failed, 2 some were skipped.
 `

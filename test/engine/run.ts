@@ -1,0 +1,110 @@
+// `npm run test:faults -- engine`: compares the committed Raft engine with a new build of its source, and
+// with etcd's engine (engine/README.md).
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { messageOf } from '#ternmq/base/errors.ts'
+import { runChaos } from '#ternmq/replication/raft/engine/test-chaos.ts'
+import { WasmEngine } from '#ternmq/replication/raft/engine/wasm-engine.ts'
+import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
+import { EtcdEngine } from './etcd-engine.ts'
+import { EtcdProcess } from './etcd-process.ts'
+import { type CreateEngine, runScenario } from './scenario.ts'
+
+const help = `npm run test:faults -- engine [options]
+  --only rebuilt|etcd   compare only with a new build, or only with etcd's engine
+  --seed N              first seed (default 1)
+  --seeds N             number of seeds (default 20)
+
+Requires cargo with the target wasm32-unknown-unknown, Go, and their registries.
+`
+
+const { values } = parseArgs({
+  options: {
+    only: { type: 'string' },
+    seed: { type: 'string', default: '1' },
+    seeds: { type: 'string', default: '20' },
+    help: { type: 'boolean', default: false },
+  },
+})
+const committed: CreateEngine = (options) => new WasmEngine(options)
+const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd }
+const counts = { passed: 0, failed: 0 }
+
+if (values.help) process.stdout.write(help)
+else process.exitCode = await main()
+
+async function main(): Promise<number> {
+  const chosen = Object.entries(parts).filter(([name]) => (values.only ?? name) === name)
+  if (chosen.length === 0) {
+    process.stderr.write(`--only: there is no part ${values.only}. Parts: ${Object.keys(parts).join(', ')}\n`)
+    return 2
+  }
+  if (![values.seed, values.seeds].every((text) => /^[1-9]\d*$/.test(text))) {
+    process.stderr.write('--seed and --seeds must be whole numbers from 1\n')
+    return 2
+  }
+  const folder = mkdtempSync(join(tmpdir(), 'ternmq-engine-'))
+  await Promise.all(chosen.map(([name, run]) => run(folder).catch((error) => fail(name, error))))
+  rmSync(folder, { recursive: true, force: true })
+  process.stdout.write(`${counts.passed} passed, ${counts.failed} failed\n`)
+  return counts.failed === 0 ? 0 : 1
+}
+
+async function compareWithRebuilt(folder: string): Promise<void> {
+  await build(process.execPath, ['scripts/engine.mjs', folder], '.')
+  const bytes = readFileSync(join(folder, 'raft.wasm'))
+  const isSame = bytes.equals(readFileSync('engine/raft.wasm'))
+  process.stdout.write(
+    `the new build has ${isSame ? 'the same bytes as' : 'other bytes than'} engine/raft.wasm\n`,
+  )
+  const module = compileEngine(bytes)
+  const create: CreateEngine = (options) => new WasmEngine(options, module)
+  const advice = 'the traces differ; if the source has changed, run npm run engine'
+  forEachSeed('rebuilt', (seed) => {
+    assert.equal(runChaos(seed, { create }).trace, runChaos(seed).trace, advice)
+    assert.equal(runScenario(seed, create).trace, runScenario(seed, committed).trace, advice)
+  })
+}
+
+async function compareWithEtcd(folder: string): Promise<void> {
+  const program = join(folder, 'etcd')
+  await build('go', ['build', '-buildvcs=false', '-o', program, '.'], 'test/engine/etcd')
+  const etcd = new EtcdProcess(program, folder)
+  forEachSeed('etcd', (seed) => {
+    const expected = runScenario(seed, (options) => new EtcdEngine(etcd, options)).states
+    for (const [step, state] of runScenario(seed, committed).states.entries())
+      assert.deepEqual(state, expected[step])
+  })
+  etcd.close()
+}
+
+function build(tool: string, args: readonly string[], cwd: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    execFile(tool, args, { cwd }, (error) => {
+      if (error === null) resolve()
+      else reject(error.code === 'ENOENT' ? new Error(`missing tool: ${tool}`) : error)
+    })
+  })
+}
+
+function forEachSeed(part: string, check: (seed: number) => void): void {
+  const first = Number(values.seed)
+  for (let seed = first; seed < first + Number(values.seeds); seed++) {
+    try {
+      check(seed)
+      counts.passed++
+      process.stdout.write(`ok ${part}, seed ${seed}\n`)
+    } catch (error) {
+      fail(`${part}, seed ${seed}`, error)
+    }
+  }
+}
+
+function fail(name: string, error: unknown): void {
+  counts.failed++
+  process.stdout.write(`not ok ${name}: ${messageOf(error)}\n`)
+}
