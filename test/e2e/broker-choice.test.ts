@@ -125,7 +125,7 @@ it('a message is sent to the master at the chosen address, and the error for ano
   const [fault = ''] = system.log.faults.splice(0)
   const [, waiting = ''] = /To let (\S+) copy the other one/.exec(fault) ?? []
   const reason = new RegExp(
-    `The broker at ${waiting} is not registered: another broker at 127.0.0.1:${port} is the master broker-a`,
+    `The broker at ${waiting} is not registered: another broker at 127.0.0.1:${port} is the master of broker-a`,
   )
   const { error } = await send(waiting)
   assert.match(error, reason)

@@ -58,7 +58,7 @@ describe('a slave becomes the master', () => {
       await hasAll(old, next)
       await next.stop()
       await next.start({ brokerRole: 'ASYNC_MASTER' })
-      assert.match(next.system?.refusal ?? '', /another broker at .* is the master group/)
+      assert.match(next.system?.refusal ?? '', /another broker at .* is the master of group/)
       await old.stop()
       await old.start({ brokerRole: 'SLAVE', brokerId: '1' })
       await until(() => next.system?.isReady === true && next.system.refusal === undefined, LOOK_MS_MAX)
@@ -83,9 +83,9 @@ describe('a slave becomes the master', () => {
     )
     await cli.run('broker', 'promote', master.address)
     const late = await cli.run('broker', 'promote', slave.address, '--force')
-    assert.match(late.error, /another broker at .* is the master group/)
+    assert.match(late.error, /another broker at .* is the master of group/)
     await until(
-      () => /another broker at .* is the master group/.test(slave.system?.refusal ?? ''),
+      () => /another broker at .* is the master of group/.test(slave.system?.refusal ?? ''),
       LOOK_MS_MAX,
     )
     assert.equal(await send('three'), 2)
@@ -109,7 +109,7 @@ describe('a slave becomes the master', () => {
 
     await master.start()
     assert.equal(master.status?.role, 'SLAVE')
-    assert.match(master.system?.refusal ?? '', /another broker at .* is the master group/)
+    assert.match(master.system?.refusal ?? '', /another broker at .* is the master of group/)
     assert.ok(master.system?.refusal?.includes(`run: ternmq broker promote ${master.address} --force`))
     const shown = (await cli.run('broker', 'replication')).out
     assert.ok(shown.includes(master.address) && shown.includes(slave.address), shown)
@@ -371,7 +371,7 @@ describe('with a NameServer on each machine', () => {
     // which of both registers first with the NameServer that was down is a matter of luck
     for (let round = 0; round < 3; round++) {
       await first.start()
-      assert.match(first.system?.refusal ?? '', /another broker at .* is the master group/)
+      assert.match(first.system?.refusal ?? '', /another broker at .* is the master of group/)
       await isMaster(second)
       await first.stop()
     }
@@ -704,7 +704,7 @@ it('after a failure of all machines, an old master waits for the new one, which 
   await pause(1000)
   await slave.start()
   await starting
-  assert.match(master.system?.refusal ?? '', /another broker at .* is the master group/)
+  assert.match(master.system?.refusal ?? '', /another broker at .* is the master of group/)
   assert.equal(await send('three'), 2)
 })
 
@@ -837,7 +837,7 @@ it('a new master that restarts keeps its place if the old one has resumed meanwh
 
   await second.start({ brokerRole: 'ASYNC_MASTER' })
   assert.equal(second.system?.refusal, undefined)
-  await until(() => /another broker at .* is the master group/.test(first.system?.refusal ?? ''))
+  await until(() => /another broker at .* is the master of group/.test(first.system?.refusal ?? ''))
   await isMaster(second)
   assert.equal(second.system?.refusal, undefined)
 })
@@ -869,7 +869,7 @@ it('a master returns although a former slave waits for its name', async (t) => {
   const { first, isMaster, second } = await startPair(t)
   await second.stop()
   await second.start({ brokerRole: 'ASYNC_MASTER' })
-  assert.match(second.system?.refusal ?? '', /another broker at .* is the master group/)
+  assert.match(second.system?.refusal ?? '', /another broker at .* is the master of group/)
   await until(() => second.disk.statSync('/store/ternmq/name-refused') !== undefined)
   await first.stop()
   await second.stop()

@@ -20,7 +20,7 @@ describe('two brokers with the same name', () => {
     assert.equal(await address(), first)
     await until(() => system.log.faults.length === 2)
     const faults = system.log.faults.splice(0)
-    assert.ok(faults.some((line) => line.includes(`another broker at ${first} is the master broker-a`)))
+    assert.ok(faults.some((line) => line.includes(`another broker at ${first} is the master of broker-a`)))
     assert.ok(faults.some((line) => line.includes('has the same name broker-a. It is not registered')))
 
     await system.stopBroker()
@@ -28,7 +28,10 @@ describe('two brokers with the same name', () => {
     await pause(2500)
     assert.equal(await address(), undefined)
     const { out } = await new TestCli(system).run('doctor')
-    assert.match(out, /name of broker-a.*another broker at \S+ is the master broker-a.*set brokerRole=SLAVE/s)
+    assert.match(
+      out,
+      /name of broker-a.*another broker at \S+ is the master of broker-a.*set brokerRole=SLAVE/s,
+    )
     await system.startBroker()
     assert.equal(await address(), first)
     assert.equal((await client.admin.queues('orders')).length, 1)

@@ -62,7 +62,7 @@ describe('ternmq start --shards', () => {
     const server = new ServerProcess(t, [...args, '--broker-name', 'group', '-n', system.namesrv])
     const { reason, status } = await readiness(server)
     assert.equal(status, 503)
-    assert.match(reason, /^shard 1: another broker at \S+ is the master group-1/)
+    assert.match(reason, /^shard 1: another broker at \S+ is the master of group-1/)
     assert.doesNotMatch(reason, /shard 0/)
     await server.stop('SIGTERM')
     system.log.faults.length = 0

@@ -1,6 +1,6 @@
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { Verb } from '../verb.ts'
+import { NothingDeletedError, type Verb } from '../verb.ts'
 
 /** The command that failed. */
 interface FailedCommand {
@@ -82,6 +82,8 @@ const hints: Readonly<Partial<Record<ErrorKind, string>>> = {
 }
 
 function hintOf(error: unknown, command: FailedCommand): string | undefined {
+  if (error instanceof NothingDeletedError && error.code === 'groupNotExist')
+    return 'ternmq group list shows all groups.'
   if (error instanceof ClientError) return hintOfClient(error, command)
   return error instanceof MqError ? hints[error.kind] : undefined
 }

@@ -308,7 +308,7 @@ describe('doctor', () => {
     const waiting = clusterOf([ternmq({ role: 'SYNC_MASTER', copiesNeeded: 2 })])
     assert.match(
       (await complaints(waiting))[0] ?? '',
-      /^copies of b: sends wait for 1 slave, but 0 can confirm them/,
+      /^copies of b: sends wait for 1 slave, but none can confirm them/,
     )
   })
 

@@ -76,8 +76,8 @@ export function missingCopies({ copiesNeeded, members }: ReplicationGroup): stri
   const available = members.filter(({ problem, role }) => role === 'SLAVE' && problem === '').length
   if (!members.some(({ role }) => role === 'SYNC_MASTER') || available >= copiesNeeded - 1) return ''
   return (
-    `sends wait for ${counted(copiesNeeded - 1, 'slave')}, but ${available} can confirm them: ` +
-    'each send takes slaveTimeout, and ends with FLUSH_SLAVE_TIMEOUT'
+    `sends wait for ${counted(copiesNeeded - 1, 'slave')}, but ${available || 'none'} can confirm them: ` +
+    'each send ends with FLUSH_SLAVE_TIMEOUT after slaveTimeout (default: 2.5 s)'
   )
 }
 

@@ -123,7 +123,8 @@ const remove = verb('group', 'delete', {
   },
   positional: ['group'],
   destroys: ({ group }) => group,
-  effect: ({ group }) => `This deletes group ${group}, its retries and its dead letters.`,
+  effect: ({ group, offsets }) =>
+    `This deletes group ${group}, ${offsets ? 'its offsets, ' : ''}its retries and its dead letters.`,
   mqadmin: {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },
@@ -136,15 +137,22 @@ const remove = verb('group', 'delete', {
     // without the group, brokers may still have its offsets and topics
     const notes = await deleteGroup(cluster, group, masters, offsets)
     if (!isKnown && !hasOffsets) {
-      const atSlaves = offsets ? '. If a slave has offsets of it, they are deleted' : ''
+      const atSlaves = offsets
+        ? '. If a slave that is down has offsets of it, they are dropped when it returns'
+        : ''
       const message = `group ${group} does not exist on ${namesOf(masters)}${atSlaves}`
       throw new NothingDeletedError('groupNotExist', message)
     }
-    return done([`Deleted group ${group} on ${namesOf(masters)}.`, ...notes].join('\n'), {
-      group,
-      brokers: masters.length,
-      ...(notes.length > 0 && { notes: notes.join('; ') }),
-    })
+    return done(
+      [`Deleted group ${group}${offsets ? ' and its offsets' : ''} on ${namesOf(masters)}.`, ...notes].join(
+        '\n',
+      ),
+      {
+        group,
+        brokers: masters.length,
+        ...(notes.length > 0 && { notes: notes.join('; ') }),
+      },
+    )
   },
 })
 

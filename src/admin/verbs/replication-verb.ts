@@ -47,31 +47,32 @@ const replication = verb('broker', 'replication', {
 
 export const replicationVerbs: readonly Verb[] = [replication]
 
-/** What to do about the problems of these rows. It is too long for a column. */
+/** The problems of these rows that say what to do. That is too long for a column. */
 function adviceOf(rows: readonly Row[]): string | undefined {
   const lines = rows.flatMap(({ address, problem }) => {
-    const { advice } = partsOfProblem(String(problem ?? ''))
-    return advice === undefined ? [] : [`${address}: ${advice}`]
+    const text = String(problem ?? '')
+    return partsOfProblem(text).advice === undefined ? [] : [`At ${address}, ${text}`]
   })
   return lines.length === 0 ? undefined : lines.join('\n')
 }
 
 function rowOf(broker: string, member: GroupMember): Row {
-  const { lagMs } = member
+  // such a master refuses clients as a slave does, but copies nothing
+  const isRefused = member.role === 'SLAVE' && member.brokerId === MASTER_ID
+  const lagMs = isRefused ? undefined : member.lagMs
   return {
     broker,
     id: member.brokerId,
-    // such a master refuses clients as a slave does, but copies nothing
-    role: member.role === 'SLAVE' && member.brokerId === MASTER_ID ? 'REFUSED_MASTER' : member.role,
+    role: isRefused ? 'REFUSED_MASTER' : member.role,
     address: member.address,
     processId: member.processId,
     maxOffset: member.logEnd,
-    behind: member.lagBytes,
+    behind: isRefused ? undefined : member.lagBytes,
     behindSeconds: lagMs === undefined ? undefined : Math.round(lagMs / 100) / 10,
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
     problem: member.problem,
     // names of the first release
-    ...(member.role === 'SLAVE' && { replica: member.address, ackOffset: member.logEnd }),
+    ...(member.role === 'SLAVE' && !isRefused && { replica: member.address, ackOffset: member.logEnd }),
   }
 }

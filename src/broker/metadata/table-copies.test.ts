@@ -70,6 +70,7 @@ describe('TableCopies', () => {
     const { offsets, tableCopies } = again.broker
     tableCopies.takeCommits([commit])
     assert.equal(offsets.find('g', 'orders')?.get(0), undefined)
+    assert.equal(again.broker.groups.get('g'), undefined, 'the group stays deleted')
     tableCopies.takeCommits([{ ...commit, group: 'other', resetCount: 0 }])
     assert.equal(offsets.find('other', 'orders')?.get(0), 4)
     tableCopies.takeCommits([{ ...commit, resetCount: offsets.resetCountOf('g', 'orders') }])

@@ -164,7 +164,8 @@ export class TableCopies {
    */
   takeCommits(commits: readonly OwnCommit[]): void {
     const { endOf, groups, log, offsets } = this.#parts
-    for (const group of new Set(commits.map((commit) => commit.group)))
+    const current = commits.filter((commit) => !this.#isBeforeReset(commit))
+    for (const group of new Set(current.map((commit) => commit.group)))
       try {
         // it can have begun to consume at the slave
         groups.forUse(group)
@@ -174,9 +175,8 @@ export class TableCopies {
           'a slave has offsets of a group that does not exist here',
         )
       }
-    for (const commit of commits) {
-      const { group, offset, queueId, topic } = commit
-      if (this.#isBeforeReset(commit) || offset > endOf({ topic, queueId })) continue
+    for (const { group, offset, queueId, topic } of current) {
+      if (offset > endOf({ topic, queueId })) continue
       // the slave has moved the group already
       offsets.takeReset(group, topic, queueId)
       const known = offsets.of(group, topic)

@@ -60,13 +60,13 @@ export class StandbyReplication implements Replication {
     const own = this.#ownAddress
     if (this.#isRivalPlain)
       return (
-        `a broker of RocketMQ at ${this.rival} is the master ${brokerName}, so this one accepts no messages. ` +
+        `a broker of RocketMQ at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
         `If that one was started by mistake, stop it, and run: ternmq broker promote ${own} --force. ` +
         `To let ${own} copy it instead, set brokerRole=SLAVE and a new brokerId from 1, and restart.${noteForShards(storePathRootDir)} ` +
         'If both should be masters, set a different brokerName'
       )
     return (
-      `another broker at ${this.rival} is the master ${brokerName}, so this one accepts no messages. ` +
+      `another broker at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
       `To let ${own} copy the other one, set brokerRole=SLAVE and a brokerId from 1 for it, and restart it.${noteForShards(storePathRootDir)} ` +
       'If both should be masters, set a different brokerName. ' +
       `To continue without the messages of the other one, stop that one first. Then run: ternmq broker promote ${own} --force`
