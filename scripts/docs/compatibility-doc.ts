@@ -87,7 +87,7 @@ const replicationDoc: readonly string[] = [
   '',
   '[Masters and slaves](replication.md) of TernMQ and RocketMQ can copy each other. RocketMQ accepts the following, and TernMQ refuses it:',
   '',
-  '- `enableControllerMode`, `enableSlaveActingMaster` and `enableDLegerCommitLog`: the broker does not start.',
+  '- `enableControllerMode` and `enableSlaveActingMaster`: the broker does not start.',
   '- A slave whose `mappedFileSizeCommitLog` differs from that of its master: it copies nothing.',
   '- A second master with the same `brokerName`: it starts, and accepts no messages.',
   '',

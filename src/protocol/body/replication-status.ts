@@ -30,6 +30,42 @@ export interface ReplicaStatus {
   readonly isDiverged: boolean
 }
 
+/**
+ * What a member of a Raft group is. A `LEARNER` copies the log, and does not vote yet. `JOINING` runs, but
+ * is not part of the group yet, or not any more. `DOWN` has no connection to the member that reports.
+ */
+export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'DOWN'] as const
+
+/** A member of a Raft group. Its `address` is empty if it has not run since the start of the one that reports. */
+export interface MemberStatus extends ReplicaStatus {
+  /** Its dLegerSelfId. */
+  readonly name: string
+  /** `host:port` for the other members. */
+  readonly raftAddress: string
+  readonly role: (typeof MEMBER_ROLES)[number]
+  /** 0 if it is unknown. */
+  readonly term: number
+}
+
+/** A Raft group, as one of its members sees it. */
+export interface RaftStatus {
+  /** dLegerGroup */
+  readonly group: string
+  /** Name of the member that reports. */
+  readonly name: string
+  readonly term: number
+  /** Name of the member that accepts messages. Empty if there is none. */
+  readonly leader: string
+  readonly voterCount: number
+  /** Voters that run and are connected to this member, including itself. */
+  readonly reachableCount: number
+  /** Changes of the leader that this member has seen since its start, and in the last ten minutes. */
+  readonly electionCount: number
+  readonly recentElectionCount: number
+  /** All members, by name, including this one. */
+  readonly members: readonly MemberStatus[]
+}
+
 /** Response to TERN_GET_REPLICATION. */
 export interface ReplicationStatus {
   readonly role: 'ASYNC_MASTER' | 'SYNC_MASTER' | 'SLAVE'
@@ -63,6 +99,11 @@ export interface ReplicationStatus {
    * and copies no master.
    */
   readonly groupBefore?: string | undefined
+  /**
+   * Only in a Raft group. Its leader has the role SYNC_MASTER and the other members as `slaves`; these have
+   * the role SLAVE.
+   */
+  readonly raft?: RaftStatus | undefined
 }
 
 export function encodeReplicationStatus(status: ReplicationStatus): Buffer {
@@ -75,6 +116,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
   const lastWritten = fields.text('lastWritten', '')
   const waitsFor = fields.text('waitsFor', '')
   const groupBefore = fields.text('groupBefore', '')
+  const raft = fields.optionalObject('raft')
   return {
     role: fields.word('role', ['ASYNC_MASTER', 'SYNC_MASTER', 'SLAVE']),
     self: readReplica(fields.object('self')),
@@ -88,6 +130,27 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
     ...(lastWritten !== '' && { lastWritten }),
     ...(waitsFor !== '' && { waitsFor }),
     ...(groupBefore !== '' && { groupBefore }),
+    ...(raft && { raft: readRaft(raft) }),
+  }
+}
+
+function readRaft(fields: JsonFields): RaftStatus {
+  return {
+    group: fields.text('group'),
+    name: fields.text('name'),
+    term: fields.integer('term'),
+    leader: fields.text('leader'),
+    voterCount: fields.integer('voterCount'),
+    reachableCount: fields.integer('reachableCount'),
+    electionCount: fields.integer('electionCount'),
+    recentElectionCount: fields.integer('recentElectionCount'),
+    members: fields.objects('members', (member) => ({
+      ...readReplica(member),
+      name: member.text('name'),
+      raftAddress: member.text('raftAddress'),
+      role: member.word('role', MEMBER_ROLES),
+      term: member.integer('term'),
+    })),
   }
 }
 

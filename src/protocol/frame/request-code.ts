@@ -188,6 +188,8 @@ export const RequestCode = {
   TERN_REBUILD_SLAVE: 31_007,
   TERN_LEAVE_MASTER: 31_008,
   TERN_GET_SLAVE_READS: 31_009,
+  TERN_TRANSFER_LEADER: 31_010,
+  TERN_REMOVE_MEMBER: 31_011,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

@@ -279,5 +279,8 @@ function withVariable(unknown: string): string {
 
 /** `brokerIP1` is broker, ip1; `maxHashSlotNum` is max, hash, slot, num. */
 function wordsOf(name: string): string[] {
-  return name.replace(/([a-z\d])([A-Z])/g, '$1 $2').split(' ')
+  return name
+    .replace(/^dLeger/, 'dleger')
+    .replace(/([a-z\d])([A-Z])/g, '$1 $2')
+    .split(' ')
 }

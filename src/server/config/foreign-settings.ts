@@ -20,19 +20,13 @@ const CONVERT =
 
 const USE_ROLES =
   'Remove this setting. Set brokerRole to SYNC_MASTER or ASYNC_MASTER on one broker of the group, and to SLAVE with a brokerId from 1 on the others. ' +
-  'If the master fails, ternmq broker promote makes a slave the master'
+  'If the master fails, ternmq broker promote makes a slave the master. A Raft group (enableDLegerCommitLog) does that by itself'
 
 /**
  * From MessageStoreConfig and BrokerConfig of RocketMQ 4.0 to 5.5. All other settings leave the
  * data where TernMQ reads it.
  */
 const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
-  enableDLegerCommitLog: {
-    isHarmless: isOff,
-    reason:
-      'it stores the log in a folder and format of DLedger, and elects masters, which TernMQ does not do',
-    todo: `${USE_ROLES}. Messages in DLedger's format must be consumed from its brokers first`,
-  },
   enableControllerMode: {
     isHarmless: isOff,
     reason: 'a controller elects the master, and TernMQ has no controllers',

@@ -269,7 +269,6 @@ describe('A settings file', () => {
   })
 
   for (const line of [
-    'enableDLegerCommitLog=true',
     'storeType=defaultRocksDB',
     'configManagerVersion=v2',
     'timerRocksDBEnable=true',
@@ -283,11 +282,7 @@ describe('A settings file', () => {
     })
   }
 
-  for (const line of [
-    'enableControllerMode=true',
-    'enableSlaveActingMaster=true',
-    'enableDLegerCommitLog=true',
-  ]) {
+  for (const line of ['enableControllerMode=true', 'enableSlaveActingMaster=true']) {
     it(`is refused for ${line}, and the error names the settings to use instead`, async () => {
       await assert.rejects(read(line), {
         kind: 'badSetting',
@@ -317,8 +312,6 @@ describe('An environment variable', () => {
   for (const [variable, setting] of [
     ['TERNMQ_ENABLE_CONTROLLER_MODE', 'enableControllerMode'],
     ['TERNMQ_ENABLE_SLAVE_ACTING_MASTER', 'enableSlaveActingMaster'],
-    ['TERNMQ_ENABLE_DLEGER_COMMIT_LOG', 'enableDLegerCommitLog'],
-    ['TERNMQ_ENABLE_D_LEGER_COMMIT_LOG', 'enableDLegerCommitLog'],
     ['TERNMQ_TIMER_ROCKSDB_ENABLE', 'timerRocksDBEnable'],
   ] as const) {
     it(`${variable} is refused as ${setting} is in a file`, async () => {

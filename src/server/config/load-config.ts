@@ -7,7 +7,8 @@ import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { ODD_PATH_USED } from './odd-text.ts'
-import { isSettingName } from './settings.ts'
+import { raftIdentityOf } from './raft-config.ts'
+import { type Config, isSettingName } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
 
@@ -26,6 +27,14 @@ export interface CommandLine {
   /** The operating system, as in `process.platform`, which is the default. */
   readonly platform?: string
 }
+
+interface GivenRole {
+  /** Settings that follow from the role. */
+  readonly identity: Partial<Config>
+  readonly role: BrokerRole | undefined
+}
+
+const NO_ROLE: GivenRole = { identity: {}, role: undefined }
 
 const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], lines: {} }
 
@@ -80,8 +89,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   // on some systems localhost is ::1, which many clients do not try
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress
   const sizes = isWindows ? windowsFileSizes(disk, config, sources) : {}
-  const role = line.hasBroker === false ? undefined : new BrokerRole(disk, rootDir, config, host.log)
-  const identity = role && { ...role.present, ...brokerIdOf({ ...config, ...role.present }, host.log) }
+  const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, { ...config, brokerName })
   return new LiveConfig({
     config: {
       ...config,
@@ -100,6 +108,13 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     changed: runTime,
     role,
   })
+}
+
+/** What a broker is in its group. The group decides that for a member of a Raft group. */
+function roleOf({ disk, log }: Host, config: Config): GivenRole {
+  if (config.enableDLegerCommitLog) return { identity: raftIdentityOf(config), role: undefined }
+  const role = new BrokerRole(disk, config.storePathRootDir, config, log)
+  return { identity: { ...role.present, ...brokerIdOf({ ...config, ...role.present }, log) }, role }
 }
 
 /** NAMESRV_ADDR is often meant for clients, and may be left over from another cluster. */

@@ -13,6 +13,13 @@ const name = {
   pattern: /^[%|a-zA-Z0-9_.-]{1,127}$/,
   expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . -',
 }
+const optionalName = { ...name, pattern: /^[%|a-zA-Z0-9_.-]{0,127}$/ }
+const member = { pattern: /^([a-zA-Z]\d{1,5})?$/, expected: 'a letter and a number, such as n0' }
+const members = { pattern: /^(\s*[a-zA-Z]\d{1,5}\s*(;|$))*\s*$/, expected: 'names such as n0, joined by ";"' }
+const peers = {
+  pattern: /^(\s*[a-zA-Z]\d{1,5}-[^\s;,/]+:\d{1,5}\s*(;|$))*\s*$/,
+  expected: 'entries such as n0-host:40911, joined by ";"',
+}
 const address = { pattern: /^(?![^\s:]*:\d*$)\S*$/, expected: 'an address without a port and without spaces' }
 const endpoint = { pattern: /^([^\s;,/]+:\d{1,5})?$/, expected: 'host:port' }
 const hosts = {
@@ -95,6 +102,33 @@ export const settings = {
     30_000,
     { min: 10_000, max: 60_000, unit: 'ms' },
     'interval of the registration with NameServers',
+  ),
+  // Raft groups
+  enableDLegerCommitLog: flag(
+    false,
+    'run as a member of a Raft group, which elects its master. brokerRole, brokerId and flushDiskType are then ignored',
+  ),
+  dLegerGroup: text('', 'name of the Raft group. Empty: brokerName', optionalName),
+  dLegerPeers: text(
+    '',
+    'members of the group with their ports for each other, this one included: n0-host:40911;n1-host:40912;n2-host:40913',
+    peers,
+  ),
+  dLegerSelfId: text('', 'name of this member in dLegerPeers', member),
+  preferredLeaderId: text(
+    '',
+    'member that is the leader whenever it can be, or several joined by ";"',
+    members,
+  ),
+  raftAckFrom: word(
+    'DISK',
+    ['DISK', 'PAGE_CACHE'],
+    'where a majority must have a message before its send is confirmed. With PAGE_CACHE, a power loss of a majority can lose confirmed messages',
+  ),
+  raftLingerMs: integer(
+    31_000,
+    { min: 0, max: 600_000, unit: 'ms' },
+    'longest time for which a stopping member that was the leader passes requests on. Official clients read their routes every 30 s',
   ),
   // store
   storePathRootDir: path('./data', 'folder of the store'),
@@ -447,6 +481,7 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
 /** Headings for help and docs, by the first setting below each. */
 export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   brokerClusterName: 'Identity and addresses',
+  enableDLegerCommitLog: 'Raft groups',
   storePathRootDir: 'Store',
   fileReservedTime: 'Retention',
   autoCreateTopicEnable: 'Topics and groups',

@@ -277,6 +277,8 @@ const rights: Readonly<Record<RequestCodeName, Right>> = {
   INVOKE_BROKER_TO_RESET_OFFSET: both(topic('topic', 'Update'), group('group', 'Update')),
   TERN_GET_REPLICATION: cluster('Get'),
   TERN_PROMOTE_SLAVE: cluster('Update'),
+  TERN_TRANSFER_LEADER: cluster('Update'),
+  TERN_REMOVE_MEMBER: cluster('Update'),
   TERN_HAND_OVER: cluster('Update'),
   TERN_REBUILD_SLAVE: cluster('Update'),
   TERN_LEAVE_MASTER: cluster('Update'),

@@ -1,0 +1,75 @@
+import { MqError } from '../../base/errors.ts'
+import type { Config } from './settings.ts'
+
+/** The members in `dLegerPeers`: `host:port` by name. */
+export function raftPeersOf({ dLegerPeers }: Pick<Config, 'dLegerPeers'>): ReadonlyMap<string, string> {
+  return new Map(entriesOf(dLegerPeers))
+}
+
+/** The names in `preferredLeaderId`, the most preferred first. */
+export function preferredLeadersOf({ preferredLeaderId }: Config): readonly string[] {
+  return listOf(preferredLeaderId)
+}
+
+/** The brokerId of a member while it is not the leader. As with DLedger, n0 has 1. */
+export function followerIdOf(name: string): number {
+  return Number(name.slice(1)) + 1
+}
+
+/**
+ * Returns the settings that a member of a Raft group has, whatever is set.
+ * @throws MqError badSetting
+ */
+export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'brokerRole' | 'dLegerGroup'> {
+  const { authenticationEnabled, brokerName, dLegerGroup, dLegerPeers, dLegerSelfId, haSecret } = config
+  const entries = entriesOf(dLegerPeers)
+  if (entries.length === 0 || dLegerSelfId === '')
+    throw bad(
+      'enableDLegerCommitLog needs dLegerPeers and dLegerSelfId, for example ' +
+        'dLegerPeers=n0-host0:40911;n1-host1:40911;n2-host2:40911 and dLegerSelfId=n0',
+    )
+  checkEntries(entries)
+  const names = entries.map(([name]) => name)
+  const missing = (setting: string, name: string): MqError =>
+    bad(`${setting} is ${name}, but dLegerPeers has only ${names.join(', ')}: add it there, or correct it`)
+  if (!names.includes(dLegerSelfId)) throw missing('dLegerSelfId', dLegerSelfId)
+  const unknown = preferredLeadersOf(config).find((name) => !names.includes(name))
+  if (unknown !== undefined) throw missing('preferredLeaderId', unknown)
+  if (authenticationEnabled && haSecret === '')
+    throw bad(
+      'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',
+    )
+  return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
+}
+
+function checkEntries(entries: readonly (readonly [string, string])[]): void {
+  for (const [index, [name, address]] of entries.entries()) {
+    const port = Number(address.slice(address.lastIndexOf(':') + 1))
+    if (port < 1 || port > 65_535)
+      throw bad(`the port of ${name} in dLegerPeers must be from 1 to 65535, got ${port}`)
+    for (const [other, otherAddress] of entries.slice(0, index)) {
+      if (followerIdOf(other) === followerIdOf(name))
+        throw bad(`${other} and ${name} in dLegerPeers have the same number: give each member its own`)
+      if (otherAddress === address)
+        throw bad(`${other} and ${name} in dLegerPeers are both at ${address}: give each member its own port`)
+    }
+  }
+}
+
+function entriesOf(peers: string): (readonly [name: string, address: string])[] {
+  return listOf(peers).map((entry) => [
+    entry.slice(0, entry.indexOf('-')),
+    entry.slice(entry.indexOf('-') + 1),
+  ])
+}
+
+function listOf(text: string): string[] {
+  return text
+    .split(';')
+    .map((entry) => entry.trim())
+    .filter((entry) => entry !== '')
+}
+
+function bad(message: string): MqError {
+  return new MqError('badSetting', message)
+}
