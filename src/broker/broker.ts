@@ -408,6 +408,7 @@ export class Broker {
   deleteGroup(group: string, isOffsetsToo: boolean): void {
     this.groups.delete(group)
     if (isOffsetsToo) this.offsets.deleteGroup(group)
+    else this.offsets.outdateGroup(group)
   }
 
   /**

@@ -78,6 +78,19 @@ describe('TableCopies', () => {
     await again.close()
   })
 
+  it('does not create a deleted group again for its commits at a slave, and keeps its own offsets', async () => {
+    const master = BrokerFixture.open()
+    const { groups, offsets, tableCopies } = master.broker
+    master.topic('orders', 1)
+    for (let i = 0; i < 5; i++) await master.send({ topic: 'orders', queueId: 0 })
+    groups.forUse('g')
+    offsets.of('g', 'orders').commit(0, 1)
+    master.broker.deleteGroup('g', false)
+    tableCopies.takeCommits([{ group: 'g', topic: 'orders', queueId: 0, offset: 4, resetCount: 0 }])
+    assert.deepEqual([groups.get('g'), offsets.find('g', 'orders')?.get(0)], [undefined, 1])
+    await master.close()
+  })
+
   it('takes over offsets of a slave unless they are older, beyond the end of the queue or before a reset', async () => {
     const master = BrokerFixture.open()
     master.topic('orders', 4)

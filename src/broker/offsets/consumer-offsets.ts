@@ -189,6 +189,11 @@ export class ConsumerOffsets implements MetadataTable {
 
   deleteGroup(group: string): void {
     for (const offsets of [...this.#offsets.values()]) if (offsets.group === group) this.#delete(offsets)
+    this.outdateGroup(group)
+  }
+
+  /** Drops what a group has committed at slaves until now, which would create it again. */
+  outdateGroup(group: string): void {
     this.#countDeletion(keyOf('', group))
   }
 
