@@ -16,6 +16,11 @@ export class Turn {
     this.#clock = clock
   }
 
+  /** Whether work waits for its step. */
+  get hasWork(): boolean {
+    return this.#work.length > 0
+  }
+
   /** Runs `callback` once in this turn, before anything is sent. */
   addWork(callback: () => void): void {
     this.#work.push(callback)

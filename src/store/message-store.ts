@@ -28,6 +28,7 @@ import { adoptQueueFileSize } from './consume-queue/queue-file-size.ts'
 import { TagsCode } from './consume-queue/tags-code.ts'
 import { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import { LogCopier } from './copy/log-copier.ts'
+import { LogFollower } from './copy/log-follower.ts'
 import { BlockCache } from './files/block-cache.ts'
 import { FileFolders } from './files/file-folders.ts'
 import { FileSequence } from './files/file-sequence.ts'
@@ -188,6 +189,7 @@ export class MessageStore {
         // earlier written data may be lost too, and the next datasync may be long in coming
         if (this.log.isSuspect) this.#checkpointer.mark.set(this.log.durableEnd)
         this.#watch.writeFailed(error)
+        this.copyRule?.failed?.(error)
       },
     })
     this.#watch = new DiskWatch({
@@ -247,7 +249,7 @@ export class MessageStore {
     logger.info(summary, 'store opened')
     this.#durability = this.#makeDurability()
     this.storedEnd = this.confirmedEnd
-    this.#pipeline.open(this.#durability, this.copyRule?.waits ?? false)
+    this.#pipeline.open(this.#durability, this.copyRule)
     const aheadMs = this.time.reportedAheadMs
     if (aheadMs !== undefined) logger.warn({ aheadMs }, AHEAD_TEXT)
     this.#checkpointer.start()
@@ -267,7 +269,7 @@ export class MessageStore {
 
   /** Why messages are rejected now; undefined while they are accepted. */
   get refusal(): string | undefined {
-    return this.#pipeline.refusal
+    return this.#pipeline.refusal ?? this.#pipeline.groupRefusal
   }
 
   /** See `CheckpointWriter.failure`. */
@@ -325,6 +327,19 @@ export class MessageStore {
       isDeleted: (record) => this.deletions.isDeleted(record),
       onDamaged: ({ bytes, physicalOffset, queueId, queueOffset, reason, topic }) =>
         damaged.note({ topic, queueId, queueOffset, physicalOffset, bytes, reason }),
+    })
+  }
+
+  /** Lets a Raft group decide about the end of the log. */
+  followLog(): LogFollower {
+    const { log, time } = this
+    return new LogFollower({
+      log,
+      time,
+      pipeline: this.#pipeline,
+      redispatch: this.#redispatch,
+      intake: this.#intake,
+      mark: this.#checkpointer.mark,
     })
   }
 
@@ -675,6 +690,7 @@ export class MessageStore {
       cutDir: `${rootDir}/ternmq/cut`,
       isRebuild: this.settings.isRebuild ?? false,
       endsAt,
+      committedEnd: this.settings.committedEnd,
       misplaced: this.settings.misplaced ?? NONE_MISPLACED,
       settle: (places) => settleDamage(disk, rootDir, places),
       confirm: (end, last) => {
@@ -710,7 +726,10 @@ export class MessageStore {
     const events: DurabilityEvents = {
       confirmed: (position) => this.#stored(position),
       late: (position) => this.#pipeline.answerUnconfirmed(position, 'flushTimeout'),
-      failed: (error) => this.#intake.diskFailed(error, () => this.#durability?.written(this.log.writtenEnd)),
+      failed: (error) => {
+        this.#intake.diskFailed(error, () => this.#durability?.written(this.log.writtenEnd))
+        this.copyRule?.failed?.(error)
+      },
     }
     if (flushDiskType === 'SYNC_FLUSH')
       return new DiskDurability({ log: this.log, clock, timeoutMs: syncFlushTimeoutMs, events })

@@ -58,6 +58,11 @@ export interface StoreSettings {
    * before.
    */
   readonly endsAt?: number
+  /**
+   * Log offset up to which a Raft group has committed the log. A start reads no further, unless a
+   * checkpoint has. What follows stays in the files, for `LogFollower.adopt`.
+   */
+  readonly committedEnd?: number | undefined
   /** Shape of the key index; undefined for none. */
   readonly index: IndexShape | undefined
   /** Setting messageDelayLevel. */

@@ -51,6 +51,13 @@ export function crc32Of(source: Buffer, at = 0, end: number = source.length): nu
   return ~crc >>> 0
 }
 
+/** CRC-32 of the bytes of several buffers. */
+export function crc32OfAll(parts: readonly Buffer[]): number {
+  let crc = 0
+  for (const part of parts) if (part.length > 0) crc = crc32OfZlib(part, crc)
+  return crc
+}
+
 /**
  * Copies `[from, end)` of one buffer to `at` in another, which must have enough space, and
  * calculates the CRC-32 at the same time.

@@ -56,6 +56,11 @@ export class FrameReader {
     return this.#restBytes
   }
 
+  /** The whole present frame. Valid as long as the chunk. */
+  get frame(): Buffer {
+    return this.buffer.subarray(this.headerAt - FRAME_PREFIX_BYTES, this.bodyEnd)
+  }
+
   /**
    * Sets the next chunk of the stream. Before that, `next()` must have returned false for the
    * previous chunk, or `hold` must have been called.

@@ -7,7 +7,7 @@ import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { CopiedEntry } from '../recovery/redispatch.ts'
-import type { Durability } from './durability.ts'
+import type { CopyRule, Durability } from './durability.ts'
 import type { MessageDraft } from './message-draft.ts'
 import { type AppendOutcome, type AppendWaiter, PendingAppends } from './pending-appends.ts'
 import type { StoreClock } from './store-clock.ts'
@@ -32,6 +32,8 @@ export class AppendPipeline {
    * append: a record of this machine would end up where the other log has its next one.
    */
   isCopy = false
+  /** Why the other members of a Raft group cannot store messages; undefined while they can. */
+  groupRefusal: string | undefined
   /** Whether rolling back the log after a failed write has failed. Only a restart recovers it. */
   isBroken = false
   /** End of the messages that are dispatched and may be read. */
@@ -58,6 +60,8 @@ export class AppendPipeline {
   #durability: Durability | undefined
   /** Whether messages with the property WAIT=false are answered as soon as they are written. */
   #mayAnswerWritten = false
+  /** Whether messages that are not confirmed can still be removed, so that nobody may rely on them. */
+  #isRevocable = false
   #isScheduled = false
   /** Records that begin below this offset belong to a batch that was accepted as a whole. */
   #reservedEnd = 0
@@ -97,13 +101,11 @@ export class AppendPipeline {
     this.#onWriteFailed = parts.onWriteFailed
   }
 
-  /**
-   * Begins at the end found by recovery.
-   * @param waitsForCopies whether other machines must have messages before they are confirmed
-   */
-  open(durability: Durability, waitsForCopies: boolean): void {
+  /** Begins at the end found by recovery. */
+  open(durability: Durability, copyRule: CopyRule | undefined): void {
     this.#durability = durability
-    this.#mayAnswerWritten = durability.mayAnswerWritten || waitsForCopies
+    this.#isRevocable = copyRule?.isRevocable === true
+    this.#mayAnswerWritten = !this.#isRevocable && (durability.mayAnswerWritten || copyRule?.waits === true)
     this.#time.open(this.confirmedMs)
     this.#answeredEnd = this.confirmedEnd
   }
@@ -161,16 +163,24 @@ export class AppendPipeline {
    * @param entry what it adds to its queue, if any, and to the index
    * @throws MqError notWritable, busy
    */
-  appendCopy(record: RecordScan, { keys, queue, tagsCode }: CopiedEntry): void {
+  appendCopy(record: RecordScan, entry: CopiedEntry): void {
     this.#checkWritable()
     if (!this.#isScheduled) this.#beginTurn()
     this.#appendBytes(record.buffer, record.at, record.at + record.bytes)
+    this.addCopy(record, entry, this.#log.end)
+  }
+
+  /**
+   * Adds a record of another machine's log that this log has already. `confirm` dispatches it.
+   * @param end log offset after the record
+   */
+  addCopy(record: RecordScan, { keys, queue, tagsCode }: CopiedEntry, end: number): void {
     this.copied.count++
     this.copied.bytes += record.bytes
     const pending = this.#pending
     pending.reserve(keys.count)
     const index = pending.tail++
-    pending.ends[index] = this.#log.end
+    pending.ends[index] = end
     pending.bytes[index] = record.bytes
     pending.queues[index] = queue
     pending.queueIds[index] = record.queueId
@@ -267,11 +277,20 @@ export class AppendPipeline {
    * have not confirmed them. The messages are still dispatched later.
    */
   answerUnconfirmed(position: number, outcome: 'flushTimeout' | 'replicaTimeout'): void {
+    if (this.#isRevocable) return
     const pending = this.#pending
     for (let index = pending.head; index < pending.tail; index++) {
       if ((pending.ends[index] as number) > position) return
       this.#answer(index, outcome)
     }
+  }
+
+  /**
+   * Forgets the messages that are not confirmed, as a crash would: nobody learns their results. The
+   * caller must have set `refusal` before.
+   */
+  dropUnconfirmed(): void {
+    while (this.#pending.count > 0) this.#pending.shift()
   }
 
   /**
@@ -320,6 +339,7 @@ export class AppendPipeline {
   #checkAccepting(): void {
     if (this.isCopy)
       throw new MqError('notMaster', 'this broker is a slave: only its master accepts messages')
+    if (this.groupRefusal !== undefined) throw new MqError('notWritable', this.groupRefusal)
     this.#checkWritable()
   }
 

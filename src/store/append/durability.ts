@@ -32,6 +32,13 @@ export interface CopyRule {
   readonly waits: boolean
   /** Called when everything before `position` is as durable here as the flush mode requires. */
   stored(position: number): void
+  /**
+   * Whether messages can be removed until they are confirmed, as in a Raft group. Then no producer gets
+   * a result before that, also not after a timeout.
+   */
+  readonly isRevocable?: boolean
+  /** Called when a write or a datasync of the log has failed. */
+  failed?(error: unknown): void
 }
 
 /** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory. */

@@ -36,6 +36,8 @@ export class CommitLog {
   isSuspect = false
   #chunk: TailChunk | undefined
   #isWriting = false
+  /** Lowest offset at which the log was cut during the datasync under way. */
+  #cutEnd = Number.POSITIVE_INFINITY
   /** The datasync under way. */
   #syncing: Promise<void> | undefined
 
@@ -215,6 +217,20 @@ export class CommitLog {
   }
 
   /**
+   * Durably removes the bytes from an offset on, also written ones. No write may be under way.
+   * @throws the disk's error
+   */
+  cutAt(end: number): void {
+    this.writeSync()
+    this.writtenEnd = end
+    this.durableEnd = Math.min(this.durableEnd, end)
+    this.#cutEnd = Math.min(this.#cutEnd, end)
+    this.rollBack()
+    this.files.syncNames()
+    this.#checkNotSuspect()
+  }
+
+  /**
    * Makes all written bytes durable. Calls run one after the other, so that a failure of one is not
    * reported as a success by another.
    * @returns the offset up to which the log is durable
@@ -243,9 +259,11 @@ export class CommitLog {
 
   async #sync(): Promise<number> {
     this.#checkNotSuspect()
-    const end = this.writtenEnd
+    const { writtenEnd } = this
+    this.#cutEnd = Number.POSITIVE_INFINITY
     try {
-      for (const start of this.#filesBetween(this.durableEnd, end)) await this.files.datasync(start)
+      for (const start of this.#filesBetween(this.durableEnd, writtenEnd))
+        if (start < this.#cutEnd) await this.files.datasync(start)
       this.files.syncNames()
     } catch (error) {
       this.isSuspect = true
@@ -254,6 +272,7 @@ export class CommitLog {
     // the kernel reports each failure once: `rollBack` may have received one that belongs to this
     // call
     this.#checkNotSuspect()
+    const end = Math.min(writtenEnd, this.#cutEnd)
     if (end > this.durableEnd) this.durableEnd = end
     this.tail.saved(this.durableEnd)
     return end

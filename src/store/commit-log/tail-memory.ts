@@ -103,7 +103,8 @@ export class TailMemory {
       this.#bytes -= newest.buffer.length
       newest = this.newest
     }
-    if (newest) newest.used = Math.min(newest.used, Math.max(0, offset - newest.base))
+    if (newest && newest.base > offset) this.clear()
+    else if (newest) newest.used = Math.min(newest.used, Math.max(0, offset - newest.base))
   }
 
   clear(): void {

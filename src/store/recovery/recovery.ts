@@ -67,6 +67,8 @@ export interface RecoveryParts {
   readonly isRebuild: boolean
   /** See `StoreSettings.endsAt`. */
   readonly endsAt: number | undefined
+  /** See `StoreSettings.committedEnd`. */
+  readonly committedEnd?: number | undefined
   /** Offsets of records that claim the place of another one. */
   readonly misplaced: ReadonlySet<number>
   /** Called by a rebuild with all damaged parts of the log. */
@@ -90,6 +92,8 @@ export interface RecoveryParts {
 interface Scan {
   readonly from: number
   readonly walk: LogWalk
+  /** Whether the walk has ended at the end of the committed part. */
+  readonly isAtLimit: boolean
   readonly redo: Redispatch
   readonly gaps: readonly LogGap[]
   /** Number of gaps that are whole records with a wrong place. */
@@ -114,18 +118,19 @@ export function recover(parts: RecoveryParts): RecoveryReport {
   else parts.copy.remove()
   if (parts.endsAt !== undefined) cutAt(parts, parts.endsAt)
   index?.open(positions?.index, !wasCleanStop)
-  let scan = parts.areQueuesMissing || parts.isRebuild ? undefined : dispatchFrom(parts, from)
+  const limit = limitOf(parts, from)
+  let scan = parts.areQueuesMissing || parts.isRebuild ? undefined : dispatchFrom(parts, from, limit)
   const wereQueuesRebuilt = scan === undefined
   if (!scan) {
     // queues keep the entries that match the log: it no longer has the offsets of expired messages
     parts.onQueuesLost()
-    scan = dispatchFrom(parts, log.files.firstOffset) as Scan
+    scan = dispatchFrom(parts, log.files.firstOffset, limit) as Scan
   }
   const { walk, redo, gaps } = scan
   if (!wasCleanStop && positions) checkDevice({ ...parts, files: log.files }, from, walk.end)
   for (const gap of gaps) setAside(parts, gap)
   if (parts.isRebuild) parts.settle(gaps)
-  const cut = endLog(parts, walk)
+  const cut = endLog(parts, scan)
   const storeMs = Math.max(redo.lastStoreMs, positions?.lastStoreTimestampMs ?? 0)
   const recordAt = redo.lastRecordAt >= 0 ? redo.lastRecordAt : (positions?.lastRecordAt ?? -1)
   parts.confirm(walk.end, { storeMs, recordAt })
@@ -154,6 +159,11 @@ function cutAt({ copy, log: { files } }: RecoveryParts, end: number): void {
   copy.remove()
 }
 
+/** Offset after which nothing is read. A checkpoint has only committed records. */
+function limitOf({ committedEnd = Number.POSITIVE_INFINITY }: RecoveryParts, from: number): number {
+  return Math.max(committedEnd, from)
+}
+
 /** Offset of the first record that may be missing in a queue or the index. */
 function firstOffset(parts: RecoveryParts): number {
   const { files } = parts.log
@@ -166,10 +176,10 @@ function firstOffset(parts: RecoveryParts): number {
 }
 
 /**
- * Dispatches all records from `from` to the end of the log again.
+ * Dispatches all records from `from` to the end of the log, or to `limit`, again.
  * @returns undefined when a queue lacks entries of earlier records
  */
-function dispatchFrom(parts: RecoveryParts, from: number): Scan | undefined {
+function dispatchFrom(parts: RecoveryParts, from: number, limit: number): Scan | undefined {
   const { log, index, deletedTopics, misplaced } = parts
   const redo = new Redispatch(parts)
   if (index) indexUpTo(parts, index, from)
@@ -192,7 +202,7 @@ function dispatchFrom(parts: RecoveryParts, from: number): Scan | undefined {
   const walk = new LogWalk(log.files, from, rule)
   let strays: readonly LogGap[]
   try {
-    while (walk.next()) {
+    while (walk.end < limit && walk.next() && walk.record.physicalOffset < limit) {
       redo.queue(walk.record, rules)
       if (index && walk.record.physicalOffset >= indexedEnd) indexRecord(index, redo, walk.record)
     }
@@ -202,7 +212,9 @@ function dispatchFrom(parts: RecoveryParts, from: number): Scan | undefined {
     parts.logger.warn({ reason: error.message }, 'queues lack entries; rebuilding them from the whole log')
     return undefined
   }
-  return { from, walk, redo, gaps: [...gaps, ...strays], strayCount: strays.length }
+  walk.end = Math.min(walk.end, limit)
+  const isAtLimit = walk.end === limit
+  return { from, walk, isAtLimit, redo, gaps: [...gaps, ...strays], strayCount: strays.length }
 }
 
 /** Copies a damaged part of the log. The original stays in place until its file expires. */
@@ -212,13 +224,14 @@ function setAside(parts: RecoveryParts, { from, end, reason }: LogGap): void {
 }
 
 /** Ends the log where the walk ended. */
-function endLog(parts: RecoveryParts, walk: LogWalk): CutReport | undefined {
+function endLog(parts: RecoveryParts, { isAtLimit, walk }: Scan): CutReport | undefined {
   const { log, queues, logger } = parts
   const { files } = log
   const { end } = walk
   // after a clean stop there are only zeros after the end, which need not be read
   const isSure = parts.wasCleanStop && !walk.isBad
-  const cut = isSure ? undefined : copyTail({ ...parts, files, dir: parts.cutDir }, end, walk.reason)
+  const cut =
+    isSure || isAtLimit ? undefined : copyTail({ ...parts, files, dir: parts.cutDir }, end, walk.reason)
   if (cut) {
     logger.error(
       cut,
