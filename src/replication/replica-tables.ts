@@ -6,10 +6,14 @@ export interface ReplicaTables {
   contents(): Iterable<readonly [string, Buffer]>
   /**
    * Calls `onLines` with the changes of each turn, one per line, and `onTable` with the whole
-   * content of tables whose changes are not lines.
+   * content of tables whose changes are not lines. `isBorder`: the lines must be applied before the
+   * messages that follow them, because they delete a topic.
    * @returns stops it
    */
-  follow(onLines: (lines: string) => void, onTable: (name: string, content: Buffer) => void): () => void
+  follow(
+    onLines: (lines: string, isBorder: boolean) => void,
+    onTable: (name: string, content: Buffer) => void,
+  ): () => void
   /**
    * Replaces a table with that of the master.
    * @param logEnd end of the master's log before the content was requested. Only for a master that

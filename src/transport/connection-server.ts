@@ -69,7 +69,7 @@ export class ConnectionServer<Served extends PeerConnection> {
    * @throws MqError portTaken
    */
   async listen(at: Endpoint): Promise<Endpoint> {
-    const listener = await this.#options.net.listen(at, (connection) => this.#accept(connection))
+    const listener = await this.#options.net.listen(at, (connection) => this.accept(connection))
     this.#listeners.push(listener)
     this.#sweepTimer ??= this.#options.clock.after(SWEEP_INTERVAL_MS, this.#sweep)
     return listener.endpoint
@@ -97,7 +97,8 @@ export class ConnectionServer<Served extends PeerConnection> {
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()))
   }
 
-  #accept(connection: Connection): void {
+  /** Serves a connection. It may have arrived at another port. */
+  accept(connection: Connection): void {
     const { host } = connection.remote
     const refusal = this.#budget.admit(host)
     if (refusal !== undefined) {

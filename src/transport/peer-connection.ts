@@ -135,6 +135,11 @@ export abstract class PeerConnection implements WaitingPeer {
     return this.restBytes > 0 ? this.#requestBeganMs : undefined
   }
 
+  /** Number of requests whose responses are sent later, without long polls. */
+  protected get inFlightCount(): number {
+    return this.#inFlight
+  }
+
   /** Called for a request whose response is sent later. */
   began(): void {
     this.#inFlight++

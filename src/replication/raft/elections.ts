@@ -1,0 +1,84 @@
+import type { Logger } from '../../base/host.ts'
+import type { LogPosition } from './engine/engine.ts'
+import type { Peer } from './links/peer.ts'
+import { isBefore, laterOf } from './log/entry.ts'
+import type { RaftLog } from './log/raft-log.ts'
+import { type Roster, votersOf } from './log/roster.ts'
+import { ticksOf } from './timing.ts'
+
+/** When the leader is known to be gone, the engine gets this many ticks for each one, for a while. */
+const HURRY_FACTOR = 3
+const HURRY_TICKS = ticksOf(1000)
+
+/** A member that is not fit leaves the leadership to the others for this long. */
+const UNFIT_TICKS = ticksOf(3000)
+
+interface Parts {
+  readonly log: RaftLog
+  readonly logger: Logger
+  readonly roster: () => Roster
+  readonly peers: () => readonly Peer[]
+  readonly isFit: () => boolean
+}
+
+/**
+ * Adds rules to the elections of the engine. Raft assumes that a member keeps each entry that it has
+ * confirmed. One that may not have uses a floor instead of its own log (`NodeState.floor`).
+ */
+export class Elections {
+  readonly #parts: Parts
+  #leaderlessTicks = 0
+  #hurryTicks = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Whether this member may ask for votes. */
+  get mayStand(): boolean {
+    const { isFit, log } = this.#parts
+    return this.mayVoteFor(log.last) && (isFit() || this.#leaderlessTicks > UNFIT_TICKS)
+  }
+
+  /** @param last the last entry of the candidate */
+  mayVoteFor(last: LogPosition): boolean {
+    const { floor, isInDoubt } = this.#parts.log.state
+    return !isInDoubt && !isBefore(last, floor)
+  }
+
+  /** Called when the leader has closed its connection, or has said that it leads no more. */
+  leaderGone(): void {
+    if (this.#hurryTicks === 0) this.#hurryTicks = HURRY_TICKS
+  }
+
+  /** Called when a leader is known again. */
+  leaderFound(): void {
+    this.#hurryTicks = 0
+  }
+
+  /** @returns the number of ticks for the engine */
+  tick(hasLeader: boolean): number {
+    this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
+    if (this.#parts.log.state.isInDoubt) this.#findFloor()
+    if (this.#hurryTicks === 0) return 1
+    this.#hurryTicks--
+    return HURRY_FACTOR
+  }
+
+  /** A leader has all committed entries. Without one, each is in the log of some other voter. */
+  #findFloor(): void {
+    const { log, logger, peers, roster } = this.#parts
+    const { state } = log
+    const reports = peers().flatMap(({ report }) => report ?? [])
+    const leaders = reports.filter(({ isLeader, term }) => isLeader && term >= state.term)
+    const hasAll = votersOf(roster()).every(
+      (node) => node === state.node || reports.some((each) => each.node === node),
+    )
+    if (leaders.length === 0 && !hasAll) return
+    const floor = (leaders.length > 0 ? leaders : reports)
+      .map(({ last }) => last)
+      .reduce(laterOf, state.floor)
+    log.change({ floor, isInDoubt: false })
+    logger.info({ ...floor }, 'this member knows how much it may have lost, and votes again')
+  }
+}

@@ -1,0 +1,59 @@
+import type { MemberReport } from './links/member-report.ts'
+
+/** What counts of a member while a group begins. */
+export type Candidate = Pick<
+  MemberReport,
+  'standing' | 'peers' | 'hasTables' | 'logEnd' | 'isLeader' | 'groupId'
+>
+
+/** What a member whose store belongs to no group does next. */
+export type FirstStep =
+  | { readonly kind: 'found' }
+  | { readonly kind: 'join'; readonly groupId: string }
+  | { readonly kind: 'wait'; readonly problem: string }
+
+/**
+ * Decides whether a member begins a group. All members must run for that: with only a majority, two empty
+ * stores could begin a second group while the member with the messages is down.
+ * @param others the running members, by name
+ */
+export function firstStep(name: string, self: Candidate, others: ReadonlyMap<string, Candidate>): FirstStep {
+  const leader = [...others.values()].find(({ isLeader }) => isLeader)
+  const isBegun = [...others.values()].some(({ standing }) => standing !== 'new')
+  if (isBegun && self.logEnd > 0)
+    return wait(
+      'its store has messages, but the group exists already. Only the first member can bring messages: start this one with an empty folder',
+    )
+  if (leader) return { kind: 'join', groupId: leader.groupId }
+  if (isBegun)
+    return wait('its store is empty, and the group has no leader that it could copy. Start the other members')
+  const missing = self.peers.filter((each) => each !== name && !others.has(each))
+  if (missing.length > 0)
+    return wait(
+      `a new group begins when all its members run. Start ${missing.join(' and ')}, or correct dLegerPeers`,
+    )
+  const all = [[name, self] as const, ...others]
+  const other = all.find(([, { peers }]) => peers.join() !== self.peers.join())
+  if (other)
+    return wait(
+      `a new group needs the same members in each dLegerPeers, but ${other[0]} has ${other[1].peers.join(', ')}. Correct that`,
+    )
+  const filled = all
+    .filter(([, { logEnd }]) => logEnd > 0)
+    .map(([each]) => each)
+    .sort()
+  if (filled.length > 1)
+    return wait(
+      `the stores of ${filled.join(' and ')} have messages, but only one can begin a group. Start the others with empty folders`,
+    )
+  const withTables = all
+    .filter(([, { hasTables }]) => hasTables)
+    .map(([each]) => each)
+    .sort()
+  const founder = filled[0] ?? withTables[0] ?? self.peers[0]
+  return founder === name ? { kind: 'found' } : wait(`${founder} is about to begin the group`)
+}
+
+function wait(problem: string): FirstStep {
+  return { kind: 'wait', problem }
+}

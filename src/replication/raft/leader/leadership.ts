@@ -1,0 +1,143 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Logger } from '../../../base/host.ts'
+import type { Engine } from '../engine/engine.ts'
+import type { Peer } from '../links/peer.ts'
+import type { RaftLog } from '../log/raft-log.ts'
+import { encodeRoster, majorityOf, type Roster, votersOf } from '../log/roster.ts'
+import { ticksOf } from '../timing.ts'
+import { nextChange, type Present, type RosterChange, removal } from './membership.ts'
+
+/** A member has caught up if it has the entries that the leader had this long ago. */
+const CAUGHT_UP_TICKS = ticksOf(250)
+
+/** A snapshot is sent again if its receiver does not copy its messages for this long. */
+const SNAPSHOT_TICKS_MAX = ticksOf(2000)
+
+interface Parts {
+  readonly engine: Engine
+  readonly log: RaftLog
+  readonly logger: Logger
+  /** `host:port` of this member for the others. */
+  readonly address: string
+  readonly roster: () => Roster
+  /** The running members of this group that this one is connected to. */
+  readonly peers: () => readonly Peer[]
+}
+
+/** What a leader does for the other members, from its election to its end. */
+export class Leadership {
+  readonly #parts: Parts
+  /** Index of the last entry at each of the last ticks, oldest first. */
+  readonly #lasts: number[] = []
+  /** Ticks for which nodes have not used the snapshot that was sent to them. */
+  readonly #snapshotTicks = new Map<number, number>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  tick(): void {
+    const { address, log, peers, roster } = this.#parts
+    this.#lasts.push(log.last.index)
+    if (this.#lasts.length > CAUGHT_UP_TICKS) this.#lasts.shift()
+    for (const peer of peers()) this.#watchSnapshot(peer)
+    const present: Present[] = [
+      { name: log.state.name, address, report: { node: log.state.node, last: log.last } },
+      ...peers().flatMap(({ address, name, report }) => (report ? [{ name, address, report }] : [])),
+    ]
+    const change = nextChange(roster(), present, (node) => this.hasCaughtUp(node))
+    if (change) this.#propose(change)
+  }
+
+  /** Called for each report of a running member, before its next message. */
+  reported({ report }: Peer): void {
+    const { engine } = this.#parts
+    if (report && report.last.index < (engine.progressOf(report.node)?.matched ?? 0) && !report.isCopying)
+      engine.resetProgress(report.node)
+  }
+
+  /** End of the commit log that a node has confirmed; undefined if that is not known. */
+  logEndOf(node: number): number | undefined {
+    const { engine, log } = this.#parts
+    return log.endAt(engine.progressOf(node)?.matched ?? -1)?.logEnd
+  }
+
+  hasCaughtUp(node: number): boolean {
+    const { engine, log } = this.#parts
+    return (engine.progressOf(node)?.matched ?? 0) >= (this.#lasts[0] ?? log.last.index)
+  }
+
+  /** The other voters that could take over at once, the most complete first. */
+  get successors(): Peer[] {
+    const voters = votersOf(this.#parts.roster())
+    const matchedOf = ({ report }: Peer): number =>
+      this.#parts.engine.progressOf(report?.node ?? 0)?.matched ?? 0
+    return this.#parts
+      .peers()
+      .filter(
+        ({ isHeard, report }) =>
+          isHeard && report?.isFit && voters.includes(report.node) && this.hasCaughtUp(report.node),
+      )
+      .sort((one, other) => matchedOf(other) - matchedOf(one))
+  }
+
+  /** Why a majority cannot store new messages; undefined if it can. */
+  get refusal(): string | undefined {
+    const voters = votersOf(this.#parts.roster())
+    const others = this.#parts.peers().filter(({ report }) => report && voters.includes(report.node))
+    const full = others.filter(({ report }) => report?.isFull)
+    if (full.length === 0 || 1 + others.length - full.length >= majorityOf(voters.length)) return undefined
+    return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed`
+  }
+
+  /** @throws MqError refused, busy */
+  remove(name: string): void {
+    const { log, peers } = this.#parts
+    const roster = this.#parts.roster()
+    const seats = roster.seats.filter((each) => each.name === name)
+    const [seat] = seats
+    if (!seat) throw new MqError('refused', `the group has no member ${name}, only ${namesOf(roster)}`)
+    if (seat.node === log.state.node)
+      throw new MqError(
+        'refused',
+        `${name} is the leader. Let another member take over first: ternmq broker promote <address>`,
+      )
+    if (seats.length > 1)
+      throw new MqError(
+        'busy',
+        `a new store of ${name} is copying the messages. Remove ${name} when that is done`,
+      )
+    const change = removal(roster, seat)
+    const voters = votersOf(change.roster)
+    const running = 1 + peers().filter(({ report }) => report && voters.includes(report.node)).length
+    if (running < majorityOf(voters.length))
+      throw new MqError(
+        'refused',
+        `without ${name}, only ${running} of ${voters.length} voters would run. Start or remove the members that are down first`,
+      )
+    if (!this.#propose(change))
+      throw new MqError('busy', 'another change of the members is under way. Try again')
+  }
+
+  #propose({ change, roster, text }: RosterChange): boolean {
+    const { engine, log, logger } = this.#parts
+    // the roster must be that of the whole log
+    const isSettled = log.endAt(log.applied)?.term === log.state.term
+    if (!isSettled || !engine.proposeChange(change, encodeRoster(roster))) return false
+    logger.info({ members: namesOf(roster) }, text)
+    return true
+  }
+
+  #watchSnapshot({ report }: Peer): void {
+    if (!report) return
+    const { engine } = this.#parts
+    const isUnused = engine.progressOf(report.node)?.awaitsSnapshot === true && !report.isCopying
+    const ticks = isUnused ? (this.#snapshotTicks.get(report.node) ?? 0) + 1 : 0
+    this.#snapshotTicks.set(report.node, ticks % SNAPSHOT_TICKS_MAX)
+    if (ticks === SNAPSHOT_TICKS_MAX) engine.snapshotFailed(report.node)
+  }
+}
+
+function namesOf({ seats }: Roster): string {
+  return [...new Set(seats.map(({ name }) => name))].sort().join(', ')
+}

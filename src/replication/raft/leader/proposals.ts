@@ -1,0 +1,86 @@
+import { crc32OfAll } from '../../../protocol/bytes/crc32.ts'
+import type { CommitLog } from '../../../store/commit-log/commit-log.ts'
+import type { LogFollower } from '../../../store/copy/log-follower.ts'
+import { encodeEntry, type TableChange } from '../log/entry.ts'
+import type { RaftLog } from '../log/raft-log.ts'
+
+/** A future entry. */
+interface Proposal {
+  readonly changes: readonly TableChange[]
+  /** It has all messages before this offset. */
+  readonly logEnd: number
+  readonly waiters: readonly (() => void)[]
+}
+
+interface Parts {
+  readonly log: RaftLog
+  readonly commitLog: CommitLog
+  readonly follower: LogFollower
+  /** Adds an entry to `log`. Returns false if the engine takes none now. */
+  readonly propose: (data: Buffer) => boolean
+}
+
+/**
+ * Turns what the broker of a leader does into entries: one for the messages and changes of a turn, so that
+ * the group commits them together or not at all.
+ */
+export class Proposals {
+  readonly #parts: Parts
+  #changes: TableChange[] = []
+  #waiters: (() => void)[] = []
+  /** They wait until their messages are written, or the engine takes them. */
+  readonly #waiting: Proposal[] = []
+  readonly #proposed: { readonly index: number; readonly waiters: readonly (() => void)[] }[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** @param isBorder whether later messages must be in a later entry */
+  add(change: TableChange, isBorder: boolean): void {
+    this.#changes.push(change)
+    if (isBorder) this.#close()
+  }
+
+  /**
+   * Calls back when all that the broker has done until the end of this turn is committed. That takes a new
+   * entry, which also proves that this member was still the leader.
+   */
+  whenCommitted(waiter: () => void): void {
+    this.#waiters.push(waiter)
+  }
+
+  /** Called at the end of a turn. */
+  flush(): void {
+    const { commitLog, log } = this.#parts
+    this.#close()
+    for (let next = this.#waiting[0]; next; next = this.#waiting[0]) {
+      if (next.logEnd > commitLog.writtenEnd || !this.#propose(next)) return
+      this.#waiting.shift()
+    }
+    if (commitLog.writtenEnd > log.last.logEnd)
+      this.#propose({ changes: [], logEnd: commitLog.writtenEnd, waiters: [] })
+  }
+
+  applied(index: number): void {
+    while (this.#proposed[0]?.index === index)
+      for (const waiter of this.#proposed.shift()?.waiters ?? []) waiter()
+  }
+
+  #close(): void {
+    if (this.#changes.length === 0 && this.#waiters.length === 0) return
+    this.#waiting.push({ changes: this.#changes, logEnd: this.#parts.commitLog.end, waiters: this.#waiters })
+    this.#changes = []
+    this.#waiters = []
+  }
+
+  #propose({ changes, logEnd, waiters }: Proposal): boolean {
+    const { follower, log, propose } = this.#parts
+    const { index, logEnd: from } = log.last
+    const crc = crc32OfAll(follower.read(from, logEnd))
+    if (waiters.length > 0) this.#proposed.push({ index: index + 1, waiters })
+    if (propose(encodeEntry({ from, end: logEnd, crc }, changes))) return true
+    if (waiters.length > 0) this.#proposed.pop()
+    return false
+  }
+}

@@ -1,0 +1,152 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Connection, Endpoint, Random } from '../../../base/host.ts'
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
+import { FrameKind, type FrameLink } from './frame-link.ts'
+
+/** Who a member is. */
+export interface Identity {
+  /** dLegerSelfId */
+  readonly name: string
+  /** `host:port` for the other members. */
+  readonly address: string
+  /** Random for each process, to tell a restart from a second member of this name. */
+  readonly instance: string
+  /** Settings that all members must have in common, by name. */
+  readonly shared: Readonly<Record<string, string>>
+}
+
+/** A client whose requests a member passes on, and the address that it has connected to. */
+export interface ClientEnds {
+  readonly remote: Endpoint
+  readonly local: Endpoint
+}
+
+export interface GreetingParts {
+  readonly self: Identity
+  readonly random: Random
+  /** haSecret */
+  readonly secret: string
+  /** Whether the other side is known without a secret. */
+  readonly isTrusted: (connection: Connection) => boolean
+}
+
+/**
+ * The start of a connection between members. Both prove that they know the secret before they say who they
+ * are:
+ *
+ *     HELLO nonce  >    < CHALLENGE nonce, proof    PROOF proof, identity  >    < ACCEPTED identity
+ *
+ * Either side can send REFUSED instead. `frame` throws MqError refused or badBody, to end the connection.
+ */
+export class Greeting {
+  readonly #parts: GreetingParts
+  readonly #link: FrameLink
+  readonly #nonce: string
+  /** The nonces of the caller and of the callee. */
+  #nonces: readonly string[] = []
+  #expected: number = FrameKind.HELLO
+  #client: ClientEnds | undefined
+  /** The other side, once it has proved that it belongs to the cluster. */
+  other: Identity | undefined
+
+  constructor(parts: GreetingParts, link: FrameLink) {
+    this.#parts = parts
+    this.#link = link
+    this.#nonce = parts.random.bytes(16).toString('hex')
+  }
+
+  /** The client for which the connection is; undefined if it is for the members themselves. */
+  get client(): ClientEnds | undefined {
+    return this.#client
+  }
+
+  /** Begins as the caller. */
+  call(client: ClientEnds | undefined): void {
+    this.#client = client
+    this.#expected = FrameKind.CHALLENGE
+    this.#link.sendJson(FrameKind.HELLO, { nonce: this.#nonce })
+  }
+
+  /**
+   * @param refusalOf why the other side cannot be a member now; undefined if it can
+   * @returns whether the greeting is complete
+   */
+  frame(kind: number, content: Buffer, refusalOf: (other: Identity) => string | undefined): boolean {
+    const fields = JsonFields.ofBody(content, 'greeting of a member')
+    if (kind === FrameKind.REFUSED) throw new MqError('refused', fields.text('reason').slice(0, 500))
+    if (kind !== this.#expected)
+      throw new MqError('badFrame', 'it does not speak as a member of a TernMQ group')
+    if (kind === FrameKind.HELLO) this.#challenge(fields.text('nonce'))
+    else if (kind === FrameKind.CHALLENGE) this.#prove(fields)
+    else {
+      if (kind === FrameKind.PROOF) this.#takeProof(fields)
+      this.other = readIdentity(fields.object('identity'), this.#parts.self)
+      const reason = differenceOf(this.#parts.self, this.other) ?? refusalOf(this.other)
+      if (reason !== undefined) this.#refuse(reason)
+      if (kind === FrameKind.PROOF) this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self })
+      return true
+    }
+    return false
+  }
+
+  #challenge(nonce: string): void {
+    this.#nonces = [nonce, this.#nonce]
+    this.#expected = FrameKind.PROOF
+    const proof = proofOf(this.#parts.secret, 'callee', this.#nonces)
+    this.#link.sendJson(FrameKind.CHALLENGE, { nonce: this.#nonce, proof })
+  }
+
+  #prove(fields: JsonFields): void {
+    const { secret, self } = this.#parts
+    this.#nonces = [this.#nonce, fields.text('nonce')]
+    this.#check('callee', fields.text('proof'))
+    this.#expected = FrameKind.ACCEPTED
+    const proof = proofOf(secret, 'caller', this.#nonces)
+    this.#link.sendJson(FrameKind.PROOF, { proof, identity: self, client: this.#client })
+  }
+
+  #takeProof(fields: JsonFields): void {
+    this.#check('caller', fields.text('proof'))
+    const client = fields.optionalObject('client')
+    this.#client = client && {
+      remote: readEndpoint(client.object('remote')),
+      local: readEndpoint(client.object('local')),
+    }
+  }
+
+  #check(side: 'caller' | 'callee', proof: string): void {
+    const { isTrusted, secret } = this.#parts
+    if (!isProof(proof, proofOf(secret, side, this.#nonces)))
+      this.#refuse('the two members have different values of haSecret: set the same one on all members')
+    if (secret === '' && !isTrusted(this.#link.connection)) this.#refuse(NOT_AUTHENTICATED)
+  }
+
+  #refuse(reason: string): never {
+    this.#link.sendJson(FrameKind.REFUSED, { reason })
+    this.#link.flush()
+    throw new MqError('refused', reason)
+  }
+}
+
+function differenceOf(self: Identity, other: Identity): string | undefined {
+  if (other.name === self.name)
+    return `the members at ${self.address} and ${other.address} are both ${self.name}: give each its own dLegerSelfId`
+  const [name, value] = Object.entries(self.shared).find(([each, own]) => other.shared[each] !== own) ?? []
+  if (name === undefined) return undefined
+  return `${name} is ${value} at ${self.name}, but ${other.shared[name]} at ${other.name}: set the same value on all members`
+}
+
+function readIdentity(fields: JsonFields, self: Identity): Identity {
+  const shared = fields.object('shared')
+  return {
+    name: fields.text('name'),
+    address: fields.text('address'),
+    instance: fields.text('instance'),
+    shared: Object.fromEntries(Object.keys(self.shared).map((name) => [name, shared.text(name, '')])),
+  }
+}
+
+function readEndpoint(fields: JsonFields): Endpoint {
+  return { host: fields.text('host'), port: fields.integer('port') }
+}

@@ -1,0 +1,91 @@
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import type { LogPosition } from '../engine/engine.ts'
+import { NO_POSITION } from '../log/entry.ts'
+import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
+
+/**
+ * `new`: its store belongs to no group. `paused`: its broker starts again, or cannot. `damaged`: it waits
+ * for a leader, to copy everything again.
+ */
+const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
+
+/** What each member tells the others, a few times per second and after each change of its role. */
+export interface MemberReport {
+  readonly standing: (typeof STANDINGS)[number]
+  /** `host:port` for clients. */
+  readonly address: string
+  readonly processId: number
+  /** What is wrong with it, and what to do. Empty if nothing is. */
+  readonly problem: string
+  /** The names in its dLegerPeers. */
+  readonly peers: readonly string[]
+  /** Whether its store has topics or groups. */
+  readonly hasTables: boolean
+  readonly logStart: number
+  readonly logEnd: number
+  /** The following are empty unless it is `running`. */
+  readonly groupId: string
+  readonly node: number
+  readonly term: number
+  readonly last: LogPosition
+  readonly roster: Roster
+  /** Whether the engine has made it the leader. */
+  readonly isLeader: boolean
+  /** Whether it is the leader, and handles the requests of clients. */
+  readonly isServing: boolean
+  /** Whether it is the leader, and accepts messages. */
+  readonly isAccepting: boolean
+  /** Whether it would be a good leader: it is not stopping, and its disk works. */
+  readonly isFit: boolean
+  /** Whether its store accepts no messages. */
+  readonly isFull: boolean
+  /** Whether it copies the messages of a snapshot. */
+  readonly isCopying: boolean
+}
+
+/** The part of a report that the Raft node provides. */
+export type NodeReport = typeof NO_NODE
+
+export const NO_NODE: Omit<
+  MemberReport,
+  'standing' | 'address' | 'processId' | 'problem' | 'peers' | 'hasTables' | 'logStart' | 'logEnd'
+> = {
+  groupId: '',
+  node: 0,
+  term: 0,
+  last: NO_POSITION,
+  roster: NO_ROSTER,
+  isLeader: false,
+  isServing: false,
+  isAccepting: false,
+  isFit: false,
+  isFull: false,
+  isCopying: false,
+}
+
+/** @throws MqError badBody */
+export function decodeReport(content: Buffer): MemberReport {
+  const fields = JsonFields.ofBody(content, 'report of a member')
+  const last = fields.object('last')
+  return {
+    standing: fields.word('standing', STANDINGS),
+    address: fields.text('address'),
+    processId: fields.integer('processId'),
+    problem: fields.text('problem'),
+    peers: fields.texts('peers'),
+    hasTables: fields.flag('hasTables'),
+    logStart: fields.integer('logStart'),
+    logEnd: fields.integer('logEnd'),
+    groupId: fields.text('groupId'),
+    node: fields.integer('node'),
+    term: fields.integer('term'),
+    last: { index: last.integer('index'), term: last.integer('term') },
+    roster: readRoster(fields.object('roster')),
+    isLeader: fields.flag('isLeader'),
+    isServing: fields.flag('isServing'),
+    isAccepting: fields.flag('isAccepting'),
+    isFit: fields.flag('isFit'),
+    isFull: fields.flag('isFull'),
+    isCopying: fields.flag('isCopying'),
+  }
+}

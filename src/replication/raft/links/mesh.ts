@@ -1,0 +1,230 @@
+import { MqError, messageOf } from '../../../base/errors.ts'
+import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
+import type { Turn } from '../../../base/turn.ts'
+import { endpointOf } from '../../../remoting/remoting-client.ts'
+import { BufferPool } from '../../../transport/buffer-pool.ts'
+import { Newcomers } from '../../master/newcomers.ts'
+import { ticksOf } from '../timing.ts'
+import { FrameKind, FrameLink } from './frame-link.ts'
+import { type ClientEnds, Greeting, type GreetingParts, type Identity } from './greeting.ts'
+import { decodeReport, type MemberReport } from './member-report.ts'
+import { Peer } from './peer.ts'
+
+const CONNECT_MS_MAX = 1000
+const REPORT_TICKS = ticksOf(250)
+
+/** Pauses before the next attempt to connect: after a failed one, and after a refusal. */
+const RETRY_TICKS = ticksOf(100)
+const REFUSED_TICKS = ticksOf(1000)
+
+export interface MeshEvents {
+  /** Returns the present report of this member. */
+  report(): MemberReport
+  /** Called when a report has arrived, and when the last connection of a member is lost. */
+  changed(peer: Peer): void
+  /** The content is valid during the call. */
+  frame(peer: Peer, kind: number, content: Buffer): void
+  /** Called with a connection on which another member passes on the requests of a client. */
+  client(connection: Connection): void
+}
+
+interface Parts extends GreetingParts {
+  readonly host: Host
+  readonly turn: Turn
+  readonly events: MeshEvents
+}
+
+/** The connections of a member to the other members. They outlast its changes of role. */
+export class Mesh {
+  /** The members that this one knows, by name. */
+  readonly peers = new Map<string, Peer>()
+  readonly #parts: Parts
+  readonly #pool = new BufferPool()
+  readonly #newcomers = new Newcomers<FrameLink>()
+  readonly #greeting = new Set<FrameLink>()
+  #listener: Listener | undefined
+  #tickCount = 0
+  #strangerLoggedMs = Number.NEGATIVE_INFINITY
+  #isClosed = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** @throws MqError portTaken */
+  async listen(at: Endpoint): Promise<void> {
+    this.#listener = await this.#parts.host.net.listen(at, (connection) => {
+      this.#greet(connection, { failed: (error) => this.#refusedStranger(connection, error) })
+    })
+  }
+
+  /** @param wanted the addresses of the members to connect to, by name */
+  tick(wanted: ReadonlyMap<string, string>): void {
+    this.#newcomers.tick(this.#parts.host.clock.monoMs())
+    for (const [name, address] of wanted)
+      if (name !== this.#parts.self.name) this.#keepLinked(this.#peer(name, address), address)
+    for (const peer of this.peers.values()) {
+      peer.tick()
+      if (!peer.isLinked && !wanted.has(peer.name)) this.peers.delete(peer.name)
+    }
+    if (++this.#tickCount % REPORT_TICKS === 0) this.report()
+  }
+
+  /** Sends the report of this member to all others. */
+  report(): void {
+    const content = Buffer.from(JSON.stringify(this.#parts.events.report()))
+    for (const peer of this.peers.values()) peer.sendReport(content)
+  }
+
+  /**
+   * Opens a connection on which another member handles the requests of a client.
+   * @param done gets undefined if that fails. It must start the connection at once
+   */
+  connectFor(client: ClientEnds, peer: Peer, done: (connection: Connection | undefined) => void): void {
+    void this.#call(peer.address, client, { opened: done, failed: () => done(undefined) })
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const link of this.#greeting) link.destroy()
+    for (const peer of this.peers.values()) peer.end()
+    await this.#listener?.close()
+  }
+
+  #peer(name: string, address: string): Peer {
+    const peer = this.peers.get(name) ?? new Peer(name, address)
+    this.peers.set(name, peer)
+    return peer
+  }
+
+  #keepLinked(peer: Peer, address: string): void {
+    if (peer.isLinked || peer.isCalled || --peer.pauseTicks > 0) return
+    peer.isCalled = true
+    peer.address = address
+    const linked = (other: Identity): void => {
+      peer.isCalled = false
+      if (other.name !== peer.name)
+        failed(new MqError('refused', `the member there is ${other.name}: correct dLegerPeers`))
+    }
+    const failed = (error: unknown): void => {
+      const isRefusal =
+        error instanceof MqError && error.kind !== 'connectionLost' && error.kind !== 'timeout'
+      peer.isCalled = false
+      peer.pauseTicks = isRefusal ? REFUSED_TICKS : RETRY_TICKS
+      if (!peer.isLinked) this.#noteFailure(peer, isRefusal ? messageOf(error) : '')
+    }
+    void this.#call(address, undefined, { linked, failed })
+  }
+
+  #noteFailure(peer: Peer, refusal: string): void {
+    if (refusal !== '' && refusal !== peer.refusal && !this.#isClosed)
+      this.#parts.host.log.error(
+        { member: peer.name, address: peer.address },
+        `cannot work with another member: ${refusal}`,
+      )
+    peer.refusal = refusal
+  }
+
+  async #call(address: string, client: ClientEnds | undefined, outcomes: Outcomes): Promise<void> {
+    let connection: Connection
+    try {
+      connection = await this.#parts.host.net.connect(endpointOf(address), CONNECT_MS_MAX)
+    } catch (error) {
+      outcomes.failed(error)
+      return
+    }
+    if (this.#isClosed) connection.destroy()
+    else this.#greet(connection, outcomes).call(client)
+  }
+
+  #greet(connection: Connection, outcomes: Outcomes): Greeting {
+    const { host, turn } = this.#parts
+    const forget = (): void => {
+      this.#newcomers.delete(link)
+      this.#greeting.delete(link)
+    }
+    const link = new FrameLink(
+      connection,
+      { turn, pool: this.#pool },
+      {
+        frame: (kind, content) => {
+          if (!greeting.frame(kind, content, (other) => this.#refusalOf(other))) return
+          forget()
+          this.#greeted(link, greeting, outcomes)
+        },
+        closed: (error) => {
+          forget()
+          const isOwn = error instanceof MqError
+          outcomes.failed(
+            isOwn ? error : new MqError('connectionLost', 'the connection was closed', { cause: error }),
+          )
+        },
+      },
+    )
+    const greeting = new Greeting(this.#parts, link)
+    this.#greeting.add(link)
+    this.#newcomers.add(link, host.clock.monoMs())
+    return greeting
+  }
+
+  #refusalOf({ address, instance, name }: Identity): string | undefined {
+    const peer = this.peers.get(name)
+    if (!peer?.isHeard || peer.instance === instance) return undefined
+    const places = peer.address === address ? address : `${peer.address} and ${address}`
+    return `two running members are ${name} (${places}): stop the old one, or give each its own dLegerSelfId`
+  }
+
+  #greeted(link: FrameLink, { client, other }: Greeting, { linked, opened }: Outcomes): void {
+    const { events } = this.#parts
+    if (client) {
+      if (opened) opened(link.release())
+      else events.client(link.release(client))
+      return
+    }
+    const identity = other as Identity
+    const peer = this.#peer(identity.name, identity.address)
+    link.authenticated()
+    link.events = {
+      frame: (kind, content) =>
+        kind === FrameKind.REPORT ? this.#reported(peer, content) : events.frame(peer, kind, content),
+      closed: (error) => this.#unlinked(peer, link, error),
+    }
+    peer.link(link, identity)
+    link.sendJson(FrameKind.REPORT, events.report())
+    linked?.(identity)
+  }
+
+  #reported(peer: Peer, content: Buffer): void {
+    peer.take(decodeReport(content))
+    this.#parts.events.changed(peer)
+  }
+
+  #unlinked(peer: Peer, link: FrameLink, error: unknown): void {
+    peer.unlink(link)
+    if (peer.isLinked || this.#isClosed) return
+    const fields = { member: peer.name, ...(error !== undefined && { error: messageOf(error) }) }
+    this.#parts.host.log.warn(fields, 'lost the connection to another member; retrying')
+    this.#parts.events.changed(peer)
+  }
+
+  /** Anyone can connect, so this is logged once a minute. */
+  #refusedStranger({ remote }: Connection, error: unknown): void {
+    const { clock, log } = this.#parts.host
+    const isRefusal = error instanceof MqError && error.kind !== 'connectionLost'
+    if (!isRefusal || clock.monoMs() - this.#strangerLoggedMs < 60_000) return
+    this.#strangerLoggedMs = clock.monoMs()
+    log.warn(
+      { from: remote.host, reason: messageOf(error) },
+      'refused a connection to the port of the Raft group',
+    )
+  }
+}
+
+/** How a greeting can end. */
+interface Outcomes {
+  /** With a connection for this member. */
+  linked?(other: Identity): void
+  /** With a connection for a client of this member. */
+  opened?(connection: Connection): void
+  failed(error: unknown): void
+}

@@ -1,0 +1,101 @@
+import { MqError } from '../../../base/errors.ts'
+import { ticksOf } from '../timing.ts'
+import { FrameKind, type FrameLink } from './frame-link.ts'
+import type { Identity } from './greeting.ts'
+import type { MemberReport } from './member-report.ts'
+
+/** A connection without a report for this long is closed. */
+const SILENT_TICKS_MAX = ticksOf(3000)
+
+/** A member that is silent for this long is probably suspended, or cut off. */
+const SUSPECT_TICKS = ticksOf(700)
+
+/** Frames are dropped while a connection has this many unsent bytes. */
+const UNSENT_BYTES_MAX = 128 * 1024 * 1024
+
+/** Another member, as this one sees it. If both call at once, they have two connections. */
+export class Peer {
+  readonly name: string
+  /** `host:port` for the other members. */
+  address: string
+  instance = ''
+  /** Its last report. Undefined while there is no connection. */
+  report: MemberReport | undefined
+  /** The same, also after the connection was lost. */
+  lastReport: MemberReport | undefined
+  /** Why one of the two refuses the other. Empty if neither does. */
+  refusal = ''
+  /** Whether an attempt to connect is under way, and the ticks before the next one. */
+  isCalled = false
+  pauseTicks = 0
+  /** The connections, oldest first, and for how many ticks each has been silent. */
+  readonly #links = new Map<FrameLink, number>()
+  #first: FrameLink | undefined
+
+  constructor(name: string, address: string) {
+    this.name = name
+    this.address = address
+  }
+
+  get isLinked(): boolean {
+    return this.#first !== undefined
+  }
+
+  /** Whether it has sent something lately. */
+  get isHeard(): boolean {
+    return Math.min(...this.#links.values()) < SUSPECT_TICKS
+  }
+
+  link(link: FrameLink, { address, instance }: Identity): void {
+    // those of the process before it have not noticed its end
+    if (instance !== this.instance) for (const old of [...this.#links.keys()]) old.destroy()
+    this.address = address
+    this.instance = instance
+    this.refusal = ''
+    this.#links.set(link, 0)
+    this.#first ??= link
+  }
+
+  unlink(link: FrameLink): void {
+    this.#links.delete(link)
+    ;[this.#first] = this.#links.keys()
+    if (!this.#first) this.report = undefined
+  }
+
+  take(report: MemberReport): void {
+    this.report = report
+    this.lastReport = report
+  }
+
+  /** @returns false if the frame is dropped */
+  send(kind: number, parts: readonly Buffer[]): boolean {
+    const link = this.#first
+    if (!link || link.unsentBytes > UNSENT_BYTES_MAX) return false
+    link.send(kind, parts)
+    return true
+  }
+
+  /** Sends a report on the connection in use. The others get an empty frame, so that they stay open. */
+  sendReport(report: Buffer): void {
+    this.send(FrameKind.REPORT, [report])
+    for (const link of this.#links.keys()) if (link !== this.#first) link.send(FrameKind.NOTHING, [])
+  }
+
+  /** Sends the frames of this turn now. */
+  flush(): void {
+    this.#first?.flush()
+  }
+
+  /** Counts ticks, not time: after a pause of this process, the others' frames are still to be read. */
+  tick(): void {
+    for (const [link, silentTicks] of this.#links) {
+      this.#links.set(link, link.isHeard ? 0 : silentTicks + 1)
+      link.isHeard = false
+      if (silentTicks >= SILENT_TICKS_MAX) link.destroy(new MqError('timeout', 'it has been silent for 3 s'))
+    }
+  }
+
+  end(): void {
+    for (const link of [...this.#links.keys()]) link.end()
+  }
+}

@@ -1,0 +1,94 @@
+import { MqError } from '../../../base/errors.ts'
+import { int32At, int64At, putInt32, putInt64 } from '../../../protocol/bytes/big-endian.ts'
+import type { EngineEntry, LogPosition } from '../engine/engine.ts'
+
+/** The place of an entry in the Raft log, and the end of the commit log after it. */
+export interface EntryEnd extends LogPosition {
+  readonly logEnd: number
+}
+
+/** An entry with its range of the commit log. The range is empty in entries of the engine and the roster. */
+export interface RaftEntry extends EngineEntry, EntryEnd {
+  readonly logFrom: number
+}
+
+/** The whole content of a table, or with the name `LINES`, changes of tables. */
+export type TableChange = readonly [name: string, content: Buffer]
+
+export const LINES = ''
+
+const HEAD_BYTES = 16
+const CHANGE_HEAD_BYTES = 5
+
+/**
+ * Encodes the data of an entry. Big-endian:
+ *
+ *     bytes:int32  logEnd:int64  crc:int32    a range of the commit log
+ *     changes                                 of tables; they follow the messages of the range
+ */
+export function encodeEntry(
+  range: { readonly from: number; readonly end: number; readonly crc: number },
+  changes: readonly TableChange[],
+): Buffer {
+  const head = Buffer.allocUnsafe(HEAD_BYTES)
+  putInt32(head, 0, range.end - range.from)
+  putInt64(head, 4, range.end)
+  putInt32(head, 12, range.crc)
+  return changes.length === 0 ? head : Buffer.concat([head, encodeChanges(changes)])
+}
+
+/** @param logFrom end of the commit log after the entry before it */
+export function withRange({ change, data, index, term }: EngineEntry, logFrom: number): RaftEntry {
+  const logEnd = change || data.length === 0 ? logFrom : int64At(data, 4)
+  return { index, term, change, data, logFrom, logEnd }
+}
+
+/** CRC-32 of the range of an entry that has one. */
+export function crcOf({ data }: RaftEntry): number {
+  return int32At(data, 12) >>> 0
+}
+
+export function changesOf({ change, data }: RaftEntry): readonly TableChange[] {
+  return change || data.length <= HEAD_BYTES ? NO_CHANGES : decodeChanges(data.subarray(HEAD_BYTES))
+}
+
+const NO_CHANGES: readonly TableChange[] = []
+
+/** Each change is `nameBytes:uint8 contentBytes:int32 name content`. */
+export function encodeChanges(changes: Iterable<TableChange>): Buffer {
+  const parts: Buffer[] = []
+  for (const [name, content] of changes) {
+    const head = Buffer.allocUnsafe(CHANGE_HEAD_BYTES + name.length)
+    head[0] = name.length
+    putInt32(head, 1, content.length)
+    head.write(name, CHANGE_HEAD_BYTES, 'latin1')
+    parts.push(head, content)
+  }
+  return Buffer.concat(parts)
+}
+
+/** @throws MqError badBody */
+export function decodeChanges(bytes: Buffer): TableChange[] {
+  const changes: TableChange[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const nameEnd = at + CHANGE_HEAD_BYTES + (bytes[at] as number)
+    const end = nameEnd + (int32At(bytes, at + 1) >>> 0)
+    if (end > bytes.length) throw new MqError('badBody', 'the changes of an entry are incomplete')
+    changes.push([bytes.toString('latin1', at + CHANGE_HEAD_BYTES, nameEnd), bytes.subarray(nameEnd, end)])
+    at = end
+  }
+  return changes
+}
+
+/** Whether a log that ends at one position is less up to date than one that ends at the other. */
+export function isBefore(one: LogPosition, other: LogPosition): boolean {
+  return one.term < other.term || (one.term === other.term && one.index < other.index)
+}
+
+/** The more up to date of two positions. */
+export function laterOf(one: LogPosition, other: LogPosition): LogPosition {
+  const { index, term } = isBefore(one, other) ? other : one
+  return { index, term }
+}
+
+export const NO_POSITION: LogPosition = { index: 0, term: 0 }

@@ -1,0 +1,190 @@
+import { int32At, int64At, putInt32, putInt64 } from '../../../protocol/bytes/big-endian.ts'
+import { crc32Of } from '../../../protocol/bytes/crc32.ts'
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import type { EngineEntry, LogPosition } from '../engine/engine.ts'
+import { decodeSnapshot, encodeSnapshot, type Snapshot } from './snapshot.ts'
+
+/** What a member must remember besides its log. */
+export interface NodeState {
+  /** Random. It tells this group from an earlier one of the same name. */
+  readonly groupId: string
+  readonly name: string
+  readonly node: number
+  readonly term: number
+  readonly vote: number
+  /**
+   * It votes for no log that ends before this position, also not for its own: it has confirmed entries up
+   * to there that it may no longer have.
+   */
+  readonly floor: LogPosition
+  /** Whether it has lost entries, and does not know its floor yet. */
+  readonly isInDoubt: boolean
+  /** Boot of the machine during which it has confirmed entries before their sync; undefined if it has not. */
+  readonly unsyncedBoot: string | undefined
+}
+
+/** The content of a journal. */
+export interface Journaled {
+  readonly state: NodeState
+  readonly snapshot: Snapshot
+  /** The entries after the snapshot. */
+  readonly entries: readonly EngineEntry[]
+  /** The last entry that was known to be durable, together with its range of the commit log. */
+  readonly durable: number
+  /** The last entry that was known to be applied and durable. */
+  readonly applied: number
+  /** Whether durable records are missing, because one before them is damaged. */
+  readonly hasLost: boolean
+}
+
+/**
+ * A journal begins with STATE, SNAPSHOT, the entries after it, and OPENED. A record, big-endian:
+ *
+ *     bytes:int32  crc:int32  kind:uint8  content     size and CRC-32 of kind and content
+ */
+const Kind = {
+  /** `NodeState` as JSON. */
+  STATE: 1,
+  SNAPSHOT: 2,
+  /** `index:int64 term:int64 changeKind:uint8 node:int32 data` */
+  ENTRY: 3,
+  /** The beginning is complete, so older journals are no longer needed. */
+  OPENED: 4,
+  /** `index:int64`: the entries after this one are removed. */
+  CUT: 5,
+  /** `durable:int64 applied:int64` */
+  MARK: 6,
+} as const
+
+const HEAD_BYTES = 8
+const ENTRY_HEAD_BYTES = 21
+const MARK_BYTES = 16
+const CHANGE_KINDS = [undefined, 'addLearner', 'addVoter', 'remove'] as const
+
+export function beginningRecords(
+  state: NodeState,
+  snapshot: Snapshot,
+  entries: readonly EngineEntry[],
+): Buffer[] {
+  const content = Buffer.concat(encodeSnapshot(snapshot))
+  const whole = recordOf(Kind.SNAPSHOT, content.length, (bytes, at) => content.copy(bytes, at))
+  return [stateRecord(state), whole, ...entries.map(entryRecord), recordOf(Kind.OPENED, 0, () => undefined)]
+}
+
+export function stateRecord(state: NodeState): Buffer {
+  const json = Buffer.from(JSON.stringify(state))
+  return recordOf(Kind.STATE, json.length, (bytes, at) => json.copy(bytes, at))
+}
+
+export function entryRecord({ change, data, index, term }: EngineEntry): Buffer {
+  return recordOf(Kind.ENTRY, ENTRY_HEAD_BYTES + data.length, (bytes, at) => {
+    putInt64(bytes, at, index)
+    putInt64(bytes, at + 8, term)
+    bytes[at + 16] = CHANGE_KINDS.indexOf(change?.kind)
+    putInt32(bytes, at + 17, change?.node ?? 0)
+    data.copy(bytes, at + ENTRY_HEAD_BYTES)
+  })
+}
+
+export function cutRecord(index: number): Buffer {
+  return recordOf(Kind.CUT, 8, (bytes, at) => putInt64(bytes, at, index))
+}
+
+export function markRecord(durable: number, applied: number): Buffer {
+  return recordOf(Kind.MARK, MARK_BYTES, (bytes, at) => {
+    putInt64(bytes, at, durable)
+    putInt64(bytes, at + 8, applied)
+  })
+}
+
+/**
+ * Reads a journal up to its first invalid record.
+ * @returns undefined if its beginning is incomplete
+ */
+export function decodeJournal(bytes: Buffer): Journaled | undefined {
+  const read = new JournalReader()
+  let at = 0
+  for (let content = contentAt(bytes, at); content; content = contentAt(bytes, at)) {
+    read.take(content[0] as number, content.subarray(1))
+    at += HEAD_BYTES + content.length
+  }
+  const { applied, durable, entries, isOpened, snapshot, state } = read
+  if (!isOpened || !state || !snapshot) return undefined
+  const hasLost = durableAfter(bytes, at) > snapshot.index + entries.length
+  return { state, snapshot, entries, durable, applied: Math.max(applied, snapshot.index), hasLost }
+}
+
+class JournalReader {
+  state: NodeState | undefined
+  snapshot: Snapshot | undefined
+  readonly entries: EngineEntry[] = []
+  isOpened = false
+  durable = 0
+  applied = 0
+
+  take(kind: number, content: Buffer): void {
+    if (kind === Kind.ENTRY) this.entries.push(decodeEntry(content))
+    else if (kind === Kind.STATE) this.state = decodeState(content)
+    else if (kind === Kind.SNAPSHOT) this.snapshot = decodeSnapshot(content)
+    else if (kind === Kind.OPENED) this.isOpened = true
+    else if (kind === Kind.MARK) [this.durable, this.applied] = [int64At(content, 0), int64At(content, 8)]
+    else if (kind === Kind.CUT) {
+      const index = int64At(content, 0)
+      this.entries.length = index - (this.snapshot?.index ?? 0)
+      this.durable = Math.min(this.durable, index)
+    }
+  }
+}
+
+/** The highest durable entry that a mark after an invalid record names. A torn end has none beyond it. */
+function durableAfter(bytes: Buffer, from: number): number {
+  const size = markRecord(0, 0).subarray(0, 4)
+  let durable = 0
+  for (let at = bytes.indexOf(size, from); at >= 0; at = bytes.indexOf(size, at + 1)) {
+    const content = contentAt(bytes, at)
+    if (content?.[0] === Kind.MARK) durable = Math.max(durable, int64At(content, 1))
+  }
+  return durable
+}
+
+/** Kind and content of the record at an offset; undefined if there is no valid one. */
+function contentAt(bytes: Buffer, at: number): Buffer | undefined {
+  const from = at + HEAD_BYTES
+  const end = from + int32At(bytes, at)
+  if (end <= from || end > bytes.length) return undefined
+  return crc32Of(bytes, from, end) === int32At(bytes, at + 4) >>> 0 ? bytes.subarray(from, end) : undefined
+}
+
+function recordOf(kind: number, contentBytes: number, put: (bytes: Buffer, at: number) => void): Buffer {
+  const bytes = Buffer.allocUnsafe(HEAD_BYTES + 1 + contentBytes)
+  putInt32(bytes, 0, 1 + contentBytes)
+  bytes[HEAD_BYTES] = kind
+  put(bytes, HEAD_BYTES + 1)
+  putInt32(bytes, 4, crc32Of(bytes, HEAD_BYTES))
+  return bytes
+}
+
+function decodeEntry(content: Buffer): EngineEntry {
+  const kind = CHANGE_KINDS[content[16] as number]
+  return {
+    index: int64At(content, 0),
+    term: int64At(content, 8),
+    change: kind && { kind, node: int32At(content, 17) >>> 0 },
+    data: content.subarray(ENTRY_HEAD_BYTES),
+  }
+}
+
+function decodeState(content: Buffer): NodeState {
+  const fields = JsonFields.ofBody(content, 'state of the member')
+  const floor = fields.object('floor')
+  return {
+    groupId: fields.text('groupId'),
+    name: fields.text('name'),
+    node: fields.integer('node'),
+    term: fields.integer('term'),
+    vote: fields.integer('vote'),
+    floor: { index: floor.integer('index'), term: floor.integer('term') },
+    isInDoubt: fields.flag('isInDoubt'),
+    unsyncedBoot: fields.optionalText('unsyncedBoot'),
+  }
+}

@@ -1,0 +1,104 @@
+import type { Disk, File } from '../../../base/host.ts'
+import { writeAll } from '../../../store/files/file-sequence.ts'
+import type { EngineEntry } from '../engine/engine.ts'
+import { beginningRecords, type NodeState } from './journal-format.ts'
+import type { RaftFolder } from './raft-folder.ts'
+import type { Snapshot } from './snapshot.ts'
+
+interface OpenFile {
+  readonly file: File
+  readonly path: string
+  end: number
+  /** Whether its name is durable. */
+  isNamed: boolean
+  /** Whether the journals before it are deleted. */
+  isAlone: boolean
+}
+
+/**
+ * Writes the Raft log of a member. All methods throw the disk's error. After one, nothing is known about
+ * the file, so the member must start again and begin a new one.
+ */
+export class Journal {
+  /** Whether records were added since the last sync began. */
+  isDirty = false
+  readonly #disk: Disk
+  readonly #folder: RaftFolder
+  #open: OpenFile | undefined
+  /** The file of the sync under way. It is closed only after that. */
+  #syncing: OpenFile | undefined
+  #unwritten: Buffer[] = []
+
+  constructor(disk: Disk, folder: RaftFolder) {
+    this.#disk = disk
+    this.#folder = folder
+  }
+
+  /** Begins a new file. The next sync deletes the older ones. */
+  begin(state: NodeState, snapshot: Snapshot, entries: readonly EngineEntry[]): void {
+    this.write()
+    const path = this.#folder.nextPath()
+    const file = this.#disk.openSync(path, 'create')
+    this.close()
+    this.#open = { file, path, end: 0, isNamed: false, isAlone: false }
+    this.#unwritten = beginningRecords(state, snapshot, entries)
+    this.isDirty = true
+  }
+
+  add(record: Buffer): void {
+    this.#unwritten.push(record)
+    this.isDirty = true
+  }
+
+  /** Passes the added records to the kernel. */
+  write(): void {
+    const open = this.#open
+    if (!open || this.#unwritten.length === 0) return
+    const bytes = Buffer.concat(this.#unwritten)
+    this.#unwritten = []
+    writeAll(open.file, bytes, open.end)
+    open.end += bytes.length
+  }
+
+  /** Makes the added records durable. Only one call may be under way. */
+  async sync(): Promise<void> {
+    const open = this.#open
+    if (!open) return
+    this.write()
+    this.isDirty = false
+    this.#syncing = open
+    try {
+      await open.file.datasync()
+      if (!open.isNamed) await this.#disk.syncDir(this.#folder.dir)
+      open.isNamed = true
+      if (open === this.#open) this.#deleteOlder(open)
+    } finally {
+      this.#syncing = undefined
+      if (open !== this.#open) open.file.closeSync()
+    }
+  }
+
+  /** Like `sync`, but blocking: for votes and other rare records. */
+  syncNow(): void {
+    const open = this.#open
+    if (!open) return
+    this.write()
+    open.file.datasyncSync()
+    if (!open.isNamed) this.#disk.syncDirSync(this.#folder.dir)
+    open.isNamed = true
+    if (!this.#syncing) this.#deleteOlder(open)
+  }
+
+  /** Drops records that are not written. */
+  close(): void {
+    if (this.#open !== this.#syncing) this.#open?.file.closeSync()
+    this.#open = undefined
+    this.#unwritten = []
+  }
+
+  #deleteOlder(open: OpenFile): void {
+    if (open.isAlone) return
+    open.isAlone = true
+    this.#folder.deleteBefore(open.path)
+  }
+}

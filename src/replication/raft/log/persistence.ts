@@ -1,0 +1,91 @@
+import type { Clock, Timer } from '../../../base/host.ts'
+import type { MessageStore } from '../../../store/message-store.ts'
+import type { RaftLog } from './raft-log.ts'
+
+/** Unsynced bytes from which on a member that confirms from the page cache syncs at once. */
+const FLUSH_BYTES = 32 * 1024 * 1024
+
+interface Parts {
+  readonly clock: Clock
+  readonly log: RaftLog
+  readonly store: MessageStore
+  readonly isLazy: boolean
+  /** Called when the readies up to this one count as persisted. */
+  readonly persisted: (number: number) => void
+  readonly failed: (error: unknown) => void
+}
+
+/**
+ * Decides when entries count as persisted: after their sync, or with `isLazy` when the kernel has them. One
+ * sync runs at a time, and the next one covers all that arrived meanwhile.
+ */
+export class Persistence {
+  readonly #parts: Parts
+  #wanted = 0
+  #syncing: Promise<void> | undefined
+  #syncingSinceMs = 0
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** How long the sync under way has taken so far. */
+  get stalledMs(): number {
+    return this.#syncing ? this.#parts.clock.monoMs() - this.#syncingSinceMs : 0
+  }
+
+  /**
+   * Persists what the readies up to this one have added to the log.
+   * @throws the disk's error
+   */
+  flush(number: number): void {
+    const { isLazy, log, persisted } = this.#parts
+    this.#wanted = number
+    if (isLazy) {
+      log.write()
+      this.#syncLater()
+      persisted(number)
+    } else if (this.#syncing) log.write()
+    else if (log.isDirty) this.#sync()
+    else persisted(number)
+  }
+
+  /** Resolves when no sync is under way. No other one begins. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    await this.#syncing
+  }
+
+  #syncLater(): void {
+    const { clock, log, store } = this.#parts
+    if (this.#syncing || !log.isDirty) return
+    if (store.log.undurableBytes > FLUSH_BYTES) this.#sync()
+    else this.#timer ??= clock.after(store.settings.flushIntervalMs, () => this.#sync())
+  }
+
+  #sync(): void {
+    const { clock, failed, log } = this.#parts
+    const number = this.#wanted
+    this.#timer?.cancel()
+    this.#timer = undefined
+    this.#syncingSinceMs = clock.monoMs()
+    this.#syncing = log
+      .sync()
+      .then(() => this.#synced(number))
+      .catch(failed)
+  }
+
+  #synced(number: number): void {
+    const { isLazy, log, persisted } = this.#parts
+    this.#syncing = undefined
+    if (this.#isStopped) return
+    if (isLazy) this.#syncLater()
+    else if (log.isDirty) {
+      this.#sync()
+      persisted(number)
+    } else persisted(this.#wanted)
+  }
+}

@@ -1,0 +1,55 @@
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+
+/** A member of the group. */
+export interface Seat {
+  /** Its dLegerSelfId. While a member is replaced, two seats have its name. */
+  readonly name: string
+  /** Its id in the engine. An empty store draws a new one, so it never speaks for a lost one. */
+  readonly node: number
+  /** `host:port` for the other members. */
+  readonly address: string
+  readonly isVoter: boolean
+}
+
+/** The members of a group. Each entry that changes them has the whole new roster. */
+export interface Roster {
+  /** Oldest first. */
+  readonly seats: readonly Seat[]
+  /** Voters that a new group needs before it accepts messages; 0 once it has had them. */
+  readonly votersAwaited: number
+}
+
+export const NO_ROSTER: Roster = { seats: [], votersAwaited: 0 }
+
+export function votersOf({ seats }: Roster): number[] {
+  return seats.filter(({ isVoter }) => isVoter).map(({ node }) => node)
+}
+
+export function learnersOf({ seats }: Roster): number[] {
+  return seats.filter(({ isVoter }) => !isVoter).map(({ node }) => node)
+}
+
+export function majorityOf(count: number): number {
+  return Math.floor(count / 2) + 1
+}
+
+export function encodeRoster(roster: Roster): Buffer {
+  return Buffer.from(JSON.stringify(roster))
+}
+
+/** @throws MqError badBody */
+export function decodeRoster(content: Buffer): Roster {
+  return readRoster(JsonFields.ofBody(content, 'members of the group'))
+}
+
+export function readRoster(fields: JsonFields): Roster {
+  return {
+    seats: fields.objects('seats', (seat) => ({
+      name: seat.text('name'),
+      node: seat.integer('node'),
+      address: seat.text('address'),
+      isVoter: seat.flag('isVoter'),
+    })),
+    votersAwaited: fields.integer('votersAwaited'),
+  }
+}

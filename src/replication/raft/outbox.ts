@@ -1,0 +1,90 @@
+import type { LogFollower } from '../../store/copy/log-follower.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { Engine, EngineMessage } from './engine/engine.ts'
+import { decodeOffsets, encodeEnvelope, encodeOffsets } from './links/envelope.ts'
+import { FrameKind } from './links/frame-link.ts'
+import type { Peer } from './links/peer.ts'
+import type { RaftEntry } from './log/entry.ts'
+import type { RaftLog } from './log/raft-log.ts'
+import { encodeSnapshot } from './log/snapshot.ts'
+
+/** Maximum part of the commit log in one response to a member that copies it. */
+const FETCH_BYTES = 512 * 1024
+
+interface Parts {
+  readonly engine: Engine
+  readonly log: RaftLog
+  readonly store: MessageStore
+  readonly follower: LogFollower
+  readonly peerOf: (node: number) => Peer | undefined
+  /** Called when the messages of an entry cannot be sent, because they have expired or are damaged. */
+  readonly unreadable: (entry: RaftEntry, isDamaged: boolean) => void
+}
+
+/** Sends the messages of the engine, together with the ranges or the snapshot that they refer to. */
+export class Outbox {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** @throws the disk's error */
+  send(message: EngineMessage): void {
+    const { engine, peerOf } = this.#parts
+    const peer = peerOf(message.to)
+    const frame = peer && this.#frameOf(message)
+    if (frame && peer.send(FrameKind.MESSAGE, frame)) return
+    if (message.kind === 'append') engine.unreachable(message.to)
+    else if (message.kind === 'snapshot') engine.snapshotFailed(message.to)
+  }
+
+  /**
+   * Responds to a member that copies committed messages.
+   * @throws the disk's error; MqError badFrame
+   */
+  async respondToFetch(peer: Peer, request: Buffer): Promise<void> {
+    const { store } = this.#parts
+    const { files, minOffset } = store.log
+    const [asked, wantedEnd] = decodeOffsets(request)
+    const from = Math.max(asked, minOffset)
+    const end = Math.min(
+      wantedEnd,
+      from + FETCH_BYTES,
+      files.startOf(from) + files.fileBytes,
+      store.log.writtenEnd,
+    )
+    const bytes = Buffer.allocUnsafe(Math.max(end - from, 0))
+    const count = bytes.length > 0 ? await files.read(bytes, from) : 0
+    peer.send(FrameKind.LOG, [encodeOffsets(asked, from), bytes.subarray(0, count)])
+  }
+
+  #frameOf(message: EngineMessage): Buffer[] | undefined {
+    const { follower, log } = this.#parts
+    const { entryCount, kind, position } = message
+    if (kind === 'snapshot')
+      return position.index === log.snapshot.index
+        ? encodeEnvelope(message, 0, encodeSnapshot(log.snapshot))
+        : undefined
+    if (kind !== 'append' || entryCount === 0) return encodeEnvelope(message, 0, [])
+    const [first, last] = [log.entryAt(position.index + 1), log.entryAt(position.index + entryCount)]
+    if (!first || !last || !this.#areReadable(first, last)) return undefined
+    return encodeEnvelope(message, first.logFrom, follower.read(first.logFrom, last.logEnd))
+  }
+
+  /** Checks the ranges that must be read from files. */
+  #areReadable(first: RaftEntry, last: RaftEntry): boolean {
+    const { log, store, unreadable } = this.#parts
+    for (let index = first.index; index <= last.index; index++) {
+      const entry = log.entryAt(index) as RaftEntry
+      if (entry.logEnd === entry.logFrom) continue
+      if (store.log.tail.find(entry.logFrom)) return true
+      const isExpired = entry.logFrom < store.log.minOffset
+      if (isExpired || !log.hasRange(entry)) {
+        unreadable(entry, !isExpired)
+        return false
+      }
+    }
+    return true
+  }
+}

@@ -1,0 +1,494 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Host } from '../../base/host.ts'
+import type { Turn } from '../../base/turn.ts'
+import type { LogFollower } from '../../store/copy/log-follower.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { Elections } from './elections.ts'
+import type { Engine, EngineMessage, Ready } from './engine/engine.ts'
+import { Leadership } from './leader/leadership.ts'
+import { Proposals } from './leader/proposals.ts'
+import { decodeEnvelope, type Envelope } from './links/envelope.ts'
+import { FrameKind } from './links/frame-link.ts'
+import type { NodeReport } from './links/member-report.ts'
+import type { Peer } from './links/peer.ts'
+import { LINES, laterOf, type RaftEntry } from './log/entry.ts'
+import type { Journaled } from './log/journal-format.ts'
+import { Persistence } from './log/persistence.ts'
+import type { RaftFolder } from './log/raft-folder.ts'
+import { type LogBytes, RaftLog } from './log/raft-log.ts'
+import type { Roster } from './log/roster.ts'
+import { decodeSnapshot } from './log/snapshot.ts'
+import { Outbox } from './outbox.ts'
+import type { RaftTables } from './raft-tables.ts'
+import { type Offer, SnapshotCopy } from './snapshot-copy.ts'
+import { Snapshots } from './snapshots.ts'
+import { startEngine } from './start-engine.ts'
+import { StateMachine } from './state-machine.ts'
+
+/** A member whose sync takes longer is no good leader. */
+const STALLED_MS = 3000
+
+/** A follower takes no more entries while this much is not synced. */
+const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
+
+/** Why a node has ended. Its store must be closed, and opened again for the next node. */
+export type Ending =
+  /** It was the leader, so its broker may be ahead of the group. Or it has given up a copy. */
+  | { readonly kind: 'outdated' }
+  /** The leader no longer has the messages that follow those here. */
+  | { readonly kind: 'tooFarBehind' }
+  /** MqError storeUnreadable means that the commit log is damaged. */
+  | { readonly kind: 'failed'; readonly error: unknown }
+
+export interface NodeEvents {
+  /** Called when this member is the leader and has applied all earlier entries. Its broker begins to work. */
+  serve(): void
+  /** Called when its term, role or leader has changed. */
+  changed(): void
+  ended(ending: Ending): void
+}
+
+export interface NodeParts {
+  readonly host: Host
+  readonly turn: Turn
+  readonly folder: RaftFolder
+  readonly store: MessageStore
+  readonly follower: LogFollower
+  readonly tables: RaftTables
+  /** Whether entries are confirmed before they are synced. */
+  readonly isLazy: boolean
+  /** `host:port` of this member for the others. */
+  readonly address: string
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly events: NodeEvents
+}
+
+/**
+ * Drives the engine for one member, from the opening of its store to the next close. Until it serves, its
+ * broker only applies committed entries. Then it is the other way round: what the broker does becomes
+ * entries, so the node ends with its leadership.
+ */
+export class RaftNode {
+  /** Set when the process is about to stop. */
+  isLeaving = false
+  /** Undefined unless the engine has made this member the leader. */
+  leadership: Leadership | undefined
+  readonly #parts: NodeParts
+  readonly #log: RaftLog
+  readonly #machine: StateMachine
+  readonly #engine: Engine
+  readonly #persistence: Persistence
+  readonly #outbox: Outbox
+  readonly #snapshots: Snapshots
+  readonly #elections: Elections
+  /** Undefined until this member serves. */
+  #proposals: Proposals | undefined
+  #copy: SnapshotCopy | undefined
+  #leader = 0
+  #leaderName: string | undefined
+  /** Number of the last ready, and of the last one that the engine knows to be persisted. */
+  #number = 0
+  #persisted = 0
+  /** Messages that wait until their ready is persisted. */
+  #promises: { readonly number: number; readonly message: EngineMessage }[] = []
+  #isScheduled = false
+  #hasEnded = false
+
+  /** @throws the disk's error; MqError */
+  constructor(parts: NodeParts, journaled: Journaled) {
+    const { follower, host, isLazy, store, tables } = parts
+    const log = new RaftLog(parts, journaled)
+    this.#parts = parts
+    this.#log = log
+    this.#machine = new StateMachine({ log, store, follower, tables })
+    try {
+      this.#machine.restore()
+      log.open()
+      this.#engine = startEngine(host, log, this.roster)
+    } catch (error) {
+      log.close()
+      throw error
+    }
+    const engine = this.#engine
+    const { failed } = this
+    const roster = (): Roster => this.roster
+    const persisted = (number: number): void => this.#run(() => this.#onPersisted(number))
+    this.#persistence = new Persistence({ clock: host.clock, log, store, isLazy, persisted, failed })
+    const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
+    this.#outbox = new Outbox({
+      engine,
+      log,
+      store,
+      follower,
+      peerOf: (node) => this.#peerOf(node),
+      unreadable,
+    })
+    this.#snapshots = new Snapshots({
+      engine,
+      log,
+      store,
+      tables,
+      roster,
+      later: (step) => this.#run(step),
+      failed,
+    })
+    this.#elections = new Elections({
+      log,
+      logger: host.log,
+      roster,
+      peers: this.#peers,
+      isFit: () => this.isFit,
+    })
+  }
+
+  get roster(): Roster {
+    return this.#machine.roster
+  }
+
+  get isInDoubt(): boolean {
+    return this.#log.state.isInDoubt
+  }
+
+  get isFit(): boolean {
+    return (
+      !this.isLeaving &&
+      this.#parts.follower.refusal === undefined &&
+      this.#persistence.stalledMs < STALLED_MS
+    )
+  }
+
+  get report(): NodeReport {
+    const { follower, store } = this.#parts
+    const { last, state } = this.#log
+    const isServing = this.#proposals !== undefined && !this.#hasEnded
+    return {
+      groupId: state.groupId,
+      node: state.node,
+      term: state.term,
+      last: { index: last.index, term: last.term },
+      roster: this.roster,
+      isLeader: this.leadership !== undefined,
+      isServing,
+      isAccepting: isServing && store.refusal === undefined,
+      isFit: this.isFit && this.#elections.mayStand,
+      isFull: follower.refusal !== undefined,
+      isCopying: this.#copy !== undefined,
+    }
+  }
+
+  /** Begins an election at once if this member is the only voter. */
+  start(): void {
+    const [only, other] = this.roster.seats.filter(({ isVoter }) => isVoter)
+    if (only?.node === this.#log.state.node && !other) this.#run(() => this.#engine.campaign())
+  }
+
+  tick(): void {
+    this.#run(() => {
+      const ticks = this.#elections.tick(this.#leader !== 0)
+      for (let done = 0; done < ticks; done++) this.#engine.tick()
+      this.#drain()
+      this.#copy?.tick()
+      this.leadership?.tick()
+      this.#parts.follower.refuseForGroup(this.leadership?.refusal)
+      this.#snapshots.tick()
+      if (this.#proposals || this.#snapshots.isDue) this.#schedule()
+    })
+  }
+
+  /** Called when a report of another member has arrived, or its connection is lost. */
+  peerChanged(peer: Peer): void {
+    if (peer.name === this.#leaderName && peer.report?.standing !== 'running') this.#elections.leaderGone()
+    if (this.#isOfGroup(peer)) this.#run(() => this.leadership?.reported(peer))
+  }
+
+  /** @throws MqError badFrame */
+  frame(peer: Peer, kind: number, content: Buffer): void {
+    if (this.#hasEnded || !this.#isOfGroup(peer)) return
+    if (kind === FrameKind.MESSAGE) {
+      const envelope = decodeEnvelope(content)
+      this.#run(() => this.#receive(peer, envelope))
+    } else if (kind === FrameKind.FETCH && this.leadership)
+      this.#outbox.respondToFetch(peer, content).catch(this.#fetchFailed)
+    else if (kind === FrameKind.LOG) this.#run(() => this.#copy?.take(content))
+  }
+
+  /** See `Proposals.whenCommitted`. It never calls back if this member loses the leadership before. */
+  whenCommitted(callback: () => void): void {
+    this.#proposals?.whenCommitted(callback)
+    this.#schedule()
+  }
+
+  /** Asks another voter to take over. */
+  transfer({ report }: Peer): void {
+    if (report) this.#run(() => this.#engine.transfer(report.node))
+  }
+
+  /** Called when the store has written its own or copied messages up to an offset. */
+  stored(position: number): void {
+    if (this.#hasEnded) return
+    if (this.#copy) this.#parts.store.confirm(position)
+    else if (this.#proposals) this.#schedule()
+  }
+
+  /** Ends this node because of an error. */
+  readonly failed = (error: unknown): void => this.end({ kind: 'failed', error })
+
+  end(ending: Ending): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.leadership = undefined
+    this.#parts.events.ended(ending)
+  }
+
+  /**
+   * Closes the journal.
+   * @param isLast whether to make everything durable, for a stop of the process
+   * @throws the disk's error
+   */
+  async close(isLast: boolean): Promise<void> {
+    const isSound = !this.#hasEnded
+    this.#hasEnded = true
+    const stopped = this.#persistence.stop()
+    try {
+      if (!isLast || !isSound) return
+      await stopped
+      await this.#log.sync()
+      this.#log.markSynced()
+    } finally {
+      this.#log.close()
+    }
+  }
+
+  /** Runs a step, and then does what the engine wants. Any error ends the node. */
+  #run(step: () => void): void {
+    if (this.#hasEnded) return
+    try {
+      step()
+      this.#drain()
+    } catch (error) {
+      this.failed(error)
+    }
+  }
+
+  #receive(peer: Peer, envelope: Envelope): void {
+    const { beside, bytes, kind, logFrom } = envelope
+    const node = peer.report?.node ?? 0
+    if (!this.#admits(peer, envelope)) return
+    if (kind === 'snapshot' && this.#beginsCopy(peer, envelope)) return
+    this.#engine.step(node, bytes)
+    if (kind === 'append' || kind === 'snapshot') this.#drain({ from: logFrom, bytes: beside })
+  }
+
+  /** Raft allows to lose any message. */
+  #admits({ report }: Peer, { beside, kind, position, term }: Envelope): boolean {
+    const { follower, store } = this.#parts
+    if (kind === 'vote') return this.#elections.mayVoteFor(position)
+    if (kind === 'timeoutNow') return this.#elections.mayStand
+    if (kind === 'other') return true
+    // the next heartbeat ends this leader, whose commit log has more than its entries
+    if (this.#proposals) return false
+    if (kind === 'snapshot') return true
+    if (this.#copy && (term > this.#copy.offer.term || report?.isLeader !== true))
+      this.end({ kind: 'outdated' })
+    if (this.#copy) return false
+    // what the leader has accepted must be committed, or it could not even serve consumers
+    const isFull = follower.refusal !== undefined && report?.isAccepting === true
+    return beside.length === 0 || !(isFull || store.log.undurableBytes > UNDURABLE_BYTES_MAX)
+  }
+
+  /** @returns false if the engine can handle the snapshot without its messages */
+  #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
+    const { host, store } = this.#parts
+    const log = this.#log
+    if (term < log.state.term) return true
+    if (!this.#copy && (position.index <= log.applied || log.endAt(position.index)?.term === position.term))
+      return false
+    const snapshot = decodeSnapshot(beside)
+    const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
+    log.change({ floor: laterOf(log.state.floor, position) })
+    if (!this.#copy) log.cutAfter(log.applied)
+    this.#machine.takeTables(snapshot)
+    const complete = (done: Offer): void => this.#run(() => this.#copied(done))
+    const tooFarBehind = (): void => this.end({ kind: 'tooFarBehind' })
+    this.#copy ??= new SnapshotCopy({ store, complete, tooFarBehind, failed: this.failed }, offer)
+    this.#copy.offer = offer
+    host.log.info(
+      { leader: peer.name, bytes: Math.max(snapshot.logEnd - store.log.end, 0) },
+      'copying the messages of the leader',
+    )
+    this.#copy.continue()
+    return true
+  }
+
+  #copied({ message, node, snapshot }: Offer): void {
+    this.#engine.step(node, message)
+    this.#drain({ from: 0, bytes: Buffer.alloc(0) })
+    // the engine still has the entries that were removed for the copy
+    if (this.#log.snapshot !== snapshot) this.end({ kind: 'outdated' })
+  }
+
+  /**
+   * Does what the engine wants.
+   * @param received set after a message with entries or a snapshot. The responses to it are promises
+   */
+  #drain(received?: LogBytes): void {
+    while (!this.#hasEnded) {
+      const ready = this.#engine.ready()
+      if (!ready) return
+      const isChanged = this.#store(ready, received)
+      for (const message of ready.messages) this.#outbox.send(message)
+      for (const message of ready.persistedMessages) this.#sendPersisted(message, received !== undefined)
+      if (!this.#copy) this.#apply(ready.applicable)
+      this.#takeRole(ready, isChanged)
+    }
+  }
+
+  /** @returns whether the term has changed */
+  #store({ entries, number, snapshot, term, vote }: Ready, received: LogBytes | undefined): boolean {
+    const log = this.#log
+    const isNewTerm = term !== log.state.term
+    const isIdle = this.#persisted === this.#number && entries.length === 0 && !snapshot
+    if (isNewTerm || vote !== log.state.vote) log.change({ term, vote })
+    if (snapshot) this.#install()
+    log.append(entries, received)
+    this.#number = number
+    if (isIdle) {
+      this.#persisted = number
+      this.#engine.persisted(number)
+    } else this.#schedule()
+    return isNewTerm
+  }
+
+  #install(): void {
+    const snapshot = this.#copy?.offer.snapshot
+    if (!snapshot) throw new MqError('internal', 'the engine has taken a snapshot whose messages are missing')
+    this.#copy = undefined
+    this.#log.replaceBy(snapshot)
+    this.#machine.roster = snapshot.roster
+    this.#snapshots.offer()
+  }
+
+  /** Heartbeats and votes promise nothing but the term and vote, which are durable. They do not wait for a slow disk. */
+  #sendPersisted(message: EngineMessage, isPromise: boolean): void {
+    const isRequest = message.kind === 'vote'
+    if (isRequest && (this.#copy || !this.#elections.mayStand)) return
+    if ((isPromise || isRequest) && this.#persisted < this.#number)
+      this.#promises.push({ number: this.#number, message })
+    else this.#outbox.send(message)
+  }
+
+  #onPersisted(number: number): void {
+    if (number <= this.#persisted) return
+    this.#persisted = number
+    this.#engine.persisted(number)
+    while ((this.#promises[0]?.number ?? Number.POSITIVE_INFINITY) <= number) {
+      const { message } = this.#promises.shift() as { message: EngineMessage }
+      this.#outbox.send(message)
+    }
+  }
+
+  #apply(index: number): void {
+    const log = this.#log
+    if (index <= log.applied) return
+    while (log.applied < index && !this.#hasEnded) {
+      const entry = this.#machine.applyNext(this.#proposals !== undefined)
+      this.#snapshots.applied(entry)
+      this.#proposals?.applied(entry.index)
+    }
+    this.#engine.applied(log.applied)
+  }
+
+  #takeRole({ leader, role }: Ready, isNewTerm: boolean): void {
+    const { address, events, host } = this.#parts
+    const log = this.#log
+    if (this.#proposals && (role !== 'leader' || isNewTerm)) {
+      this.end({ kind: 'outdated' })
+      return
+    }
+    const isChanged = isNewTerm || leader !== this.#leader
+    this.#leader = leader
+    if (isChanged) {
+      const parts = {
+        engine: this.#engine,
+        log,
+        logger: host.log,
+        address,
+        roster: () => this.roster,
+        peers: this.#peers,
+      }
+      this.leadership = role === 'leader' ? new Leadership(parts) : undefined
+      this.#leaderName = this.#peerOf(leader)?.name
+      if (leader !== 0) this.#elections.leaderFound()
+    }
+    const isReady = role === 'leader' && !this.#proposals && log.endAt(log.applied)?.term === log.state.term
+    if (isReady && this.roster.votersAwaited === 0) this.#serve()
+    else if (isChanged) events.changed()
+  }
+
+  #serve(): void {
+    const { events, follower, store, tables } = this.#parts
+    const propose = (data: Buffer): boolean => {
+      if (!this.#engine.propose(data)) return false
+      this.#drain()
+      return true
+    }
+    const proposals = new Proposals({ log: this.#log, commitLog: store.log, follower, propose })
+    const add = (name: string, content: Buffer, isBorder = false): void => {
+      proposals.add([name, content], isBorder)
+      this.#schedule()
+    }
+    this.#proposals = proposals
+    tables.follow((lines, isBorder) => add(LINES, Buffer.from(lines), isBorder), add)
+    follower.lead()
+    events.serve()
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#hasEnded) return
+    this.#isScheduled = true
+    this.#parts.turn.addSend(this.#endTurn)
+  }
+
+  readonly #endTurn = (): void => {
+    const { turn } = this.#parts
+    // an entry must have all changes of the requests whose messages it has
+    if (turn.hasWork) turn.addSend(this.#endTurn)
+    else this.#run(this.#flush)
+  }
+
+  readonly #flush = (): void => {
+    const proposals = this.#proposals
+    if (this.#snapshots.isDue && !this.#copy)
+      this.#snapshots.take((callback) => (proposals ? proposals.whenCommitted(callback) : callback()))
+    proposals?.flush()
+    this.#isScheduled = false
+    // the followers work while this member syncs
+    if (proposals) for (const peer of this.#parts.peers.values()) peer.flush()
+    if (!this.#hasEnded) this.#persistence.flush(this.#number)
+  }
+
+  /** A member that needs this entry gets a snapshot instead, unless a better leader can take over. */
+  #unreadable({ logFrom }: RaftEntry, isDamaged: boolean): void {
+    if (isDamaged && (this.leadership?.successors.length ?? 0) > 0)
+      throw new MqError('storeUnreadable', `a message after log offset ${logFrom} is damaged`)
+    this.#snapshots.want()
+  }
+
+  /** The file may just have expired. The other member asks again. */
+  readonly #fetchFailed = (error: unknown): void => {
+    if (!this.#hasEnded)
+      this.#parts.host.log.warn({ error: messageOf(error) }, 'could not read messages for another member')
+  }
+
+  #isOfGroup({ report }: Peer): boolean {
+    return report?.groupId === this.#log.state.groupId
+  }
+
+  readonly #peers = (): Peer[] => [...this.#parts.peers.values()].filter((peer) => this.#isOfGroup(peer))
+
+  #peerOf(node: number): Peer | undefined {
+    for (const peer of this.#parts.peers.values())
+      if (peer.report?.node === node && this.#isOfGroup(peer)) return peer
+    return undefined
+  }
+}

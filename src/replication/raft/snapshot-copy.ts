@@ -1,0 +1,112 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { LogCopier } from '../../store/copy/log-copier.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { decodeOffsets, encodeOffsets } from './links/envelope.ts'
+import { FrameKind } from './links/frame-link.ts'
+import type { Peer } from './links/peer.ts'
+import type { Snapshot } from './log/snapshot.ts'
+import { ticksOf } from './timing.ts'
+
+/** A request without a response is repeated after this time. */
+const ASK_AGAIN_TICKS = ticksOf(1000)
+
+/** No more is requested while this much is not synced. */
+const UNDURABLE_BYTES_MAX = 48 * 1024 * 1024
+
+/** A snapshot of the leader, and the message that makes the engine take it. */
+export interface Offer {
+  readonly snapshot: Snapshot
+  readonly peer: Peer
+  readonly node: number
+  readonly term: number
+  readonly message: Buffer
+}
+
+interface Parts {
+  readonly store: MessageStore
+  /** Called when the commit log is durable up to the end of the snapshot. */
+  readonly complete: (offer: Offer) => void
+  /** Called when the leader no longer has the messages that follow those here. */
+  readonly tooFarBehind: () => void
+  readonly failed: (error: unknown) => void
+}
+
+/**
+ * Copies the messages of a snapshot from the leader, as far as this member lacks them. They are committed,
+ * so they go into the queues at once, and a copy that is given up was not in vain.
+ */
+export class SnapshotCopy {
+  /** A newer one can replace it. */
+  offer: Offer
+  readonly #parts: Parts
+  readonly #copier: LogCopier
+  /** Ticks until the next request. */
+  #pauseTicks = 0
+  #isSyncing = false
+
+  constructor(parts: Parts, offer: Offer) {
+    this.#parts = parts
+    this.#copier = parts.store.copyLog()
+    this.offer = offer
+  }
+
+  tick(): void {
+    if (--this.#pauseTicks <= 0) this.continue()
+  }
+
+  /** Requests the next part, or completes the copy. */
+  continue(): void {
+    const { log, refusal } = this.#parts.store
+    const { peer, snapshot } = this.offer
+    this.#pauseTicks = 0
+    if (log.writtenEnd >= snapshot.logEnd && !log.isWriting && log.unwrittenBytes === 0) this.#complete()
+    else if (
+      this.#copier.nextOffset < snapshot.logEnd &&
+      log.undurableBytes < UNDURABLE_BYTES_MAX &&
+      refusal === undefined
+    ) {
+      peer.send(FrameKind.FETCH, [encodeOffsets(this.#copier.nextOffset, snapshot.logEnd)])
+      this.#pauseTicks = ASK_AGAIN_TICKS
+    }
+  }
+
+  /**
+   * Takes the response to a request.
+   * @throws MqError refused if the bytes are no records
+   */
+  take(response: Buffer): void {
+    const { store, tooFarBehind } = this.#parts
+    const [asked, from, bytes] = decodeOffsets(response)
+    if (asked !== this.#copier.nextOffset || this.#isSyncing) return
+    if (from > asked && !store.log.files.isEmpty) {
+      tooFarBehind()
+      return
+    }
+    // a newer snapshot follows
+    if (bytes.length === 0 && from !== this.offer.snapshot.logEnd) return
+    if (from > asked) store.beginAt(from)
+    try {
+      this.#copier.take(bytes)
+    } catch (error) {
+      const kind = error instanceof MqError ? error.kind : undefined
+      if (kind === 'storeUnreadable')
+        throw new MqError('refused', `the log of the leader is damaged: ${messageOf(error)}`)
+      if (kind !== 'notWritable' && kind !== 'busy') throw error
+      this.#copier.restart()
+      return
+    }
+    this.continue()
+  }
+
+  #complete(): void {
+    const { complete, failed, store } = this.#parts
+    const { offer } = this
+    if (this.#isSyncing) return
+    this.#isSyncing = true
+    const synced = (): void => {
+      this.#isSyncing = false
+      if (offer === this.offer) complete(offer)
+    }
+    store.log.datasync().then(synced).catch(failed)
+  }
+}

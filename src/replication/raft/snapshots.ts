@@ -1,0 +1,101 @@
+import type { MessageStore } from '../../store/message-store.ts'
+import type { Engine } from './engine/engine.ts'
+import { type EntryEnd, encodeChanges, type RaftEntry } from './log/entry.ts'
+import type { RaftLog } from './log/raft-log.ts'
+import { learnersOf, type Roster, votersOf } from './log/roster.ts'
+import type { Snapshot } from './log/snapshot.ts'
+import type { RaftTables } from './raft-tables.ts'
+import { ticksOf } from './timing.ts'
+
+/** Limits of the entries after a snapshot. Memory has twice as many, and a start applies them again. */
+const ENTRIES_MAX = 20_000
+const BYTES_MAX = 8 * 1024 * 1024
+const TICKS_MAX = ticksOf(60_000)
+
+interface Parts {
+  readonly engine: Engine
+  readonly log: RaftLog
+  readonly store: MessageStore
+  readonly tables: RaftTables
+  readonly roster: () => Roster
+  /** Runs a step that follows a wait, unless the node has ended. */
+  readonly later: (step: () => void) => void
+  readonly failed: (error: unknown) => void
+}
+
+/** Takes snapshots of this member, so that its Raft log stays short. */
+export class Snapshots {
+  readonly #parts: Parts
+  #bytes = 0
+  #ticks = 0
+  #isWanted = false
+  #isTaking = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#isWanted = parts.roster() !== parts.log.snapshot.roster
+    this.offer()
+  }
+
+  get isDue(): boolean {
+    const { log, store } = this.#parts
+    const { applied, snapshot } = log
+    if (this.#isTaking || applied === 0) return false
+    if (this.#isWanted) return true
+    const { files } = store.log
+    const isInNewFile = files.startOf(store.confirmedEnd) > snapshot.logEnd
+    const isLong = applied - snapshot.index > ENTRIES_MAX || this.#bytes > BYTES_MAX + snapshot.tables.length
+    return applied > snapshot.index && (isLong || isInNewFile || this.#ticks > TICKS_MAX)
+  }
+
+  tick(): void {
+    this.#ticks++
+  }
+
+  applied({ change, data }: RaftEntry): void {
+    this.#bytes += data.length
+    // a new member needs a snapshot that has it
+    if (change) this.want()
+  }
+
+  want(): void {
+    this.#isWanted = true
+  }
+
+  /** Tells the engine about the present snapshot. */
+  offer(): void {
+    const { engine, log } = this.#parts
+    const { index, roster, term } = log.snapshot
+    if (index > 0) engine.offerSnapshot({ index, term }, votersOf(roster), learnersOf(roster))
+  }
+
+  /**
+   * Takes a snapshot. The broker must have no unfinished work.
+   * @param whenApplied calls back when the last applied entry is the one after which the tables are as
+   *   now. Those of a leader are ahead of it
+   */
+  take(whenApplied: (callback: () => void) => void): void {
+    const { failed, later, log, roster, store, tables } = this.#parts
+    const contents = encodeChanges(tables.contents())
+    this.#isTaking = true
+    whenApplied(() => {
+      const { index, logEnd, term } = log.endAt(log.applied) as EntryEnd
+      const snapshot = { index, term, logEnd, roster: roster(), tables: contents }
+      this.#isWanted = false
+      this.#bytes = 0
+      this.#ticks = 0
+      const synced = store.log.durableEnd >= logEnd ? Promise.resolve() : store.log.datasync()
+      synced.then(() => later(() => this.#save(snapshot)), failed)
+    })
+  }
+
+  #save(snapshot: Snapshot): void {
+    const { engine, log } = this.#parts
+    this.#isTaking = false
+    // that of the leader may have arrived meanwhile
+    if (snapshot.index <= log.snapshot.index) return
+    const forgotten = log.beginWith(snapshot)
+    this.offer()
+    engine.compact(forgotten)
+  }
+}

@@ -1,0 +1,38 @@
+import type { Host } from '../../base/host.ts'
+import type { Engine } from './engine/engine.ts'
+import { WasmEngine } from './engine/wasm-engine.ts'
+import type { RaftLog } from './log/raft-log.ts'
+import { learnersOf, type Roster, votersOf } from './log/roster.ts'
+import { ELECTION_TICKS, HEARTBEAT_TICKS } from './timing.ts'
+
+/** Together, they limit what is under way to one member. */
+const IN_FLIGHT_MAX = 32
+const MESSAGE_BYTES_MAX = 512 * 1024
+
+/** @param roster the members after the last applied entry */
+export function startEngine(host: Host, log: RaftLog, roster: Roster): Engine {
+  const { applied, snapshot, state } = log
+  const entries = log.entriesAfter(snapshot.index)
+  // a leader proposes a change only after the one before it is committed. A member that had forgotten two
+  // of them could be elected by voters that no longer overlap with the present ones
+  const changedBefore = entries.filter(({ change }) => change).at(-2)?.index ?? 0
+  return new WasmEngine({
+    node: state.node,
+    random: host.random,
+    log: host.log,
+    heartbeatTicks: HEARTBEAT_TICKS,
+    electionTicks: ELECTION_TICKS,
+    inFlightMax: IN_FLIGHT_MAX,
+    messageBytesMax: MESSAGE_BYTES_MAX,
+    stored: {
+      base: { index: snapshot.index, term: snapshot.term },
+      entries,
+      term: state.term,
+      vote: state.vote,
+      committed: Math.max(applied, changedBefore),
+      applied,
+      voters: votersOf(roster),
+      learners: learnersOf(roster),
+    },
+  })
+}

@@ -1,0 +1,42 @@
+import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
+
+/** Passes everything on to another connection. Subclasses change a part of that. */
+export class WrappedConnection implements Connection {
+  remote: Endpoint
+  local: Endpoint
+  protected readonly inner: Connection
+
+  constructor(inner: Connection) {
+    this.inner = inner
+    this.remote = inner.remote
+    this.local = inner.local
+  }
+
+  get bufferedBytes(): number {
+    return this.inner.bufferedBytes
+  }
+
+  start(events: ConnectionEvents): void {
+    this.inner.start(events)
+  }
+
+  write(bytes: Buffer): boolean {
+    return this.inner.write(bytes)
+  }
+
+  pause(): void {
+    this.inner.pause()
+  }
+
+  resume(): void {
+    this.inner.resume()
+  }
+
+  end(): void {
+    this.inner.end()
+  }
+
+  destroy(): void {
+    this.inner.destroy()
+  }
+}
