@@ -28,6 +28,8 @@ interface Parts {
 export class UserCopies {
   /** Whether they are those of the master: then only it can change them. */
   isCopy = false
+  /** Whether each change is passed on at once, because its response waits until the group has it. */
+  isAtOnce = false
   readonly #parts: Parts
   readonly #box: SecretBox
   #onContent: ((content: Buffer) => void) | undefined
@@ -41,7 +43,8 @@ export class UserCopies {
 
   /** Must be called after each change. */
   changed(): void {
-    if (!this.#onContent || this.#timer) return
+    if (this.isAtOnce) this.#onContent?.(this.encode())
+    if (!this.#onContent || this.#timer || this.isAtOnce) return
     this.#timer = this.#parts.clock.after(COLLECT_MS, () => {
       this.#timer = undefined
       this.#onContent?.(this.encode())

@@ -11,6 +11,8 @@ export interface BrokerSettings {
   readonly brokerId: number
   /** Whether the broker copies another one and stores no messages of clients. Default: false. */
   readonly isSlave?: boolean
+  /** Whether it belongs to a Raft group. Then it is a slave until `Broker.lead`. */
+  readonly isRaftMember?: boolean
   /** Whether consumers may read from slaves. Default: false. */
   readonly slaveReadEnable?: boolean
   /** Address that clients get (brokerIP1 and listenPort). */

@@ -18,6 +18,7 @@ import { GroupMembers } from './groups/group-members.ts'
 import { OffsetCommitGuard } from './locks/offset-commit-guard.ts'
 import { PreviousLockHolders } from './locks/previous-lock-holders.ts'
 import { QueueLocks } from './locks/queue-locks.ts'
+import { AnnouncedDeletions } from './metadata/announced-deletions.ts'
 import { ClosingQueues } from './metadata/closing-queues.ts'
 import { Metadata, type MetadataTable } from './metadata/metadata.ts'
 import { SubscriptionGroupTable } from './metadata/subscription-group-table.ts'
@@ -105,6 +106,7 @@ export class Broker {
   readonly stats: BrokerStats
   readonly quotas = new Quotas()
   readonly closingQueues: ClosingQueues
+  readonly announcedDeletions = new AnnouncedDeletions()
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
   /** The tables as slaves copy them. */
@@ -226,6 +228,7 @@ export class Broker {
       endOf: (queue) => this.queries.consumableEnd(queue),
     })
     topics.isCopy = settings.isSlave ?? false
+    clients.hasRelays = settings.isRaftMember ?? false
     if (settings.isSlave) store.refuseOwn()
     this.#followClients(addWork)
     clock.onSet((byMs) => this.#clockSet(byMs))
@@ -235,7 +238,13 @@ export class Broker {
   async #waitingFrom(minOffset: number): Promise<number> {
     if (this.settings.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
     const { delays, timers, transactions } = this
-    return Math.min(delays.waitingFrom, transactions.waitingFrom, await timers.waitingFrom(minOffset))
+    const copiedEnd = this.replication?.neededFrom ?? minOffset
+    return Math.min(
+      copiedEnd,
+      delays.waitingFrom,
+      transactions.waitingFrom,
+      await timers.waitingFrom(minOffset),
+    )
   }
 
   /**
@@ -289,6 +298,7 @@ export class Broker {
       this.requestModes,
       this.previousHolders,
       this.#ownCommits,
+      ...(this.settings.isRaftMember ? [this.announcedDeletions] : []),
     ]
   }
 
@@ -355,6 +365,29 @@ export class Broker {
     this.#armExpiry()
   }
 
+  /** Called instead of `begin` at a member of a Raft group. It changes nothing but what the group commits. */
+  follow(): void {
+    this.dedup.beginCopy()
+    this.stats.start()
+  }
+
+  /**
+   * Begins to work as the leader of a Raft group, as after a restart. Clients keep their queue locks. The
+   * settings must be those of a master now.
+   */
+  lead(): void {
+    this.topics.isCopy = false
+    this.consumerFilters.isCopy = false
+    this.#ownCommits.isIncomplete = false
+    this.#startedMs = this.host.clock.nowMs()
+    this.stats.stop()
+    const { holdings } = this.previousHolders
+    this.begin()
+    for (const { clientId, group, ...queue } of holdings)
+      this.locks.lock(group, clientId, [queue], this.#startedMs)
+    for (const topic of this.announcedDeletions.topics) this.deleteTopic(topic)
+  }
+
   /** Called when this slave has all messages of its master, which accepts no more. */
   hasAllMessages(): void {
     this.#ownCommits.isIncomplete = false
@@ -393,15 +426,21 @@ export class Broker {
    * @throws MqError noPermission
    */
   deleteTopic(topic: string): void {
+    for (const name of this.topicsDeletedWith(topic)) {
+      this.topics.delete(name)
+      this.offsets.deleteTopic(name)
+      this.announcedDeletions.done(name)
+    }
+  }
+
+  /** Returns the topic and the retry topics of groups that popped from it. */
+  topicsDeletedWith(topic: string): string[] {
     const groups = this.offsets.groupsOf(topic)
     const retryTopics = groups.flatMap((group) => [
       popRetryTopicOf(group, topic),
       popRetryTopicV2Of(group, topic),
     ])
-    for (const name of [topic, ...retryTopics.filter((each) => this.topics.get(each))]) {
-      this.topics.delete(name)
-      this.offsets.deleteTopic(name)
-    }
+    return [topic, ...retryTopics.filter((each) => this.topics.get(each))]
   }
 
   /** Deletes a group, and optionally its offsets. */

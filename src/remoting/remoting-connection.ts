@@ -188,7 +188,7 @@ export class RemotingConnection extends PeerConnection {
     scan.read(reader.buffer, reader.headerAt, reader.headerEnd, reader.serializeType)
     this.serializeType = reader.serializeType
     if (scan.isResponse) {
-      this.#pending.responded(scan, reader.headerEnd, reader.bodyEnd)
+      this.responded(scan, reader.headerEnd, reader.bodyEnd)
       return true
     }
     this.language = scan.language
@@ -197,6 +197,16 @@ export class RemotingConnection extends PeerConnection {
     dispatcher.dispatch(this, scan, reader.headerEnd, reader.bodyEnd)
     this.countRequest(bytes)
     return true
+  }
+
+  /** The frame that is being handled. */
+  protected get frame(): Buffer {
+    return this.#reader.frame
+  }
+
+  /** Called for each response of the peer. */
+  protected responded(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
+    this.#pending.responded(header, bodyAt, bodyEnd)
   }
 
   protected override closed(error: Error | undefined): void {

@@ -36,11 +36,19 @@ export class TopicAdmin {
 
   /**
    * Deletes a topic and the retry topics of messages popped from it.
+   * @returns undefined if it is done already
    * @throws MqError invalidParameter
    */
-  delete(name: string): void {
+  delete(name: string): Promise<void> | undefined {
     if (name.trim() === '') throw new MqError('invalidParameter', 'the topic name is empty')
-    this.#broker.deleteTopic(name)
+    const broker = this.#broker
+    const { announcedDeletions, replication, topics } = broker
+    if (!replication?.committed || !topics.get(name) || topics.isSystem(name)) {
+      broker.deleteTopic(name)
+      return undefined
+    }
+    announcedDeletions.add(broker.topicsDeletedWith(name))
+    return replication.committed().then(() => broker.deleteTopic(name))
   }
 
   /**

@@ -52,6 +52,8 @@ export type GroupChanged = (group: ConsumerGroup) => void
  * passed to `onGroupChanged`.
  */
 export class ClientRegistry {
+  /** Whether other brokers pass on heartbeats, so that one client can have several connections. */
+  hasRelays = false
   /** Called for each group whose members or topics have changed, with the remaining members. */
   onGroupChanged: GroupChanged = () => undefined
   /** Called with the subscriptions of each heartbeat. */
@@ -187,7 +189,7 @@ export class ClientRegistry {
   }
 
   #consumes(client: Client, consumer: ConsumerData, nowMs: number, isWithoutSubscriptions: boolean): void {
-    const group = this.#consumerGroups.get(consumer.groupName) ?? new ConsumerGroup(consumer)
+    const group = this.#consumerGroups.get(consumer.groupName) ?? new ConsumerGroup(consumer, this.hasRelays)
     this.#consumerGroups.set(group.name, group)
     const hasChanged = group.heartbeat(client, consumer, nowMs, isWithoutSubscriptions)
     if (!isWithoutSubscriptions) this.onSubscribed(group.name, consumer.subscriptionDataSet)

@@ -32,8 +32,11 @@ export class ConsumerGroup {
   consumeFromWhere: ConsumeFromWhere
   readonly #members = new Map<number, Member>()
   readonly #subscriptions = new Map<string, SubscriptionData>()
+  readonly #hasRelays: boolean
 
-  constructor(data: ConsumerData) {
+  /** @param hasRelays see `ClientRegistry.hasRelays` */
+  constructor(data: ConsumerData, hasRelays = false) {
+    this.#hasRelays = hasRelays
     this.name = data.groupName
     this.consumeType = data.consumeType
     this.messageModel = data.messageModel
@@ -49,7 +52,8 @@ export class ConsumerGroup {
   }
 
   get clients(): Client[] {
-    return [...this.#members.values()].map(({ client }) => client)
+    const all = [...this.#members.values()].map(({ client }) => client)
+    return this.#hasRelays ? [...new Map(all.map((client) => [client.clientId, client])).values()] : all
   }
 
   get subscriptions(): ReadonlyMap<string, SubscriptionData> {

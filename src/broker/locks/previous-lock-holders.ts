@@ -30,6 +30,11 @@ export class PreviousLockHolders implements MetadataTable {
   #previousGroups: ReadonlySet<string> = new Set()
   #untilMs = 0
 
+  /** The clients that hold queues. */
+  get holdings(): readonly Holding[] {
+    return [...this.#holdings.values()]
+  }
+
   /**
    * Called at the start of the broker. Turns the holders of the previous run into previous holders.
    */

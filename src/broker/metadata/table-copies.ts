@@ -45,7 +45,7 @@ export class TableCopies {
   readonly #parts: Parts
   /** Changes of this turn. */
   #lines: string[] = []
-  #onLines: ((lines: string) => void) | undefined
+  #onLines: ((lines: string, isBorder: boolean) => void) | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -69,7 +69,10 @@ export class TableCopies {
    * Passes on all changes, those of a turn together.
    * @returns stops it
    */
-  follow(onLines: (lines: string) => void, onTable: (name: string, content: Buffer) => void): () => void {
+  follow(
+    onLines: (lines: string, isBorder: boolean) => void,
+    onTable: (name: string, content: Buffer) => void,
+  ): () => void {
     const { addWork, metadata, store } = this.#parts
     this.#onLines = onLines
     metadata.onLine = (line) => {
@@ -78,7 +81,7 @@ export class TableCopies {
       if (isDeletion) this.#lines.push(`${DELETION}${line.slice(TOPIC_DELETED.length)} ${store.log.end}`)
       this.#lines.push(line)
       // slaves must know it before they get messages of a new topic with this name
-      if (isDeletion) this.#flush()
+      if (isDeletion) this.#passOn(true)
     }
     metadata.onContent = onTable
     return () => {
@@ -89,11 +92,13 @@ export class TableCopies {
     }
   }
 
-  readonly #flush = (): void => {
+  readonly #flush = (): void => this.#passOn(false)
+
+  #passOn(isBorder: boolean): void {
     if (this.#lines.length === 0) return
     const lines = this.#lines
     this.#lines = []
-    this.#onLines?.([...lines, ...this.#parts.metadata.versionsAfter(lines)].join('\n'))
+    this.#onLines?.([...lines, ...this.#parts.metadata.versionsAfter(lines)].join('\n'), isBorder)
   }
 
   /** Begins to remember offsets that clients commit at this slave. */

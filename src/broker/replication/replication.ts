@@ -17,6 +17,15 @@ export interface Replication {
    * Slaves that do not respond in time are left out.
    */
   readAtSlaves?(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined
+  /** Offset from which on a running member of a Raft group still needs the log of its leader. */
+  readonly neededFrom?: number
+  /** Term of a member of a Raft group. */
+  readonly term?: number
+  /**
+   * Resolves when a Raft group has committed all that its leader has done so far. Never does if this broker
+   * stops being the leader before.
+   */
+  committed?(): Promise<void>
   /** Start of the log of the present or last master; 0 if it is unknown. Only for slaves. */
   masterLogStart?(): Promise<number>
 }

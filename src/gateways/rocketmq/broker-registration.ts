@@ -6,7 +6,7 @@ import { encodeRegisterBrokerBody } from '../../protocol/body/register-broker-bo
 import { bodyCrc } from '../../protocol/bytes/crc32.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import { DATA_VERSION_ZERO, encodeDataVersion } from '../../protocol/model/data-version.ts'
+import { DATA_VERSION_ZERO, type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { Permission } from '../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
@@ -175,11 +175,16 @@ export class BrokerRegistration {
     return !this.#isWithMaster && (store.log.files.isEmpty || replication?.isBehind === true)
   }
 
-  /** Unregisters from the NameServers. */
-  async stop(): Promise<void> {
+  /** Sends nothing more. */
+  pause(): void {
     this.#isStopped = true
     this.#timer?.cancel()
     this.#stalls.stop()
+  }
+
+  /** Unregisters from the NameServers. */
+  async stop(): Promise<void> {
+    this.pause()
     const hasLeft = this.#claim.leave()
     // NameServers of RocketMQ 4 only check name and id, and would remove another broker's entry
     const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address))
@@ -230,7 +235,7 @@ export class BrokerRegistration {
       {
         code: RequestCode.QUERY_DATA_VERSION,
         extFields: this.#identity(),
-        body: encodeDataVersion(this.#broker.topics.dataVersion),
+        body: encodeDataVersion(this.#dataVersion),
       },
       REQUEST_TIMEOUT_MS,
     )
@@ -252,6 +257,7 @@ export class BrokerRegistration {
     const { settings, topics } = this.#broker
     const isUseless = settings.isSlave === true && (await this.#hasMaster(address))
     const configs = isUseless ? [] : topics.all().map(({ config }) => config)
+    if (this.#isStopped) return true
     if (!(await this.#register(address, configs))) return false
     this.#outdated.delete(address)
     return true
@@ -260,7 +266,7 @@ export class BrokerRegistration {
   #reportDisplaced(namesrv: string): void {
     const { host, settings } = this.#broker
     // NameServers leave out slaves that lack messages
-    if (settings.isSlave) return
+    if (settings.isSlave || settings.isRaftMember) return
     host.log.warn(
       { namesrv },
       `another master has had the name ${settings.brokerName} at this NameServer, and is gone; registering again. Messages that it has accepted are not here`,
@@ -294,7 +300,7 @@ export class BrokerRegistration {
           topicConfigTable: new Map(
             configs.map((config) => [config.topicName, this.#publishedConfig(config)]),
           ),
-          dataVersion: this.#broker.topics.dataVersion,
+          dataVersion: this.#dataVersion,
           mappingDataVersion: DATA_VERSION_ZERO,
           topicQueueMappingInfoMap: new Map(),
           topicQueueMappingDetailMap: new Map(),
@@ -390,6 +396,13 @@ export class BrokerRegistration {
       this.#unreachable.set(address, reason)
       return false
     }
+  }
+
+  /** NameServers ignore a broker whose state version is lower than that of the one with its id. */
+  get #dataVersion(): DataVersion {
+    const { replication, topics } = this.#broker
+    const stateVersion = replication?.term
+    return stateVersion === undefined ? topics.dataVersion : { ...topics.dataVersion, stateVersion }
   }
 
   #identity(): Readonly<Record<string, string>> {

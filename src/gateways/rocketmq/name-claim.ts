@@ -142,7 +142,8 @@ export class NameClaim {
     if (listed === this.#ownAddress) this.#listedAt.add(namesrv)
     else this.#listedAt.delete(namesrv)
     const holder = listed ?? this.#holders.get(namesrv)
-    if (holder === this.#ownAddress) return true
+    // a Raft group decides who has the name
+    if (holder === this.#ownAddress || this.#broker.settings.isRaftMember) return true
     // checks the holder even if the result is known, so that the holder also reports the conflict
     if (holder !== undefined && (await this.#isServing(holder))) this.nameTaken(namesrv, holder)
     else await this.#checkFormerHolder(namesrv)

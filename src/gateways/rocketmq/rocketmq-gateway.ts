@@ -8,6 +8,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { RequestSigner } from '../../protocol/frame/signature.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { RemotingConnection, RequestSink } from '../../remoting/remoting-connection.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -76,6 +77,8 @@ export interface RocketmqGatewayParts {
   readonly onNameLost?: (holder: string) => void
   /** Called when another broker wants the name of this one, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
+  /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
+  readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
 }
 
 /**
@@ -100,7 +103,7 @@ export class RocketmqGateway {
     broker.quotas.onChange(() => this.#quotasChanged())
     const { clock, net, log } = broker.host
     this.#dispatcher = new RequestDispatcher(log)
-    if (broker.settings.isSlave) this.#dispatcher.role = new SlaveGuard(broker)
+    if (broker.settings.isSlave && !parts.connections) this.#dispatcher.role = new SlaveGuard(broker)
     this.#dispatcher.bodyBytesMax = (code) =>
       MESSAGE_BODIES.has(code) ? Number.POSITIVE_INFINITY : CLIENT_BODY_BYTES_MAX
     this.#server = new RemotingServer({
@@ -119,7 +122,7 @@ export class RocketmqGateway {
     this.#claim.onLost = parts.onNameLost ?? this.#claim.onLost
     this.#claim.onWanted = parts.onNameWanted ?? this.#claim.onWanted
     dispatcher.add(this.#claim.handlers())
-    this.channels = new ClientChannels(this.#server.connections)
+    this.channels = new ClientChannels(parts.connections ?? this.#server.connections)
     this.#clusterQueues = new ClusterQueues(broker, this.#client)
     this.#addHandlers(config)
     this.#quotasChanged()
@@ -145,6 +148,10 @@ export class RocketmqGateway {
     })
   }
 
+  get requests(): RequestSink {
+    return this.#dispatcher
+  }
+
   /** Request codes that have a handler. */
   get codes(): number[] {
     return this.#dispatcher.codes
@@ -159,14 +166,31 @@ export class RocketmqGateway {
     return this.#server.listen(at)
   }
 
-  /** Registers with the NameServers, now and periodically. */
+  /** Registers with the NameServers, now and periodically. A later call does so in the broker's new role. */
   async announce(): Promise<void> {
     const settings = this.#registrationSettings
     if (!settings) return
     this.#clusterQueues.namesrvAddrs = settings.namesrvAddrs
     const parts = { client: this.#client, claim: this.#claim, settings }
+    this.#registration?.pause()
     this.#registration = new BrokerRegistration(this.#broker, parts)
     await this.#registration.start()
+  }
+
+  /**
+   * Stops registering, but stays registered until `close`, or until another gateway has registered in its
+   * place.
+   */
+  pauseRegistration(): void {
+    this.#registration?.pause()
+    this.#registration = undefined
+  }
+
+  /** Unregisters from the NameServers, and continues to handle requests. */
+  async unregister(): Promise<void> {
+    const registration = this.#registration
+    this.#registration = undefined
+    await registration?.stop()
   }
 
   /** Asks the NameServers for the master of this slave. Undefined when none is registered. */

@@ -1,9 +1,11 @@
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import { storeFilesPossible } from '../system/open-files.ts'
+import type { LiveConfig } from './live-config.ts'
 import type { Config } from './settings.ts'
 
 /**
@@ -36,6 +38,7 @@ export function brokerSettingsOf(
     brokerName: config.brokerName,
     brokerId: config.brokerId,
     isSlave,
+    isRaftMember: config.enableDLegerCommitLog,
     get slaveReadEnable() {
       return config.slaveReadEnable
     },
@@ -107,6 +110,16 @@ export function brokerSettingsOf(
     regionId: config.regionId,
     traceOn: config.traceOn,
   }
+}
+
+/** Tells a broker the settings that it does not read by itself, now and after each change. */
+export function followConfig(config: LiveConfig, broker: Broker): void {
+  config.onChange = (name) => {
+    // NameServers report the permission to clients, so they must read the topics again
+    if (name === 'brokerPermission') broker.topics.renewDataVersion()
+    if (name === 'quotas') broker.setQuotas(config.values.quotas)
+  }
+  config.onChange('quotas')
 }
 
 /** The settings of the store. Changes at run time are visible in them. */

@@ -23,7 +23,11 @@ export class LiveConfig {
   readonly sources: ReadonlyMap<SettingName, SettingSource>
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
+  /** Called when `changed` has changed. */
+  onStored: () => void = () => undefined
   #disk: Disk
+  /** The values before their first change in this process. */
+  readonly #before = new Map<SettingName, unknown>()
   readonly #clock: Clock
   readonly #path: string
   /** Unknown keys of the file. Tools can read them; they have no effect. */
@@ -116,20 +120,57 @@ export class LiveConfig {
       parsed.set(name, value)
       changed[name] = setting.print(value)
     }
+    this.#store(changed, parsed)
+  }
+
+  /** The settings that were changed at run time, by name. */
+  get changed(): Readonly<Record<string, string>> {
+    return this.#changed
+  }
+
+  /**
+   * Replaces the changes by those of a Raft group. Ignores settings that this version cannot change.
+   * @throws MqError badSetting; the error of the disk
+   */
+  take(given: Readonly<Record<string, string>>): void {
+    const changed = dynamicOf(given)
+    const parsed = new Map<SettingName, unknown>()
+    for (const name of settingNames) {
+      const text = changed[name]
+      if (text === this.#changed[name]) continue
+      parsed.set(
+        name,
+        text === undefined
+          ? (this.#before.get(name) ?? this.values[name])
+          : settingOf(name).parse(name, text),
+      )
+    }
+    if (parsed.size > 0) this.#store(changed, parsed)
+  }
+
+  #store(changed: Record<string, string>, parsed: ReadonlyMap<SettingName, unknown>): void {
     replaceFileSync(this.#disk, this.#path, Buffer.from(`${JSON.stringify(changed, undefined, 2)}\n`))
     this.#changed = changed
     const values: Partial<Record<SettingName, unknown>> = this.values
-    for (const [name, value] of parsed) values[name] = value
+    for (const [name, value] of parsed) {
+      if (!this.#before.has(name)) this.#before.set(name, values[name])
+      values[name] = value
+    }
     this.#version = nextDataVersion(this.#version, this.#clock.nowMs())
     for (const name of parsed.keys()) this.onChange(name)
+    this.onStored()
   }
 }
 
 /** Reads the settings that were changed at run time before this start. */
 export function readDynamicSettings(disk: Disk, path: string): Record<string, string> {
   const found = readNewest(disk, path, (content): unknown => JSON.parse(content.toString()))
+  return dynamicOf(found?.value ?? {})
+}
+
+function dynamicOf(given: object): Record<string, string> {
   const settings: Record<string, string> = {}
-  for (const [name, value] of Object.entries(found?.value ?? {})) {
+  for (const [name, value] of Object.entries(given)) {
     // a setting that can no longer be changed at run time, or no longer exists, is ignored here
     if (typeof value === 'string' && isSettingName(name) && settingOf(name).isDynamic) settings[name] = value
   }

@@ -1,4 +1,7 @@
+import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
+import { endpointOf } from '../../remoting/remoting-client.ts'
+import { isLoopback } from './addresses.ts'
 import type { Config } from './settings.ts'
 
 /** The members in `dLegerPeers`: `host:port` by name. */
@@ -35,6 +38,11 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
   if (!names.includes(dLegerSelfId)) throw missing('dLegerSelfId', dLegerSelfId)
   const unknown = preferredLeadersOf(config).find((name) => !names.includes(name))
   if (unknown !== undefined) throw missing('preferredLeaderId', unknown)
+  const remote = entries.find(([, address]) => !isLoopback(endpointOf(address).host))
+  if (remote && isLoopback(config.bindAddress) && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
+    throw bad(
+      `dLegerPeers has ${remote.join('-')}, but bindAddress ${config.bindAddress} can only be reached from this machine. Set bindAddress too`,
+    )
   if (authenticationEnabled && haSecret === '')
     throw bad(
       'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',

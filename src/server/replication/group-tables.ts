@@ -3,7 +3,7 @@ import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { ReplicaTables } from '../../replication/replica-tables.ts'
 
 /** Name of users and policies among the tables. Slaves without authentication ignore it. */
-const USERS = 'usersAndPolicies'
+export const USERS = 'usersAndPolicies'
 
 /** The tables of the broker, and its users. */
 export class GroupTables implements ReplicaTables {
@@ -19,7 +19,10 @@ export class GroupTables implements ReplicaTables {
     return [...this.#tables.contents(), [USERS, this.#users.encode()]]
   }
 
-  follow(onLines: (lines: string) => void, onTable: (name: string, content: Buffer) => void): () => void {
+  follow(
+    onLines: (lines: string, isBorder: boolean) => void,
+    onTable: (name: string, content: Buffer) => void,
+  ): () => void {
     const stops = [
       this.#tables.follow(onLines, onTable),
       this.#users.follow((content) => onTable(USERS, content)),

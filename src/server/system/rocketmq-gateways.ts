@@ -4,6 +4,7 @@ import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
@@ -12,17 +13,11 @@ const VIP_DISTANCE = 2
 
 /** RocketMQ's remoting protocol. Every broker has it. */
 export const rocketmqGateway = {
-  ports({ broker, config }: GatewayParts): GatewayPort[] {
-    const { listenPort } = config.values
-    const main = {
-      ...({ what: 'the broker', setting: 'listenPort' } as const),
-      port: broker.settings.advertised.port,
-    }
-    if (listenPort <= VIP_DISTANCE) return [main]
-    return [main, { ...main, what: "the broker's VIP listener", port: listenPort - VIP_DISTANCE }]
-  },
+  ports: ({ broker, config }: GatewayParts): GatewayPort[] =>
+    brokerPorts(config.values.listenPort, broker.settings.advertised.port),
 
-  make(parts: GatewayParts): RocketmqGateway {
+  /** @param connections see `RocketmqGatewayParts` */
+  make(parts: GatewayParts, connections?: ReadonlyMap<number, RemotingConnection>): RocketmqGateway {
     const { auth, broker, budget, config, mayChangeSettings, namesrvAddrs, onNameLost, onNameWanted, turn } =
       parts
     const { advertised } = broker.settings
@@ -30,6 +25,7 @@ export const rocketmqGateway = {
     const gateway = new RocketmqGateway(broker, {
       turn,
       budget,
+      connections,
       signer: auth.signer,
       ...(onNameLost && { onNameLost }),
       ...(onNameWanted && { onNameWanted }),
@@ -54,6 +50,16 @@ export const rocketmqGateway = {
     return gateway
   },
 } satisfies GatewayKind
+
+/**
+ * The main port and the VIP port of a broker.
+ * @param port the one that it uses; another one than `listenPort` if that is 0
+ */
+export function brokerPorts(listenPort: number, port: number): GatewayPort[] {
+  const main = { what: 'the broker', setting: 'listenPort', port } as const
+  if (listenPort <= VIP_DISTANCE) return [main]
+  return [main, { ...main, what: "the broker's VIP listener", port: listenPort - VIP_DISTANCE }]
+}
 
 /** Handlers for requests that manage users, permissions and accounts. */
 function authFamilies({ auth, broker }: GatewayParts): HandlerFamily[] {

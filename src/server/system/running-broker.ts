@@ -9,8 +9,9 @@ import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { advertisedHost, endpointText } from '../config/addresses.ts'
-import { brokerSettingsOf, storeSettingsOf } from '../config/broker-config.ts'
+import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
+import { refuseMemberStore } from '../raft/member-store.ts'
 import { BrokerRoles } from '../replication/broker-roles.ts'
 import { GroupNote } from '../replication/group-note.ts'
 import { MasterReplication } from '../replication/master-replication.ts'
@@ -22,6 +23,7 @@ import type { Restart } from '../replication/role-parts.ts'
 import { SlaveReplication } from '../replication/slave-replication.ts'
 import { StandbyReplication } from '../replication/standby-replication.ts'
 import { type Gateway, type GatewayKind, type GatewayParts, openPort, type SharedParts } from './gateway.ts'
+import { freePort } from './listening.ts'
 import { rocketmqGateway } from './rocketmq-gateways.ts'
 
 interface Parts extends SharedParts {
@@ -90,7 +92,8 @@ export class RunningBroker {
   async start(known?: KnownMasters): Promise<void> {
     const { auth, config, host, processId, turn } = this.#parts
     const { values } = config
-    const port = this.#parts.port ?? (await this.#freePort(values.listenPort))
+    refuseMemberStore(host.disk, values.storePathRootDir)
+    const port = this.#parts.port ?? (await freePort(host.net, values.bindAddress, values.listenPort))
     const advertised = { host: advertisedHost(values), port }
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId })
@@ -123,7 +126,7 @@ export class RunningBroker {
     this.broker = broker
     this.#replication = replication
     noteBrokerName(host, values.storePathRootDir, values.brokerName)
-    this.#followConfig(broker)
+    followConfig(config, broker)
     if (replication instanceof StandbyReplication)
       host.log.error({ master: replication.rival }, replication.problem)
     await search?.takeCommits(broker)
@@ -163,16 +166,6 @@ export class RunningBroker {
     const isCopied = (await master?.isCopied(handTo)) ?? true
     await master?.stop()
     return isCopied
-  }
-
-  #followConfig(broker: Broker): void {
-    const { config } = this.#parts
-    config.onChange = (name) => {
-      // NameServers report the permission to clients, so they must read the topics again
-      if (name === 'brokerPermission') broker.topics.renewDataVersion()
-      if (name === 'quotas') broker.setQuotas(config.values.quotas)
-    }
-    config.onChange('quotas')
   }
 
   #searchFor(note: GroupNote): MasterSearch {
@@ -239,17 +232,6 @@ export class RunningBroker {
     }
     for (const gateway of this.gateways) await gateway.announce?.()
     return rocketmq
-  }
-
-  /** Message ids contain the port, so a free port must be chosen before the store opens. */
-  async #freePort(port: number): Promise<number> {
-    if (port !== 0) return port
-    const { host, config } = this.#parts
-    const probe = await host.net.listen({ host: config.values.bindAddress, port: 0 }, (connection) =>
-      connection.destroy(),
-    )
-    await probe.close()
-    return probe.endpoint.port
   }
 }
 

@@ -9,6 +9,7 @@ import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { endpointText, isLoopback } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
+import { RunningMember } from '../raft/running-member.ts'
 import type { Rival } from '../replication/rival.ts'
 import type { Restart } from '../replication/role-parts.ts'
 import { Auth } from '../security/auth.ts'
@@ -46,6 +47,8 @@ export class System {
   #storeDisk: LockedDisk | undefined
   #auth: Auth | undefined
   #running: RunningBroker | undefined
+  /** Runs instead of `#running` in a Raft group. */
+  #member: RunningMember | undefined
   /** Resolves when the broker has started again. */
   #restarting: Promise<void> | undefined
   #isClosing = false
@@ -82,7 +85,8 @@ export class System {
       if (this.#options.hasBroker) await this.#takeStore()
       const parts = this.#sharedParts(await this.#openAuth())
       if (this.#options.hasNamesrv) await this.#startNamesrv(parts)
-      if (this.#options.hasBroker) await this.#startBroker(parts)
+      const isMember = this.#options.config.values.enableDLegerCommitLog
+      if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
       this.#tls.watch()
       this.#started()
     } catch (error) {
@@ -92,23 +96,24 @@ export class System {
   }
 
   get broker(): Broker | undefined {
-    return this.#running?.broker
+    return (this.#member ?? this.#running)?.broker
   }
 
   /** Why messages are refused. Undefined if they are accepted, or if there is no broker. */
   get refusal(): string | undefined {
-    return this.#running?.refusal
+    return (this.#member ?? this.#running)?.refusal
   }
 
   /** Why clients cannot find the broker although it runs. Undefined if they can. */
   get registrationProblem(): string | undefined {
-    return this.#running?.gateways.find(({ registrationProblem }) => registrationProblem !== undefined)
-      ?.registrationProblem
+    return (this.#member ?? this.#running)?.gateways.find(
+      ({ registrationProblem }) => registrationProblem !== undefined,
+    )?.registrationProblem
   }
 
   /** Running gateways of the broker and the NameServer. */
   get gateways(): readonly Gateway[] {
-    return [...(this.#running?.gateways ?? []), ...(this.#namesrv ? [this.#namesrv] : [])]
+    return [...((this.#member ?? this.#running)?.gateways ?? []), ...(this.#namesrv ? [this.#namesrv] : [])]
   }
 
   /** Reads changed certificates, keys and accounts again. New connections use them. */
@@ -124,6 +129,8 @@ export class System {
     this.#isClosing = true
     await this.#restarting
     await this.#closeBroker()
+    await this.#member?.close()
+    this.#member = undefined
     await this.#namesrv?.close()
     await this.#auth?.close()
     this.#storeDisk?.release()
@@ -244,6 +251,13 @@ export class System {
     this.#running = running
     await running.start(known)
     this.brokerEndpoint ??= running.endpoint
+  }
+
+  async #startMember(parts: SharedParts): Promise<void> {
+    const { host, processId } = this.#options
+    this.#member = new RunningMember({ ...parts, host, processId, namesrvAddrs: this.namesrvAddrs() })
+    await this.#member.start()
+    this.brokerEndpoint = this.#member.endpoint
   }
 
   #sharedParts(auth: Auth): SharedParts {

@@ -9,13 +9,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
  * @param mayChange whether the sender of a request may do so
  */
 export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) => boolean): HandlerFamily {
-  const check = (request: Request): void => {
-    if (mayChange(request)) return
-    throw new MqError(
-      'noPermission',
-      `without users, roles can only be changed on the machine of the broker, not from ${request.peer.address}: run the command there`,
-    )
-  }
+  const check = roleCheck(mayChange)
   return {
     [RequestCode.TERN_PROMOTE_SLAVE]: async (request) => {
       check(request)
@@ -42,5 +36,16 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       const isForced = request.optionalText('isForced') === 'true'
       return { body: Buffer.from(JSON.stringify(await roles.rebuild(isForced))) }
     },
+  }
+}
+
+/** Returns a function that throws MqError noPermission unless the sender of a request may change roles. */
+export function roleCheck(mayChange: (request: Request) => boolean): (request: Request) => void {
+  return (request) => {
+    if (mayChange(request)) return
+    throw new MqError(
+      'noPermission',
+      `without users, roles can only be changed on the machine of the broker, not from ${request.peer.address}: run the command there`,
+    )
   }
 }

@@ -32,8 +32,7 @@ export function topicHandlers(broker: Broker): HandlerFamily {
     },
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.settings.isSlave) return ignoredChange('topics')
-      admin.delete(request.text('topic'))
-      return {}
+      return admin.delete(request.text('topic'))?.then(() => ({})) ?? {}
     },
     [RequestCode.GET_ALL_TOPIC_CONFIG]: (request) => {
       const { dataVersion } = broker.topics

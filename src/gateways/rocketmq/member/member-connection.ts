@@ -1,0 +1,243 @@
+import { messageOf } from '../../../base/errors.ts'
+import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
+import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import { commandOf, encodeCommand } from '../../../protocol/frame/remoting-command.ts'
+import type { Response } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import {
+  CONNECTION_LIMITS,
+  RemotingConnection,
+  type RequestSink,
+} from '../../../remoting/remoting-connection.ts'
+import type { PeerLink } from '../../../transport/peer-connection.ts'
+import { type Gate, GatedConnection } from './gated-connection.ts'
+import { Relay, type RemoteLeader } from './relay.ts'
+import { kindOf } from './request-kinds.ts'
+
+/** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
+export const HOLD_MS_MAX = 2000
+
+/** Larger heartbeats are not kept. */
+const HEARTBEAT_BYTES_MAX = 256 * 1024
+
+/** Maximum number of requests that wait for a leader. */
+const HELD_MAX = CONNECTION_LIMITS.inFlightMax
+
+const ONEWAY_FLAG = 2
+
+const liveScan = new HeaderScan()
+const heldScan = new HeaderScan()
+
+/** Where the requests of clients go now. */
+export interface Routing {
+  /** The broker of this member. Undefined while it starts again. */
+  readonly own: RequestSink | undefined
+  /** `self`: that broker. Undefined while there is no leader. */
+  readonly leader: 'self' | RemoteLeader | undefined
+  /** Set while that broker is the leader, also while it hands over. */
+  readonly gate: Gate | undefined
+  /** Whether requests wait for a leader. They do not if there has been none for a while. */
+  readonly isPatient: boolean
+  /** Why there is no leader, for clients. */
+  problem(): string
+}
+
+interface Held {
+  readonly frame: Buffer
+  readonly sinceMs: number
+}
+
+const sink: RequestSink = {
+  dispatch: (connection, header, bodyAt, bodyEnd) =>
+    (connection as MemberConnection).dispatch(header, bodyAt, bodyEnd),
+}
+
+/**
+ * The connection of a client to a member of a Raft group. It stays open when the leader changes: its
+ * requests go to the broker of this member, go to the leader, or wait for one. They keep their order.
+ */
+export class MemberConnection extends RemotingConnection {
+  readonly #routing: Routing
+  readonly #link: PeerLink
+  readonly #gated: GatedConnection
+  readonly #held: Held[] = []
+  #relay: Relay | undefined
+  /** The last heartbeat, as a oneway request. Each new leader gets it, and need not wait 30 s for the next one. */
+  #heartbeat: Buffer | undefined
+  /** What has got that heartbeat. */
+  #introducedTo: object | undefined
+  /** Whether the response that is being written is about this member alone. */
+  #isOwn = false
+  #isSettling = false
+
+  constructor(link: PeerLink, routing: Routing) {
+    const gated = new GatedConnection(link.connection)
+    super({ ...link, connection: gated, scan: liveScan, dispatcher: sink, limits: CONNECTION_LIMITS })
+    this.#routing = routing
+    this.#link = link
+    this.#gated = gated
+    gated.gate = routing.gate
+  }
+
+  /** Whether the broker of this member owes it responses, other than to long polls. */
+  get isWaitingForOwn(): boolean {
+    const isOpen = this.#relay?.isIdle !== false && this.inFlightCount > this.#held.length
+    const { isAlwaysStrict, isHolding, isStrict } = this.#gated
+    return isOpen || isHolding || (this.output.bytes > 0 && (isStrict || isAlwaysStrict))
+  }
+
+  /** Whether `settle` has something left to do. */
+  get isUnsettled(): boolean {
+    const relay = this.#relay
+    return this.#held.length > 0 || (relay !== undefined && relay.leader !== this.#routing.leader)
+  }
+
+  dispatch(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
+    const { leader, own } = this.#routing
+    const kind = kindOf(header.code)
+    if (kind === 'own' && own) {
+      this.#isOwn = true
+      own.dispatch(this, header, bodyAt, bodyEnd)
+      this.#isOwn = false
+      return
+    }
+    const isNext = this.#held.length === 0 && kind !== 'own'
+    if (isNext && leader === 'self' && !this.#relay) this.#handle(header, bodyAt, bodyEnd)
+    else if (isNext && this.#relay?.isOpen && this.#relay.leader === leader) this.#pass(header, this.frame)
+    else {
+      this.#held.push({ frame: Buffer.from(this.frame), sinceMs: this.#link.clock.monoMs() })
+      this.began()
+      this.settle()
+    }
+  }
+
+  override respond(opaque: number, response: Response): void {
+    if (!this.#isOwn) this.#gated.isStrict = true
+    super.respond(opaque, response)
+  }
+
+  /** Called when the broker of this member has begun or stopped to lead. */
+  brokerChanged(): void {
+    const { gate } = this.#routing
+    this.#gated.gate = gate
+    this.#gated.isAlwaysStrict = false
+    this.attachment = undefined
+  }
+
+  /**
+   * Moves on to the present leader, and passes on or refuses the requests that wait.
+   * @param isNew whether the leader has changed
+   */
+  settle(isNew = false): void {
+    if (this.#isSettling || this.isClosed) return
+    this.#isSettling = true
+    try {
+      this.#followLeader(isNew)
+      while (this.#held.length > 0 && this.#takeFirst()) this.ended()
+    } catch (error) {
+      this.#link.log.warn(
+        { peer: this.address, error: messageOf(error) },
+        'closed a connection that sent an invalid request',
+      )
+      this.destroy()
+    } finally {
+      this.#isSettling = false
+    }
+  }
+
+  protected override responded(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
+    if (this.#relay?.isOpen) this.#relay.send(header, this.frame)
+    else super.responded(header, bodyAt, bodyEnd)
+  }
+
+  protected override closed(error: Error | undefined): void {
+    super.closed(error)
+    this.#relay?.close()
+  }
+
+  #followLeader(isNew: boolean): void {
+    const { leader, own } = this.#routing
+    const old = this.#relay
+    // the requests at a former leader come first, unless it is gone
+    if (old && old.leader !== leader && (old.isIdle || !old.leader.isHeard)) old.close()
+    if (old?.isClosed) this.#relay = undefined
+    const isWanted =
+      this.#held.length > 0 || (this.#heartbeat !== undefined && (isNew || old?.leader !== leader))
+    if (!this.#relay && leader && leader !== 'self' && isWanted)
+      this.#relay = new Relay(leader, this, this.#link, () => this.settle())
+    const present = this.#isReady ? (this.#relay ?? own) : undefined
+    if (!present || present === this.#introducedTo) return
+    this.#introducedTo = present
+    if (this.#heartbeat) this.#forward(this.#heartbeat, scanOf(this.#heartbeat))
+  }
+
+  /** Whether requests can go to the leader now. */
+  get #isReady(): boolean {
+    const { leader } = this.#routing
+    return leader === 'self' ? !this.#relay : this.#relay?.isOpen === true && this.#relay.leader === leader
+  }
+
+  /** @returns whether the first request that waits is done */
+  #takeFirst(): boolean {
+    const { isPatient, leader, own } = this.#routing
+    const { frame, sinceMs } = this.#held[0] as Held
+    const header = scanOf(frame)
+    const isOwn = kindOf(header.code) === 'own'
+    const isReady = isOwn ? own !== undefined : this.#isReady
+    const mayWait = (isPatient || leader !== undefined) && this.#held.length < HELD_MAX
+    if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
+    this.#held.shift()
+    if (!isReady) this.#refuse(header, frame)
+    else if (isOwn) this.dispatch(header, bodyAtOf(frame), frame.length)
+    else this.#forward(frame, header)
+    return true
+  }
+
+  #forward(frame: Buffer, header: HeaderScan): void {
+    if (this.#relay) this.#pass(header, frame)
+    else this.#handle(header, bodyAtOf(frame), frame.length)
+  }
+
+  #handle(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
+    const { own } = this.#routing
+    const kind = kindOf(header.code)
+    if (kind === 'pop') this.#gated.isAlwaysStrict = true
+    else if (kind === 'table') {
+      this.#gated.isStrict ||= !header.isOneway
+      this.#remember(header, header.buffer.subarray(bodyAt, bodyEnd), own)
+    }
+    own?.dispatch(this, header, bodyAt, bodyEnd)
+  }
+
+  #pass(header: HeaderScan, frame: Buffer): void {
+    this.#remember(header, frame.subarray(bodyAtOf(frame)), this.#relay)
+    this.#relay?.send(header, frame)
+  }
+
+  #refuse(header: HeaderScan, frame: Buffer): void {
+    this.#remember(header, frame.subarray(bodyAtOf(frame)), undefined)
+    if (header.isOneway) return
+    // the code of a follower of DLedger
+    super.respond(header.opaque, { code: ResponseCode.SYSTEM_BUSY, remark: this.#routing.problem() })
+  }
+
+  #remember(header: HeaderScan, body: Buffer, receiver: object | undefined): void {
+    if (header.code === RequestCode.UNREGISTER_CLIENT) this.#heartbeat = undefined
+    if (header.code !== RequestCode.HEART_BEAT) return
+    const command = { ...commandOf(header, body), flag: ONEWAY_FLAG }
+    this.#heartbeat =
+      body.length > HEARTBEAT_BYTES_MAX ? undefined : encodeCommand(command, this.serializeType)
+    this.#introducedTo = receiver
+  }
+}
+
+function bodyAtOf(frame: Buffer): number {
+  return FRAME_PREFIX_BYTES + (frame.readInt32BE(4) & 0xff_ffff)
+}
+
+/** Valid until the next call. */
+function scanOf(frame: Buffer): HeaderScan {
+  heldScan.read(frame, FRAME_PREFIX_BYTES, bodyAtOf(frame), frame[4] as number)
+  return heldScan
+}

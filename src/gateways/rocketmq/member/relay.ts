@@ -1,0 +1,106 @@
+import type { Connection } from '../../../base/host.ts'
+import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
+import type { PeerLink } from '../../../transport/peer-connection.ts'
+import { isLongPoll } from './request-kinds.ts'
+import { Upstream } from './upstream.ts'
+
+/** The leader, if it is another member. */
+export interface RemoteLeader {
+  /** Whether it has sent something lately. */
+  readonly isHeard: boolean
+  /**
+   * Opens a connection on which it handles the requests of a client.
+   * @param done gets undefined if that fails
+   */
+  connect(client: RemotingConnection, done: (connection: Connection | undefined) => void): void
+}
+
+/** Passes the requests of one client to one leader, and what that one sends back to the client. */
+export class Relay {
+  readonly leader: RemoteLeader
+  readonly #client: RemotingConnection
+  readonly #onChange: () => void
+  #upstream: Upstream | undefined
+  /** The requests without a response, by their opaque number: whether each is a long poll. */
+  readonly #open = new Map<number, boolean>()
+  #awaitedCount = 0
+  #isClosed = false
+
+  /** @param onChange called when the relay has become open or idle */
+  constructor(leader: RemoteLeader, client: RemotingConnection, link: PeerLink, onChange: () => void) {
+    this.leader = leader
+    this.#client = client
+    this.#onChange = onChange
+    leader.connect(client, (connection) => {
+      if (!connection || this.#isClosed) {
+        connection?.destroy()
+        this.close()
+        return
+      }
+      const onClosed = (): void => this.close()
+      this.#upstream = new Upstream({ ...link, connection, onClosed }, (header, frame) =>
+        this.#received(header, frame),
+      )
+      onChange()
+    })
+  }
+
+  get isOpen(): boolean {
+    return this.#upstream !== undefined && !this.#isClosed
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Whether only long polls lack their responses. */
+  get isIdle(): boolean {
+    return this.#awaitedCount === 0
+  }
+
+  /** Passes on a frame of the client. The relay must be open. */
+  send({ code, isOneway, isResponse, opaque }: HeaderScan, frame: Buffer): void {
+    this.#upstream?.send(frame)
+    if (isResponse || isOneway || this.#open.has(opaque)) return
+    const isPoll = isLongPoll(code)
+    this.#open.set(opaque, isPoll)
+    if (isPoll) return
+    this.#awaitedCount++
+    this.#client.began()
+  }
+
+  /** Gives up the requests that have no response. */
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#upstream?.destroy()
+    for (const [opaque, isPoll] of [...this.#open]) {
+      // clients repeat a send after this code, as they do when DLedger has no majority
+      const remark = `the connection to the leader was lost${isPoll ? '' : ', so the result of this request is unknown'}`
+      this.#client.respond(opaque, {
+        code: isPoll ? ResponseCode.SYSTEM_BUSY : ResponseCode.SYSTEM_ERROR,
+        remark,
+      })
+      this.#ended(opaque)
+    }
+  }
+
+  #received(header: HeaderScan, frame: Buffer): void {
+    const client = this.#client
+    if (this.#isClosed || client.isClosed) return
+    client.output.append(frame)
+    client.markDirty()
+    if (header.isResponse) this.#ended(header.opaque)
+  }
+
+  #ended(opaque: number): void {
+    const isPoll = this.#open.get(opaque)
+    this.#open.delete(opaque)
+    if (isPoll !== false) return
+    this.#awaitedCount--
+    this.#client.ended()
+    if (this.#awaitedCount === 0) this.#onChange()
+  }
+}

@@ -1,0 +1,204 @@
+import type { MemberStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import { majorityOf, type Roster } from '../../replication/raft/log/roster.ts'
+import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
+import type { Config } from '../config/settings.ts'
+import { NO_MASTER, NO_REPLICA } from '../replication/replication-parts.ts'
+import type { MemberBroker } from './member-broker.ts'
+
+/** A member that lacks older messages is not in sync. */
+const LAG_MS_MAX = 2000
+
+const RECENT_MS = 600_000
+
+interface Parts {
+  readonly config: Config
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly monoMs: () => number
+  readonly member: () => MemberBroker | undefined
+  /** Returns the report of this member. */
+  readonly report: () => MemberReport
+}
+
+/** What a member knows about its group, from its own node and the reports of the others. */
+export class GroupView {
+  readonly #parts: Parts
+  /** The highest term that this member has had. It stays while its broker starts again. */
+  #term = 0
+  #groupId = ''
+  #ledTerm = 0
+  #electionCount = 0
+  #electionsMs: number[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  get term(): number {
+    return this.#term
+  }
+
+  /** The other member that handles the requests of clients, if there is one. */
+  get leader(): Peer | undefined {
+    const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
+    return serving.sort((one, other) => (other.report?.term ?? 0) - (one.report?.term ?? 0))[0]
+  }
+
+  /** Called after each change. @returns whether there is a new leader */
+  update(own: MemberReport): boolean {
+    if (own.standing === 'running') [this.#term, this.#groupId] = [own.term, own.groupId]
+    else if (own.standing !== 'paused') [this.#term, this.#groupId] = [0, '']
+    const term = own.isServing ? own.term : (this.leader?.report?.term ?? 0)
+    if (term <= this.#ledTerm) return false
+    if (this.#ledTerm > 0) {
+      this.#electionCount++
+      this.#electionsMs = [...this.#recentElections, this.#parts.monoMs()]
+    }
+    this.#ledTerm = term
+    return true
+  }
+
+  /** The members to connect to: those of the settings, and those that the group has added. */
+  get addresses(): ReadonlyMap<string, string> {
+    const { config, member } = this.#parts
+    const seats = member()?.node?.roster.seats ?? []
+    return new Map([...raftPeersOf(config), ...seats.map(({ address, name }) => [name, address] as const)])
+  }
+
+  /** Whether the leader has no seat for the store of this member, and will not give it one. */
+  isRemoved({ last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
+    const present = this.leader?.report?.roster ?? roster
+    return last.index > 0 && present.seats.every((seat) => seat.node !== node)
+  }
+
+  /** Why there is no leader, and what to do. */
+  get leaderProblem(): string {
+    const own = this.#parts.report()
+    const group = `group ${this.#parts.config.dLegerGroup}`
+    if (own.standing === 'new') return `${group} has no leader yet: ${own.problem}`
+    if (own.roster.votersAwaited > 0)
+      return `${group} is new, and accepts messages when a majority has copied its first store`
+    const { reachableCount, voterCount } = this.#counts(own, own.roster)
+    if (own.standing !== 'running' || reachableCount >= majorityOf(voterCount))
+      return `${group} is electing a leader. Try again`
+    return `${group} has no majority: ${reachableCount} of ${voterCount} voters can be reached. Start the others, or repair the network`
+  }
+
+  status(): ReplicationStatus {
+    const { config } = this.#parts
+    const own = this.#parts.report()
+    const { leader } = this
+    const roster = leader?.report?.roster ?? own.roster
+    const seated =
+      roster.seats.length > 0 ? roster.seats.map(({ name }) => name) : [...raftPeersOf(config).keys()]
+    const linked = [...this.#parts.peers.values()].filter(({ isLinked }) => isLinked).map(({ name }) => name)
+    const names = [...new Set([config.dLegerSelfId, ...seated, ...linked])].sort(
+      (one, other) => followerIdOf(one) - followerIdOf(other),
+    )
+    const members = names.map((name) => this.#statusOf(name, own, roster))
+    const self = members.find(({ name }) => name === config.dLegerSelfId) as MemberStatus
+    const counts = this.#counts(own, roster)
+    return {
+      ...NO_MASTER,
+      role: own.isServing ? 'SYNC_MASTER' : 'SLAVE',
+      self,
+      masterAddress: own.isServing ? '' : (leader?.report?.address ?? ''),
+      slaves: own.isServing ? members.filter((each) => each !== self) : [],
+      copiesNeeded: majorityOf(counts.voterCount),
+      raft: {
+        ...counts,
+        group: config.dLegerGroup,
+        name: self.name,
+        term: this.#term,
+        leader: own.isServing ? self.name : (leader?.name ?? ''),
+        electionCount: this.#electionCount,
+        recentElectionCount: this.#recentElections.length,
+        members,
+      },
+    }
+  }
+
+  /** The members that are connected, and belong to no other group. */
+  get #others(): Peer[] {
+    return [...this.#parts.peers.values()].filter(({ report }) => report && !this.#isForeign(report))
+  }
+
+  get #recentElections(): number[] {
+    return this.#electionsMs.filter((atMs) => this.#parts.monoMs() - atMs < RECENT_MS)
+  }
+
+  #isForeign({ groupId }: MemberReport): boolean {
+    return groupId !== '' && this.#groupId !== '' && groupId !== this.#groupId
+  }
+
+  #counts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
+    const running = [own, ...this.#others.flatMap(({ isHeard, report }) => (isHeard && report) || [])].map(
+      ({ node }) => node,
+    )
+    const voters = seats.filter(({ isVoter }) => isVoter)
+    if (voters.length === 0) return { voterCount: raftPeersOf(this.#parts.config).size, reachableCount: 0 }
+    return {
+      voterCount: voters.length,
+      reachableCount: voters.filter(({ node }) => running.includes(node)).length,
+    }
+  }
+
+  #statusOf(name: string, own: MemberReport, roster: Roster): MemberStatus {
+    const peer = this.#parts.peers.get(name)
+    const report = name === this.#parts.config.dLegerSelfId ? own : peer?.report
+    const known = report ?? peer?.lastReport
+    const role = this.#roleOf(report, own, roster)
+    const confirmedEnd = report && this.#parts.member()?.node?.leadership?.logEndOf(report.node)
+    const logEnd = confirmedEnd ?? known?.logEnd ?? 0
+    const leaderEnd = own.isServing ? own.logEnd : (this.leader?.report?.logEnd ?? own.logEnd)
+    const lagBytes = role === 'LEADER' ? 0 : Math.max(leaderEnd - logEnd, 0)
+    const lagMs = lagBytes > 0 ? this.#ageAt(logEnd) : 0
+    const problem = this.#problemOf(report, peer)
+    return {
+      ...NO_REPLICA,
+      name,
+      role,
+      raftAddress: this.addresses.get(name) ?? peer?.address ?? '',
+      address: known?.address ?? '',
+      brokerId: role === 'LEADER' ? MASTER_ID : followerIdOf(name),
+      processId: report?.processId ?? 0,
+      term: report?.term ?? 0,
+      logEnd,
+      lagBytes,
+      lagMs,
+      isInSync: (role === 'LEADER' || role === 'FOLLOWER') && lagMs < LAG_MS_MAX && !report?.isCopying,
+      problem,
+    }
+  }
+
+  #roleOf(report: MemberReport | undefined, own: MemberReport, { seats }: Roster): MemberStatus['role'] {
+    if (!report) return 'DOWN'
+    if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
+    const seat = seats.find(({ node }) => node === report.node)
+    if (!seat) return 'JOINING'
+    return seat.isVoter ? 'FOLLOWER' : 'LEARNER'
+  }
+
+  #problemOf(report: MemberReport | undefined, peer: Peer | undefined): string {
+    if (!report)
+      return (
+        peer?.refusal ||
+        `${this.#parts.config.dLegerSelfId} has no connection to it. Start it, or repair the network`
+      )
+    if (!this.#isForeign(report)) return report.problem
+    return 'its store belongs to another group of the same name. Keep the members of one group, and start the others with empty folders'
+  }
+
+  /** Age of the message at an offset of this member's log; 0 if it is unknown. */
+  #ageAt(offset: number): number {
+    const store = this.#parts.member()?.broker.store
+    const at = Math.max(offset, store?.log.minOffset ?? 0)
+    const bytes = store?.recordAt(at)
+    const record = new RecordScan()
+    if (!store || !bytes || record.read(bytes, 0, bytes.length, at) !== 'message') return 0
+    return Math.max(store.time.ageMs(record.storeTimestampMs), 0)
+  }
+}

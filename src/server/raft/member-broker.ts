@@ -1,0 +1,211 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Endpoint, Host } from '../../base/host.ts'
+import { Broker } from '../../broker/broker.ts'
+import type { Replication } from '../../broker/replication/replication.ts'
+import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
+import type { Journaled } from '../../replication/raft/log/journal-format.ts'
+import type { Found, RaftFolder } from '../../replication/raft/log/raft-folder.ts'
+import { majorityOf } from '../../replication/raft/log/roster.ts'
+import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
+import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
+import { LogCut } from '../../store/copy/log-cut.ts'
+import type { LogFollower } from '../../store/copy/log-follower.ts'
+import { MessageStore } from '../../store/message-store.ts'
+import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
+import { noteBrokerName } from '../config/broker-identity.ts'
+import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
+import type { SharedParts } from '../system/gateway.ts'
+import { rocketmqGateway } from '../system/rocketmq-gateways.ts'
+import { ownAddressOf } from './member-mesh.ts'
+import { MemberTables } from './member-tables.ts'
+
+export interface MemberParts extends SharedParts {
+  readonly host: Host
+  readonly processId: number
+  readonly namesrvAddrs: readonly string[]
+  /** Address for clients. */
+  readonly advertised: Endpoint
+  readonly folder: RaftFolder
+  readonly port: MemberPort
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly replication: Replication
+  readonly handlers: HandlerFamily
+  readonly events: NodeEvents
+}
+
+/** The broker of a member of a Raft group, from one opening of its store to the next close. */
+export class MemberBroker {
+  readonly broker: Broker
+  readonly gateway: RocketmqGateway
+  /** Undefined while the store belongs to no group, or is damaged. */
+  node: RaftNode | undefined
+  /** Why the store cannot be used. */
+  damage: string | undefined
+  readonly #parts: MemberParts
+  readonly #follower: LogFollower
+  readonly #tables: MemberTables
+
+  /** @throws MqError; the disk's error */
+  static async open(parts: MemberParts): Promise<MemberBroker> {
+    const { config, folder, host, processId, turn } = parts
+    const { values } = config
+    config.changeRole({ brokerRole: 'SLAVE', brokerId: followerIdOf(values.dLegerSelfId) })
+    // the Raft log syncs the commit log itself
+    const settings = Object.assign(storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }), {
+      flushDiskType: 'ASYNC_FLUSH',
+    })
+    const cut = new LogCut(host.disk, values.storePathRootDir)
+    await cut.finish(host, turn, settings)
+    const found = folder.read()
+    const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
+    const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }))
+    opened.broker.openStore()
+    try {
+      opened.#begin(found)
+    } catch (error) {
+      await opened.close(false)
+      throw error
+    }
+    return opened
+  }
+
+  private constructor(parts: MemberParts, store: MessageStore) {
+    const { advertised, auth, config, handlers, host, port, processId, turn } = parts
+    this.#parts = parts
+    const broker = new Broker({
+      settings: brokerSettingsOf(config.values, advertised),
+      host,
+      turn,
+      store,
+      processId,
+    })
+    this.broker = broker
+    broker.replication = parts.replication
+    store.copyRule = {
+      waits: true,
+      isRevocable: true,
+      stored: (position) => this.node?.stored(position),
+      failed: (error) => this.node?.failed(error),
+    }
+    this.#follower = store.followLog()
+    this.#tables = new MemberTables(broker, auth.copies, config)
+    this.gateway = rocketmqGateway.make({ ...parts, broker }, port.server.connections)
+    this.gateway.add(handlers)
+    if (auth.authority) this.gateway.protect(auth.authority)
+  }
+
+  /** Begins a group with what this store has. This member is its only voter at first. */
+  found(): void {
+    const { config, host } = this.#parts
+    const peers = raftPeersOf(config.values)
+    const name = config.values.dLegerSelfId
+    const node = this.#drawNode()
+    const seats = [{ name, node, address: ownAddressOf(config.values), isVoter: true }]
+    const roster = { seats, votersAwaited: peers.size > 1 ? majorityOf(peers.size) : 0 }
+    const tables = encodeChanges(this.#tables.contents())
+    const snapshot = { index: 1, term: 1, logEnd: this.broker.store.confirmedEnd, roster, tables }
+    this.#create({ groupId: host.random.bytes(8).toString('hex'), node }, snapshot)
+  }
+
+  /** Lets an empty store join a group. */
+  join(groupId: string): void {
+    this.#create({ groupId, node: this.#drawNode() }, NO_SNAPSHOT)
+  }
+
+  /** Called when the node serves. */
+  lead(): void {
+    const { broker } = this
+    this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
+    Object.assign(broker.settings, { isSlave: false, brokerId: MASTER_ID })
+    broker.lead()
+  }
+
+  /** Changes nothing from now on, and tells no client a result. Long polls end. */
+  abandon(): void {
+    this.#tables.stop()
+    this.#follower.abandon()
+    this.#parts.port.closes()
+    this.broker.refuseWaiting()
+  }
+
+  /**
+   * Closes the store. The gateway stays registered until it is closed itself.
+   * @param isLast whether the process stops
+   */
+  async close(isLast: boolean): Promise<void> {
+    const { host } = this.#parts
+    this.abandon()
+    const closed = this.node?.close(isLast).catch((error) => {
+      host.log.warn({ error: messageOf(error) }, 'could not sync the Raft log at the stop')
+    })
+    await new Promise<void>((resolve) => {
+      const timer = host.clock.after(this.broker.store.settings.syncFlushTimeoutMs, resolve)
+      void Promise.resolve(closed).then(() => {
+        timer.cancel()
+        resolve()
+      })
+    })
+    await this.broker.close()
+  }
+
+  #begin(found: Found): void {
+    const { config, folder, host } = this.#parts
+    const { broker } = this
+    noteBrokerName(host, config.values.storePathRootDir, config.values.brokerName)
+    followConfig(config, broker)
+    broker.follow()
+    if (found.kind === 'damaged') this.damage = found.reason
+    if (found.kind !== 'journal') return
+    const { name } = found.journaled.state
+    if (name !== config.values.dLegerSelfId)
+      throw new MqError(
+        'badSetting',
+        `dLegerSelfId is ${config.values.dLegerSelfId}, but this store is that of ${name}: correct dLegerSelfId or storePathRootDir`,
+      )
+    const { confirmedEnd, recovery } = broker.store
+    if (confirmedEnd < found.committedEnd)
+      this.damage = `its log ends at ${confirmedEnd}, before the committed offset ${found.committedEnd}`
+    else if ((recovery?.gapCount ?? 0) > 0) this.damage = 'its log has damaged messages'
+    if (this.damage === undefined) this.#startNode(found.journaled)
+    else folder.markDamaged(this.damage)
+  }
+
+  #create({ groupId, node }: { groupId: string; node: number }, snapshot: Snapshot): void {
+    const { config, folder } = this.#parts
+    const { index, term } = snapshot
+    const state = {
+      ...{ groupId, name: config.values.dLegerSelfId, node, term, vote: 0 },
+      ...{ floor: NO_POSITION, isInDoubt: false, unsyncedBoot: undefined },
+    }
+    folder.create(state, snapshot)
+    this.#startNode({ state, snapshot, entries: [], durable: index, applied: index, hasLost: false })
+  }
+
+  #startNode(journaled: Journaled): void {
+    const { config, events, folder, host, peers, turn } = this.#parts
+    const { raftAckFrom } = config.values
+    const { store } = this.broker
+    const address = ownAddressOf(config.values)
+    const parts = {
+      host,
+      turn,
+      folder,
+      store,
+      follower: this.#follower,
+      tables: this.#tables,
+      address,
+      peers,
+      events,
+    }
+    this.node = new RaftNode({ ...parts, isLazy: raftAckFrom === 'PAGE_CACHE' }, journaled)
+  }
+
+  #drawNode(): number {
+    return Math.max(this.#parts.host.random.u32(), 1)
+  }
+}

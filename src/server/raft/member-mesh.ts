@@ -1,0 +1,40 @@
+import type { Host } from '../../base/host.ts'
+import { endpointOf } from '../../remoting/remoting-client.ts'
+import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
+import { raftPeersOf } from '../config/raft-config.ts'
+import type { Config } from '../config/settings.ts'
+import { isTrusted } from '../replication/replication-parts.ts'
+import type { SharedParts } from '../system/gateway.ts'
+import { listenFor } from '../system/listening.ts'
+
+/** Creates the connections of a member from its settings. */
+export function meshOf(
+  { config, host, turn }: SharedParts & { readonly host: Host },
+  events: MeshEvents,
+): Mesh {
+  const { values } = config
+  const { brokerClusterName, brokerName, dLegerGroup, dLegerSelfId, mappedFileSizeCommitLog } = values
+  const shared = {
+    brokerClusterName,
+    brokerName,
+    dLegerGroup,
+    mappedFileSizeCommitLog: String(mappedFileSizeCommitLog),
+  }
+  const instance = host.random.bytes(8).toString('hex')
+  return new Mesh({
+    ...{ host, turn, events, random: host.random, secret: values.haSecret },
+    self: { name: dLegerSelfId, address: ownAddressOf(values), instance, shared },
+    isTrusted: (connection) => isTrusted(connection, values),
+  })
+}
+
+/** @throws MqError portTaken, badSetting */
+export function listenForMembers(mesh: Mesh, config: Config): Promise<void> {
+  const at = { host: config.bindAddress, port: endpointOf(ownAddressOf(config)).port }
+  return listenFor({ what: 'the Raft group', setting: 'dLegerPeers' }, at, () => mesh.listen(at))
+}
+
+/** `host:port` of this member for the others. */
+export function ownAddressOf(config: Config): string {
+  return raftPeersOf(config).get(config.dLegerSelfId) ?? ''
+}

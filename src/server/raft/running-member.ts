@@ -1,0 +1,420 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Endpoint, Host, Timer } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Replication } from '../../broker/replication/replication.ts'
+import { roleCheck } from '../../gateways/rocketmq/admin/role-requests.ts'
+import { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
+import { memberHandlers } from '../../gateways/rocketmq/member/member-requests.ts'
+import type { RemoteLeader } from '../../gateways/rocketmq/member/relay.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { firstStep } from '../../replication/raft/founding.ts'
+import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
+import type { Mesh } from '../../replication/raft/links/mesh.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
+import type { Ending, RaftNode } from '../../replication/raft/raft-node.ts'
+import { TICK_MS, ticksOf } from '../../replication/raft/timing.ts'
+import { LogCut } from '../../store/copy/log-cut.ts'
+import { advertisedHost, endpointText } from '../config/addresses.ts'
+import { raftPeersOf } from '../config/raft-config.ts'
+import type { Gateway, SharedParts } from '../system/gateway.ts'
+import { freePort, listenFor } from '../system/listening.ts'
+import { brokerPorts } from '../system/rocketmq-gateways.ts'
+import { GroupView } from './group-view.ts'
+import { HandOver } from './hand-over.ts'
+import { MemberBroker } from './member-broker.ts'
+import { listenForMembers, meshOf } from './member-mesh.ts'
+import { memberProblem } from './member-problem.ts'
+import { MemberRegistration } from './member-registration.ts'
+import { waitUntil } from './wait-until.ts'
+
+/** Pause before the broker starts again after an error. */
+const RETRY_MS = 1000
+
+const WAIT_MS_QUIET = 3000
+
+interface Parts extends SharedParts {
+  readonly host: Host
+  readonly processId: number
+  readonly namesrvAddrs: readonly string[]
+}
+
+/**
+ * A member of a Raft group, from the start of its process to the stop. Its ports stay open all the time. Its
+ * broker is closed and opened again when it stops being the leader, and after errors of its disk.
+ */
+export class RunningMember {
+  endpoint: Endpoint | undefined
+  readonly #parts: Parts
+  readonly #folder: RaftFolder
+  readonly #mesh: Mesh
+  readonly #port: MemberPort
+  readonly #view: GroupView
+  readonly #handOver: HandOver
+  readonly #registration: MemberRegistration
+  /** Undefined while the broker starts again. */
+  #member: MemberBroker | undefined
+  #advertised: Endpoint = { host: '', port: 0 }
+  /** The leader as `#port` knows it. */
+  #remote: (RemoteLeader & { readonly peer: Peer; readonly term: number }) | undefined
+  #restarting: Promise<void> | undefined
+  /** Why the broker does not run, or why its store is in no group yet. */
+  #trouble = ''
+  /** When this member was the leader for the last time. */
+  #ledMs = Number.NEGATIVE_INFINITY
+  #wait = { problem: '', ticks: 0 }
+  #timer: Timer | undefined
+  #isLeaving = false
+  #isClosed = false
+
+  constructor(parts: Parts) {
+    const { budget, config, host, turn } = parts
+    this.#parts = parts
+    this.#folder = new RaftFolder(host.disk, config.values.storePathRootDir)
+    this.#port = new MemberPort({ host, turn, budget, problem: () => this.#view.leaderProblem })
+    this.#mesh = meshOf(parts, {
+      report: () => this.#report,
+      changed: (peer) => this.#peerChanged(peer),
+      frame: (peer, kind, content) => this.#node?.frame(peer, kind, content),
+      client: (connection) => this.#port.server.accept(connection),
+    })
+    const { peers } = this.#mesh
+    const common = { config: config.values, peers }
+    this.#view = new GroupView({
+      ...common,
+      monoMs: () => host.clock.monoMs(),
+      member: () => this.#member,
+      report: () => this.#report,
+    })
+    this.#handOver = new HandOver({ ...common, host, port: this.#port, began: () => this.#changed() })
+    this.#registration = new MemberRegistration(host)
+  }
+
+  get broker(): Broker | undefined {
+    return this.#member?.broker
+  }
+
+  get gateways(): readonly Gateway[] {
+    return this.#member ? [this.#member.gateway] : []
+  }
+
+  /** Why clients should use another broker; undefined if they can use this one. */
+  get refusal(): string | undefined {
+    if (this.#port.leader === undefined) return this.#view.leaderProblem
+    return this.#report.problem || this.broker?.refusal
+  }
+
+  /** Opens the store and all ports. If that fails, `close` stops what runs already. */
+  async start(): Promise<void> {
+    const { config, host } = this.#parts
+    const { bindAddress, listenPort } = config.values
+    this.#advertised = {
+      host: advertisedHost(config.values),
+      port: await freePort(host.net, bindAddress, listenPort),
+    }
+    const member = await this.#open()
+    this.#member = member
+    for (const { port, ...use } of brokerPorts(listenPort, this.#advertised.port)) {
+      const at = { host: bindAddress, port }
+      const endpoint = await listenFor(use, at, () => this.#port.server.listen(at))
+      this.endpoint ??= endpoint
+    }
+    await listenForMembers(this.#mesh, config.values)
+    this.#opened(member)
+    this.#tick()
+    await this.#registration.settled
+  }
+
+  /** Hands over the leadership, passes requests on until clients know the new leader, and stops. */
+  async close(): Promise<void> {
+    this.#isLeaving = true
+    this.#registration.leave()
+    if (this.#node) this.#node.isLeaving = true
+    if (this.#timer) {
+      this.#mesh.report()
+      await this.#handOver.leave(this.#member)
+      await this.#linger()
+    }
+    await this.#registration.stop()
+    if (this.#port.leader === 'self') this.broker?.refuseWaiting()
+    await this.#port.server.close()
+    this.#isClosed = true
+    this.#timer?.cancel()
+    await this.#restarting
+    const member = this.#member
+    this.#member = undefined
+    await member?.close(true)
+    await Promise.all([member?.gateway.close(), this.#registration.stop(), this.#mesh.close()])
+  }
+
+  get #node(): RaftNode | undefined {
+    return this.#member?.node
+  }
+
+  get #report(): MemberReport {
+    const { config, processId } = this.#parts
+    const member = this.#member
+    const node = member?.node?.report ?? NO_NODE
+    const log = member?.broker.store.log
+    const standing = standingOf(member)
+    const isRemoved = standing === 'running' && this.#view.isRemoved(node)
+    return {
+      ...node,
+      standing,
+      isServing: node.isServing && !this.#handOver.isRunning,
+      address: endpointText(this.#advertised),
+      processId,
+      problem: this.#trouble || memberProblem(member, { isRemoved, raftDir: this.#folder.dir }),
+      peers: [...raftPeersOf(config.values).keys()].sort(),
+      hasTables: member?.broker.topics.isFound ?? false,
+      logStart: log?.minOffset ?? 0,
+      logEnd: log?.end ?? 0,
+    }
+  }
+
+  async #linger(): Promise<void> {
+    const { config, host } = this.#parts
+    const port = this.#port
+    const leftMs = this.#ledMs + config.values.raftLingerMs - host.clock.monoMs()
+    const isDone = (): boolean =>
+      port.leader === 'self' || port.server.connections.size === 0 || (!port.leader && !port.isPatient)
+    if (leftMs <= 0 || isDone()) return
+    host.log.info(
+      { seconds: Math.ceil(leftMs / 1000) },
+      'passing requests on until clients know the new leader. A second signal stops at once',
+    )
+    await waitUntil(host.clock, isDone, leftMs)
+  }
+
+  readonly #tick = (): void => {
+    this.#timer = this.#parts.host.clock.after(TICK_MS, this.#tick)
+    this.#mesh.tick(this.#view.addresses)
+    const member = this.#member
+    if (member && !member.node) this.#enter(member)
+    member?.node?.tick()
+    if (this.#port.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
+    this.#port.tick()
+    this.#registration.tick()
+  }
+
+  /** Lets a store that is in no group become part of one, as soon as it can. */
+  #enter(member: MemberBroker): void {
+    const { config, host } = this.#parts
+    if (this.#isLeaving) return
+    if (member.damage !== undefined) {
+      if (this.#view.leader) this.#restart(member, () => this.#beginAgain(true), 0)
+      return
+    }
+    const others = [...this.#mesh.peers.values()].flatMap(({ name, report }) =>
+      report ? [[name, report] as const] : [],
+    )
+    const step = firstStep(config.values.dLegerSelfId, this.#report, new Map(others))
+    this.#trouble = step.kind === 'wait' ? step.problem : ''
+    if (step.kind === 'wait') {
+      this.#logWait(step.problem)
+      return
+    }
+    try {
+      if (step.kind === 'found') member.found()
+      else member.join(step.groupId)
+    } catch (error) {
+      this.#ended({ kind: 'failed', error })
+      return
+    }
+    host.log.info(
+      { group: config.values.dLegerGroup },
+      step.kind === 'found' ? 'this member has begun a new group' : 'this member joins the group',
+    )
+    this.#changed()
+    member.node?.start()
+  }
+
+  /** Logs a reason that has lasted for a while: the others need a moment to start and to connect. */
+  #logWait(problem: string): void {
+    if (problem !== this.#wait.problem) this.#wait = { problem, ticks: 0 }
+    if (++this.#wait.ticks === ticksOf(WAIT_MS_QUIET))
+      this.#parts.host.log.warn({}, `this member waits: ${problem}`)
+  }
+
+  #peerChanged(peer: Peer): void {
+    this.#node?.peerChanged(peer)
+    this.#route()
+  }
+
+  /** Called when the role of this member has changed. */
+  #changed(): void {
+    this.#route()
+    this.#mesh.report()
+  }
+
+  #route(): void {
+    const own = this.#report
+    const isNew = this.#view.update(own)
+    const peer = own.isServing ? undefined : this.#view.leader
+    const term = peer?.report?.term ?? 0
+    if (!peer) this.#remote = undefined
+    else if (this.#remote?.peer !== peer || this.#remote.term !== term)
+      this.#remote = this.#remoteOf(peer, term)
+    if (isNew && peer) {
+      this.#parts.host.log.info({ leader: peer.name, term }, 'another member is the leader')
+      this.#registration.successorServes()
+    }
+    this.#port.route(own.isServing ? 'self' : this.#remote)
+  }
+
+  #remoteOf(peer: Peer, term: number): RemoteLeader & { readonly peer: Peer; readonly term: number } {
+    return {
+      peer,
+      term,
+      get isHeard() {
+        return peer.isHeard
+      },
+      connect: ({ local, remote }, done) => this.#mesh.connectFor({ local, remote }, peer, done),
+    }
+  }
+
+  #serve(): void {
+    const member = this.#member
+    const node = member?.node
+    if (!member || !node) return
+    member.lead()
+    this.#parts.host.log.info({ term: node.report.term }, 'this member is the leader')
+    this.#port.leads((callback) => node.whenCommitted(callback))
+    this.#changed()
+    this.#registration.leads()
+  }
+
+  #ended(ending: Ending): void {
+    const { log } = this.#parts.host
+    const member = this.#member
+    if (!member) return
+    if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
+    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#beginAgain(false), 0)
+    else {
+      const { error } = ending
+      const isDamage = error instanceof MqError && error.kind === 'storeUnreadable'
+      this.#trouble = `its broker has failed, and starts again: ${messageOf(error)}`
+      log.error({ err: error }, `the broker of this member has failed, and starts again: ${messageOf(error)}`)
+      this.#restart(member, () => isDamage && this.#folder.markDamaged(messageOf(error)), RETRY_MS)
+    }
+  }
+
+  /** @param prepare called while the store is closed */
+  #restart(member: MemberBroker, prepare: () => void, pauseMs: number): void {
+    const { clock, log } = this.#parts.host
+    const wasLeader = member.broker.settings.isSlave !== true
+    if (wasLeader) {
+      this.#ledMs = clock.monoMs()
+      log.info({}, 'this member is no longer the leader')
+    }
+    this.#member = undefined
+    member.abandon()
+    this.#registration.closes(wasLeader)
+    this.#changed()
+    this.#restarting = this.#reopen(member, prepare, pauseMs)
+  }
+
+  async #reopen(old: MemberBroker, prepare: () => void, pauseMs: number): Promise<void> {
+    const { clock, log } = this.#parts.host
+    // votes and responses of this turn are sent first
+    await new Promise<void>((resolve) => void clock.after(0, resolve))
+    await old
+      .close(false)
+      .catch((error) => log.error({ error: messageOf(error) }, 'could not close the store cleanly'))
+    for (let waitMs = pauseMs, isPrepared = false; ; waitMs = RETRY_MS) {
+      await waitUntil(clock, () => this.#isClosed, waitMs)
+      if (this.#isClosed) return
+      try {
+        if (!isPrepared) prepare()
+        isPrepared = true
+        this.#opened(await this.#open())
+        return
+      } catch (error) {
+        const trouble = `its broker cannot start, and tries again every second: ${messageOf(error)}`
+        if (trouble !== this.#trouble)
+          log.error({}, `the broker of this member cannot start; retrying: ${messageOf(error)}`)
+        this.#trouble = trouble
+      }
+    }
+  }
+
+  /** Empties the store, so that it joins the group as a new one. */
+  #beginAgain(isDamaged: boolean): void {
+    const { config, host } = this.#parts
+    const rootDir = config.values.storePathRootDir
+    new LogCut(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
+    this.#folder.clear()
+    const why = isDamaged
+      ? `its store is damaged. The old log is kept in ${rootDir}/ternmq/cut: delete it when this member is in sync`
+      : 'the messages after its own have expired at the leader'
+    host.log.warn({}, `this member copies all messages of the group again, because ${why}`)
+  }
+
+  #open(): Promise<MemberBroker> {
+    return MemberBroker.open({
+      ...this.#parts,
+      advertised: this.#advertised,
+      folder: this.#folder,
+      port: this.#port,
+      peers: this.#mesh.peers,
+      replication: this.#replication(),
+      handlers: this.#handlers(),
+      events: {
+        serve: () => this.#serve(),
+        changed: () => this.#changed(),
+        ended: (ending) => this.#ended(ending),
+      },
+    })
+  }
+
+  #opened(member: MemberBroker): void {
+    const { broker, gateway, node } = member
+    this.#member = member
+    this.#trouble = ''
+    if (node) node.isLeaving = this.#isLeaving
+    const { problem } = this.#report
+    if (problem !== '') this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
+    this.#port.opened({ requests: gateway.requests, connectionClosed: (id) => broker.connectionClosed(id) })
+    this.#changed()
+    this.#registration.opened(gateway)
+    node?.start()
+  }
+
+  #replication(): Replication {
+    const [view, port, { peers }] = [this.#view, this.#port, this.#mesh]
+    const node = (): RaftNode | undefined => this.#node
+    return {
+      status: () => view.status(),
+      get isMasterUp() {
+        return port.leader !== undefined
+      },
+      get term() {
+        return view.term
+      },
+      get neededFrom() {
+        return Math.min(
+          ...[...peers.values()].flatMap(({ report }) =>
+            report?.standing === 'running' && !report.isFull ? report.logEnd : [],
+          ),
+        )
+      },
+      committed: () => new Promise((resolve) => node()?.whenCommitted(resolve)),
+      masterLogStart: async () => view.leader?.report?.logStart ?? 0,
+    }
+  }
+
+  #handlers(): HandlerFamily {
+    const check = roleCheck(({ peer }) => this.#parts.mayChangeSettings(peer))
+    const changes = {
+      transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
+      remove: (name: string): void => this.#node?.leadership?.remove(name),
+    }
+    return memberHandlers(changes, check)
+  }
+}
+
+function standingOf(member: MemberBroker | undefined): MemberReport['standing'] {
+  if (!member) return 'paused'
+  if (member.node) return 'running'
+  return member.damage === undefined ? 'new' : 'damaged'
+}
