@@ -48,7 +48,15 @@ export class TopicAdmin {
       return undefined
     }
     announcedDeletions.add(broker.topicsDeletedWith(name))
-    return replication.committed().then(() => broker.deleteTopic(name))
+    return replication.committed().then(() => {
+      try {
+        broker.deleteTopic(name)
+      } catch (error) {
+        // the other members delete the queues
+        replication.failed?.(error)
+        throw error
+      }
+    })
   }
 
   /**

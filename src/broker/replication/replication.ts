@@ -26,6 +26,8 @@ export interface Replication {
    * stops being the leader before.
    */
   committed?(): Promise<void>
+  /** Called when the leader of a Raft group could not do what it has told the group. It starts again. */
+  failed?(error: unknown): void
   /** Start of the log of the present or last master; 0 if it is unknown. Only for slaves. */
   masterLogStart?(): Promise<number>
 }

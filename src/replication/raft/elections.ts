@@ -19,6 +19,8 @@ interface Parts {
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]
   readonly isFit: () => boolean
+  /** Called when the stored term or vote has changed, so that the engine must start again. */
+  readonly outdated: () => void
 }
 
 /**
@@ -78,7 +80,10 @@ export class Elections {
     const floor = (leaders.length > 0 ? leaders : reports)
       .map(({ last }) => last)
       .reduce(laterOf, state.floor)
-    log.change({ floor, isInDoubt: false })
+    // it may have lost a vote too, so it gives none in the terms that the others know
+    const term = Math.max(state.term, ...reports.map((each) => each.term))
+    log.change({ floor, isInDoubt: false, term, vote: state.node })
     logger.info({ ...floor }, 'this member knows how much it may have lost, and votes again')
+    this.#parts.outdated()
   }
 }

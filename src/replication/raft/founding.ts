@@ -32,7 +32,8 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
     return wait(
       `a new group begins when all its members run. Start ${missing.join(' and ')}, or correct dLegerPeers`,
     )
-  const all = [[name, self] as const, ...others]
+  // further members join later
+  const all = [[name, self] as const, ...[...others].filter(([each]) => self.peers.includes(each))]
   const other = all.find(([, { peers }]) => peers.join() !== self.peers.join())
   if (other)
     return wait(

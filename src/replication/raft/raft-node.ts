@@ -33,7 +33,7 @@ const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
 
 /** Why a node has ended. Its store must be closed, and opened again for the next node. */
 export type Ending =
-  /** It was the leader, so its broker may be ahead of the group. Or it has given up a copy. */
+  /** It was the leader, so its broker may be ahead of the group. Or its engine no longer matches its log. */
   | { readonly kind: 'outdated' }
   /** The leader no longer has the messages that follow those here. */
   | { readonly kind: 'tooFarBehind' }
@@ -138,6 +138,7 @@ export class RaftNode {
       roster,
       peers: this.#peers,
       isFit: () => this.isFit,
+      outdated: () => this.end({ kind: 'outdated' }),
     })
   }
 
@@ -185,6 +186,7 @@ export class RaftNode {
   tick(): void {
     this.#run(() => {
       const ticks = this.#elections.tick(this.#leader !== 0)
+      if (this.#hasEnded) return
       for (let done = 0; done < ticks; done++) this.#engine.tick()
       this.#drain()
       this.#copy?.tick()

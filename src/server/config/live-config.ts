@@ -26,8 +26,7 @@ export class LiveConfig {
   /** Called when `changed` has changed. */
   onStored: () => void = () => undefined
   #disk: Disk
-  /** The values before their first change in this process. */
-  readonly #before = new Map<SettingName, unknown>()
+  readonly #unchanged: (name: SettingName) => unknown
   readonly #clock: Clock
   readonly #path: string
   /** Unknown keys of the file. Tools can read them; they have no effect. */
@@ -44,6 +43,8 @@ export class LiveConfig {
     path: string
     unknown: Readonly<Record<string, string>>
     changed: Readonly<Record<string, string>>
+    /** Returns the value that a setting has without changes at run time. Default: that in `config`. */
+    unchanged?: (name: SettingName) => unknown
     /** Undefined in a process without a broker. */
     role?: BrokerRole | undefined
   }) {
@@ -55,6 +56,7 @@ export class LiveConfig {
     this.#unknown = parts.unknown
     this.#changed = { ...parts.changed }
     this.#role = parts.role
+    this.#unchanged = parts.unchanged ?? ((name) => parts.config[name])
     this.#version = { counter: 0, stateVersion: 0, timestamp: parts.clock.nowMs() }
   }
 
@@ -138,12 +140,7 @@ export class LiveConfig {
     for (const name of settingNames) {
       const text = changed[name]
       if (text === this.#changed[name]) continue
-      parsed.set(
-        name,
-        text === undefined
-          ? (this.#before.get(name) ?? this.values[name])
-          : settingOf(name).parse(name, text),
-      )
+      parsed.set(name, text === undefined ? this.#unchanged(name) : settingOf(name).parse(name, text))
     }
     if (parsed.size > 0) this.#store(changed, parsed)
   }
@@ -152,10 +149,7 @@ export class LiveConfig {
     replaceFileSync(this.#disk, this.#path, Buffer.from(`${JSON.stringify(changed, undefined, 2)}\n`))
     this.#changed = changed
     const values: Partial<Record<SettingName, unknown>> = this.values
-    for (const [name, value] of parsed) {
-      if (!this.#before.has(name)) this.#before.set(name, values[name])
-      values[name] = value
-    }
+    for (const [name, value] of parsed) values[name] = value
     this.#version = nextDataVersion(this.#version, this.#clock.nowMs())
     for (const name of parsed.keys()) this.onChange(name)
     this.onStored()

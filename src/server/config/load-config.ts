@@ -106,6 +106,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     path,
     unknown,
     changed: runTime,
+    unchanged: (name) => readSetting(name, given).value,
     role,
   })
 }

@@ -68,10 +68,20 @@ export class GroupView {
     return new Map([...raftPeersOf(config), ...seats.map(({ address, name }) => [name, address] as const)])
   }
 
+  /** Offset from which on the members that copy the log still need it. */
+  get neededFrom(): number {
+    const seats = this.#parts.member()?.node?.roster.seats ?? []
+    const reports = this.#others.flatMap(({ report }) => report ?? [])
+    const copying = reports.filter(({ isFull, node }) => !isFull && seats.some((seat) => seat.node === node))
+    return Math.min(...copying.map(({ logEnd }) => logEnd))
+  }
+
   /** Whether the leader has no seat for the store of this member, and will not give it one. */
   isRemoved({ last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
     const present = this.leader?.report?.roster ?? roster
-    return last.index > 0 && present.seats.every((seat) => seat.node !== node)
+    return (
+      present.removed.includes(node) || (last.index > 0 && present.seats.every((seat) => seat.node !== node))
+    )
   }
 
   /** Why there is no leader, and what to do. */

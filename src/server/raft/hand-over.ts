@@ -70,7 +70,7 @@ export class HandOver {
 
   /** Called while this member serves. Hands over if another one should lead. */
   tick(member: MemberBroker, node: RaftNode): void {
-    const { config, host } = this.#parts
+    const { host } = this.#parts
     const requested = this.#requested
     this.#requested = undefined
     if (this.#running) return
@@ -79,8 +79,7 @@ export class HandOver {
       const best = this.#bestOf(node)
       if (best && !node.isFit)
         this.#begin(member, best, 'the disk of this member is full, slow or has failed')
-      else if (best && this.#rankOf(best.name) < this.#rankOf(config.dLegerSelfId))
-        this.#begin(member, best, 'preferredLeaderId')
+      else if (best && this.#isPreferred(best)) this.#begin(member, best, 'preferredLeaderId')
     }
   }
 
@@ -102,8 +101,14 @@ export class HandOver {
     )[0]
   }
 
-  #rankOf(name: string): number {
-    const preferred = preferredLeadersOf(this.#parts.config)
+  /** Both must agree. Otherwise, they would hand over to each other for ever. */
+  #isPreferred({ name, report }: Peer): boolean {
+    const { config } = this.#parts
+    const lists = [preferredLeadersOf(config), report?.preferred ?? []]
+    return lists.every((list) => this.#rankOf(name, list) < this.#rankOf(config.dLegerSelfId, list))
+  }
+
+  #rankOf(name: string, preferred = preferredLeadersOf(this.#parts.config)): number {
     return preferred.includes(name) ? preferred.indexOf(name) : preferred.length
   }
 

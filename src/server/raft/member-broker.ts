@@ -6,6 +6,8 @@ import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { DerivedFiles } from '../../replication/raft/derived-files.ts'
+import { FrameKind } from '../../replication/raft/links/frame-link.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
@@ -36,6 +38,8 @@ export interface MemberParts extends SharedParts {
   readonly replication: Replication
   readonly handlers: HandlerFamily
   readonly events: NodeEvents
+  /** Called with the log offset of a damaged message that a reader is about to skip. */
+  readonly onDamage: (logOffset: number) => void
 }
 
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */
@@ -49,6 +53,7 @@ export class MemberBroker {
   readonly #parts: MemberParts
   readonly #follower: LogFollower
   readonly #tables: MemberTables
+  readonly #derived: DerivedFiles
 
   /** @throws MqError; the disk's error */
   static async open(parts: MemberParts): Promise<MemberBroker> {
@@ -92,6 +97,8 @@ export class MemberBroker {
       stored: (position) => this.node?.stored(position),
       failed: (error) => this.node?.failed(error),
     }
+    store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
+    this.#derived = new DerivedFiles(host, config.values.storePathRootDir)
     this.#follower = store.followLog()
     this.#tables = new MemberTables(broker, auth.copies, config)
     this.gateway = rocketmqGateway.make({ ...parts, broker }, port.server.connections)
@@ -106,7 +113,7 @@ export class MemberBroker {
     const name = config.values.dLegerSelfId
     const node = this.#drawNode()
     const seats = [{ name, node, address: ownAddressOf(config.values), isVoter: true }]
-    const roster = { seats, votersAwaited: peers.size > 1 ? majorityOf(peers.size) : 0 }
+    const roster = { seats, votersAwaited: peers.size > 1 ? majorityOf(peers.size) : 0, removed: [] }
     const tables = encodeChanges(this.#tables.contents())
     const snapshot = { index: 1, term: 1, logEnd: this.broker.store.confirmedEnd, roster, tables }
     this.#create({ groupId: host.random.bytes(8).toString('hex'), node }, snapshot)
@@ -117,8 +124,25 @@ export class MemberBroker {
     this.#create({ groupId, node: this.#drawNode() }, NO_SNAPSHOT)
   }
 
+  /** @param leader undefined unless another member serves */
+  tick(leader: Peer | undefined): void {
+    this.node?.tick()
+    if (this.node) this.#derived.tick(leader)
+  }
+
+  /**
+   * Handles a frame of another member.
+   * @throws MqError badFrame
+   */
+  frame(peer: Peer, kind: number, content: Buffer): void {
+    if (kind === FrameKind.FILE) this.#derived.take(content)
+    else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
+    else if (this.broker.settings.isSlave === false) this.#derived.respond(peer, content)
+  }
+
   /** Called when the node serves. */
   lead(): void {
+    this.#derived.stop()
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
     Object.assign(broker.settings, { isSlave: false, brokerId: MASTER_ID })
@@ -127,6 +151,7 @@ export class MemberBroker {
 
   /** Changes nothing from now on, and tells no client a result. Long polls end. */
   abandon(): void {
+    this.#derived.stop()
     this.#tables.stop()
     this.#follower.abandon()
     this.#parts.port.closes()

@@ -16,7 +16,7 @@ import type { Ending, RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS, ticksOf } from '../../replication/raft/timing.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { advertisedHost, endpointText } from '../config/addresses.ts'
-import { raftPeersOf } from '../config/raft-config.ts'
+import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
 import { freePort, listenFor } from '../system/listening.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
@@ -32,6 +32,9 @@ import { waitUntil } from './wait-until.ts'
 const RETRY_MS = 1000
 
 const WAIT_MS_QUIET = 3000
+
+/** Time before a member begins a group of its own. */
+const ALONE_MS = 500
 
 interface Parts extends SharedParts {
   readonly host: Host
@@ -62,6 +65,10 @@ export class RunningMember {
   #trouble = ''
   /** When this member was the leader for the last time. */
   #ledMs = Number.NEGATIVE_INFINITY
+  #aloneTicks = 0
+  #damagedAt = -1
+  /** Damaged messages for which some member has given up its store. */
+  readonly #damages = new Set<number>()
   #wait = { problem: '', ticks: 0 }
   #timer: Timer | undefined
   #isLeaving = false
@@ -75,8 +82,8 @@ export class RunningMember {
     this.#mesh = meshOf(parts, {
       report: () => this.#report,
       changed: (peer) => this.#peerChanged(peer),
-      frame: (peer, kind, content) => this.#node?.frame(peer, kind, content),
-      client: (connection) => this.#port.server.accept(connection),
+      frame: (peer, kind, content) => this.#member?.frame(peer, kind, content),
+      client: (connection) => this.#port.accept(connection),
     })
     const { peers } = this.#mesh
     const common = { config: config.values, peers }
@@ -137,7 +144,7 @@ export class RunningMember {
     }
     await this.#registration.stop()
     if (this.#port.leader === 'self') this.broker?.refuseWaiting()
-    await this.#port.server.close()
+    await this.#port.close()
     this.#isClosed = true
     this.#timer?.cancel()
     await this.#restarting
@@ -166,9 +173,11 @@ export class RunningMember {
       processId,
       problem: this.#trouble || memberProblem(member, { isRemoved, raftDir: this.#folder.dir }),
       peers: [...raftPeersOf(config.values).keys()].sort(),
+      preferred: preferredLeadersOf(config.values),
       hasTables: member?.broker.topics.isFound ?? false,
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
+      damagedAt: this.#damagedAt,
     }
   }
 
@@ -191,7 +200,7 @@ export class RunningMember {
     this.#mesh.tick(this.#view.addresses)
     const member = this.#member
     if (member && !member.node) this.#enter(member)
-    member?.node?.tick()
+    member?.tick(this.#view.leader)
     if (this.#port.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
     this.#port.tick()
     this.#registration.tick()
@@ -209,6 +218,9 @@ export class RunningMember {
       report ? [[name, report] as const] : [],
     )
     const step = firstStep(config.values.dLegerSelfId, this.#report, new Map(others))
+    // members that its dLegerPeers lacks may have a group, and call it
+    if (step.kind === 'found' && this.#report.peers.length === 1 && ++this.#aloneTicks < ticksOf(ALONE_MS))
+      return
     this.#trouble = step.kind === 'wait' ? step.problem : ''
     if (step.kind === 'wait') {
       this.#logWait(step.problem)
@@ -236,7 +248,21 @@ export class RunningMember {
       this.#parts.host.log.warn({}, `this member waits: ${problem}`)
   }
 
+  /**
+   * Lets another member lead, whose copy of a message is probably whole. If one has tried that for this message
+   * before, all copies are damaged: consumers skip it, as at a single broker.
+   */
+  #damaged(logOffset: number): void {
+    const node = this.#node
+    if (!node?.leadership?.isDispensable || this.#damages.has(logOffset)) return
+    this.#damages.add(logOffset)
+    this.#damagedAt = logOffset
+    for (const connection of this.#port.server.connections.values()) connection.destroy()
+    node.failed(new MqError('storeUnreadable', `the message at log offset ${logOffset} is damaged`))
+  }
+
   #peerChanged(peer: Peer): void {
+    if (peer.report) this.#damages.add(peer.report.damagedAt)
     this.#node?.peerChanged(peer)
     this.#route()
   }
@@ -359,6 +385,7 @@ export class RunningMember {
       peers: this.#mesh.peers,
       replication: this.#replication(),
       handlers: this.#handlers(),
+      onDamage: (logOffset) => this.#damaged(logOffset),
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),
@@ -381,7 +408,7 @@ export class RunningMember {
   }
 
   #replication(): Replication {
-    const [view, port, { peers }] = [this.#view, this.#port, this.#mesh]
+    const [view, port] = [this.#view, this.#port]
     const node = (): RaftNode | undefined => this.#node
     return {
       status: () => view.status(),
@@ -392,13 +419,10 @@ export class RunningMember {
         return view.term
       },
       get neededFrom() {
-        return Math.min(
-          ...[...peers.values()].flatMap(({ report }) =>
-            report?.standing === 'running' && !report.isFull ? report.logEnd : [],
-          ),
-        )
+        return view.neededFrom
       },
       committed: () => new Promise((resolve) => node()?.whenCommitted(resolve)),
+      failed: (error) => node()?.failed(error),
       masterLogStart: async () => view.leader?.report?.logStart ?? 0,
     }
   }

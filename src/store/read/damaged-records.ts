@@ -44,6 +44,8 @@ export class DamagedRecords {
    * Set by the store.
    */
   settled: readonly { readonly from: number; readonly end: number }[] = []
+  /** Called for each new damaged record, before a reader skips it. */
+  onNoted: (record: DamagedRecord) => void = () => undefined
   readonly #log: Logger
   readonly #scan = new RecordScan()
   /** By queue and offset, because several entries may point to the same record. */
@@ -121,6 +123,7 @@ export class DamagedRecords {
       return
     }
     this.newest = record
+    this.onNoted(record)
     if (this.count <= LINES_MAX) {
       this.#log.error(
         record,

@@ -19,7 +19,7 @@ import { kindOf } from './request-kinds.ts'
 export const HOLD_MS_MAX = 2000
 
 /** Larger heartbeats are not kept. */
-const HEARTBEAT_BYTES_MAX = 256 * 1024
+const INTRODUCTION_BYTES_MAX = 256 * 1024
 
 /** Maximum number of requests that wait for a leader. */
 const HELD_MAX = CONNECTION_LIMITS.inFlightMax
@@ -63,9 +63,12 @@ export class MemberConnection extends RemotingConnection {
   readonly #gated: GatedConnection
   readonly #held: Held[] = []
   #relay: Relay | undefined
-  /** The last heartbeat, as a oneway request. Each new leader gets it, and need not wait 30 s for the next one. */
-  #heartbeat: Buffer | undefined
-  /** What has got that heartbeat. */
+  /**
+   * The last heartbeat, and the groups that the client has left since, as oneway requests. Each new leader gets
+   * them, and need not wait 30 s for the next heartbeat.
+   */
+  #introduction: Buffer[] = []
+  /** What has got them. */
   #introducedTo: object | undefined
   /** Whether the response that is being written is about this member alone. */
   #isOwn = false
@@ -90,7 +93,10 @@ export class MemberConnection extends RemotingConnection {
   /** Whether `settle` has something left to do. */
   get isUnsettled(): boolean {
     const relay = this.#relay
-    return this.#held.length > 0 || (relay !== undefined && relay.leader !== this.#routing.leader)
+    const isUnknown = this.#introduction.length > 0 && relay?.isClosed === true
+    return (
+      this.#held.length > 0 || isUnknown || (relay !== undefined && relay.leader !== this.#routing.leader)
+    )
   }
 
   dispatch(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
@@ -125,15 +131,12 @@ export class MemberConnection extends RemotingConnection {
     this.attachment = undefined
   }
 
-  /**
-   * Moves on to the present leader, and passes on or refuses the requests that wait.
-   * @param isNew whether the leader has changed
-   */
-  settle(isNew = false): void {
+  /** Moves on to the present leader, and passes on or refuses the requests that wait. */
+  settle(): void {
     if (this.#isSettling || this.isClosed) return
     this.#isSettling = true
     try {
-      this.#followLeader(isNew)
+      this.#followLeader()
       while (this.#held.length > 0 && this.#takeFirst()) this.ended()
     } catch (error) {
       this.#link.log.warn(
@@ -156,20 +159,19 @@ export class MemberConnection extends RemotingConnection {
     this.#relay?.close()
   }
 
-  #followLeader(isNew: boolean): void {
+  #followLeader(): void {
     const { leader, own } = this.#routing
     const old = this.#relay
     // the requests at a former leader come first, unless it is gone
     if (old && old.leader !== leader && (old.isIdle || !old.leader.isHeard)) old.close()
     if (old?.isClosed) this.#relay = undefined
-    const isWanted =
-      this.#held.length > 0 || (this.#heartbeat !== undefined && (isNew || old?.leader !== leader))
+    const isWanted = this.#held.length > 0 || this.#introduction.length > 0
     if (!this.#relay && leader && leader !== 'self' && isWanted)
       this.#relay = new Relay(leader, this, this.#link, () => this.settle())
     const present = this.#isReady ? (this.#relay ?? own) : undefined
     if (!present || present === this.#introducedTo) return
     this.#introducedTo = present
-    if (this.#heartbeat) this.#forward(this.#heartbeat, scanOf(this.#heartbeat))
+    for (const frame of this.#introduction.splice(0)) this.#forward(frame, scanOf(frame))
   }
 
   /** Whether requests can go to the leader now. */
@@ -223,11 +225,13 @@ export class MemberConnection extends RemotingConnection {
   }
 
   #remember(header: HeaderScan, body: Buffer, receiver: object | undefined): void {
-    if (header.code === RequestCode.UNREGISTER_CLIENT) this.#heartbeat = undefined
-    if (header.code !== RequestCode.HEART_BEAT) return
-    const command = { ...commandOf(header, body), flag: ONEWAY_FLAG }
-    this.#heartbeat =
-      body.length > HEARTBEAT_BYTES_MAX ? undefined : encodeCommand(command, this.serializeType)
+    const isHeartbeat = header.code === RequestCode.HEART_BEAT
+    if (!isHeartbeat && (header.code !== RequestCode.UNREGISTER_CLIENT || this.#introduction.length === 0))
+      return
+    const frames = isHeartbeat ? [] : this.#introduction
+    frames.push(encodeCommand({ ...commandOf(header, body), flag: ONEWAY_FLAG }, this.serializeType))
+    const bytes = frames.reduce((sum, { length }) => sum + length, 0)
+    this.#introduction = bytes > INTRODUCTION_BYTES_MAX ? [] : frames
     this.#introducedTo = receiver
   }
 }

@@ -1,4 +1,4 @@
-import type { Host } from '../../../base/host.ts'
+import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
@@ -31,6 +31,7 @@ export class MemberPort implements Routing {
   #broker: OwnBroker | undefined
   #leaderlessSinceMs: number
   #isSettled = false
+  #isClosing = false
 
   constructor({ budget, host, problem, turn }: Parts) {
     const { clock, log, net } = host
@@ -52,6 +53,18 @@ export class MemberPort implements Routing {
   /** Whether the broker of this member has responded to all requests, other than long polls. */
   get isIdle(): boolean {
     return [...this.server.connections.values()].every(({ isWaitingForOwn }) => !isWaitingForOwn)
+  }
+
+  /** Serves a client whose requests another member passes on. */
+  accept(connection: Connection): void {
+    if (this.#isClosing) connection.destroy()
+    else this.server.accept(connection)
+  }
+
+  /** Closes all connections when the requests under way have their responses. */
+  close(): Promise<void> {
+    this.#isClosing = true
+    return this.server.close()
   }
 
   opened(broker: OwnBroker): void {
@@ -87,7 +100,7 @@ export class MemberPort implements Routing {
     this.leader = leader
     this.#isSettled = false
     this.#leaderlessSinceMs = this.#host.clock.monoMs()
-    for (const connection of this.server.connections.values()) connection.settle(true)
+    for (const connection of this.server.connections.values()) connection.settle()
   }
 
   /** Called several times per second. */

@@ -2,6 +2,8 @@ import type { NodeChange } from '../engine/engine.ts'
 import type { MemberReport } from '../links/member-report.ts'
 import { type Roster, type Seat, votersOf } from '../log/roster.ts'
 
+const REMOVED_MAX = 16
+
 /** A change of the members, for one entry. */
 export interface RosterChange {
   readonly change: NodeChange
@@ -41,8 +43,7 @@ export function nextChange(
     const seat = seats.find(({ node }) => node === report.node)
     if (seat?.name === name && seat.address !== address)
       return withSeat(roster, { ...seat, address }, `${name} is at ${address} now`)
-    // one with entries was removed
-    if (!seat && report.last.index === 0)
+    if (!seat && report.last.index === 0 && !roster.removed.includes(report.node))
       return withSeat(
         roster,
         { name, node: report.node, address, isVoter: false },
@@ -56,7 +57,7 @@ export function removal(roster: Roster, { name, node }: Seat): RosterChange {
   const seats = roster.seats.filter((seat) => seat.node !== node)
   return {
     change: { kind: 'remove', node },
-    roster: { ...roster, seats },
+    roster: { ...roster, seats, removed: [...roster.removed, node].slice(-REMOVED_MAX) },
     text: `${name} is removed from the group`,
   }
 }
@@ -70,7 +71,7 @@ function withSeat(roster: Roster, seat: Seat, text: string): RosterChange {
   const isFormed = votersOf({ ...roster, seats }).length >= roster.votersAwaited
   return {
     change: { kind: isVoter ? 'addVoter' : 'addLearner', node },
-    roster: { seats, votersAwaited: isFormed ? 0 : roster.votersAwaited },
+    roster: { ...roster, seats, votersAwaited: isFormed ? 0 : roster.votersAwaited },
     text,
   }
 }

@@ -24,6 +24,10 @@ export const FrameKind = {
   FETCH: 8,
   /** `asked:int64 from:int64 bytes`: the response. `from` is later if the log begins there. */
   LOG: 9,
+  /** `number:int64 from:int64 path`: asks for a part of a derived file. An empty path asks for their list. */
+  READ_FILE: 10,
+  /** `number:int64 isFound:int64 bytes`: the response. */
+  FILE: 11,
 } as const
 
 const HEAD_BYTES = 5

@@ -19,10 +19,14 @@ export interface MemberReport {
   readonly problem: string
   /** The names in its dLegerPeers. */
   readonly peers: readonly string[]
+  /** The names in its preferredLeaderId. */
+  readonly preferred: readonly string[]
   /** Whether its store has topics or groups. */
   readonly hasTables: boolean
   readonly logStart: number
   readonly logEnd: number
+  /** Log offset of the last damaged message because of which it has given up its store; -1 if there was none. */
+  readonly damagedAt: number
   /** The following are empty unless it is `running`. */
   readonly groupId: string
   readonly node: number
@@ -48,7 +52,16 @@ export type NodeReport = typeof NO_NODE
 
 export const NO_NODE: Omit<
   MemberReport,
-  'standing' | 'address' | 'processId' | 'problem' | 'peers' | 'hasTables' | 'logStart' | 'logEnd'
+  | 'standing'
+  | 'address'
+  | 'processId'
+  | 'problem'
+  | 'peers'
+  | 'preferred'
+  | 'hasTables'
+  | 'logStart'
+  | 'logEnd'
+  | 'damagedAt'
 > = {
   groupId: '',
   node: 0,
@@ -73,9 +86,11 @@ export function decodeReport(content: Buffer): MemberReport {
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),
+    preferred: fields.texts('preferred'),
     hasTables: fields.flag('hasTables'),
     logStart: fields.integer('logStart'),
     logEnd: fields.integer('logEnd'),
+    damagedAt: fields.integer('damagedAt'),
     groupId: fields.text('groupId'),
     node: fields.integer('node'),
     term: fields.integer('term'),

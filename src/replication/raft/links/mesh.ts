@@ -13,6 +13,9 @@ import { Peer } from './peer.ts'
 const CONNECT_MS_MAX = 1000
 const REPORT_TICKS = ticksOf(250)
 
+/** Connections for clients that are opened at once. Those of four followers stay below the leader's limit of `Newcomers`. */
+const CLIENT_CALLS_MAX = 20
+
 /** Pauses before the next attempt to connect: after a failed one, and after a refusal. */
 const RETRY_TICKS = ticksOf(100)
 const REFUSED_TICKS = ticksOf(1000)
@@ -42,6 +45,9 @@ export class Mesh {
   readonly #pool = new BufferPool()
   readonly #newcomers = new Newcomers<FrameLink>()
   readonly #greeting = new Set<FrameLink>()
+  /** Connections for clients that are to be opened, and the number of those under way. */
+  readonly #clientCalls: (() => void)[] = []
+  #clientCallCount = 0
   #listener: Listener | undefined
   #tickCount = 0
   #strangerLoggedMs = Number.NEGATIVE_INFINITY
@@ -81,7 +87,18 @@ export class Mesh {
    * @param done gets undefined if that fails. It must start the connection at once
    */
   connectFor(client: ClientEnds, peer: Peer, done: (connection: Connection | undefined) => void): void {
-    void this.#call(peer.address, client, { opened: done, failed: () => done(undefined) })
+    const ended = (connection: Connection | undefined): void => {
+      done(connection)
+      this.#clientCallCount--
+      this.#callForClients()
+    }
+    this.#clientCalls.push(() => {
+      // a leader that has failed meanwhile must not keep the others waiting
+      if (peer.report?.isLeader && peer.isHeard)
+        void this.#call(peer.address, client, { opened: ended, failed: () => ended(undefined) })
+      else this.#parts.turn.addWork(() => ended(undefined))
+    })
+    this.#callForClients()
   }
 
   async close(): Promise<void> {
@@ -89,6 +106,13 @@ export class Mesh {
     for (const link of this.#greeting) link.destroy()
     for (const peer of this.peers.values()) peer.end()
     await this.#listener?.close()
+  }
+
+  #callForClients(): void {
+    while (this.#clientCallCount < CLIENT_CALLS_MAX && this.#clientCalls.length > 0) {
+      this.#clientCallCount++
+      this.#clientCalls.shift()?.()
+    }
   }
 
   #peer(name: string, address: string): Peer {
@@ -134,12 +158,15 @@ export class Mesh {
       return
     }
     if (this.#isClosed) connection.destroy()
-    else this.#greet(connection, outcomes).call(client)
+    else this.#greet(connection, outcomes, CONNECT_MS_MAX).call(client)
   }
 
-  #greet(connection: Connection, outcomes: Outcomes): Greeting {
+  /** @param callMsMax time for the greeting if this member calls */
+  #greet(connection: Connection, outcomes: Outcomes, callMsMax?: number): Greeting {
     const { host, turn } = this.#parts
+    const timer = callMsMax === undefined ? undefined : host.clock.after(callMsMax, () => link.destroy())
     const forget = (): void => {
+      timer?.cancel()
       this.#newcomers.delete(link)
       this.#greeting.delete(link)
     }
@@ -163,7 +190,7 @@ export class Mesh {
     )
     const greeting = new Greeting(this.#parts, link)
     this.#greeting.add(link)
-    this.#newcomers.add(link, host.clock.monoMs())
+    if (!timer) this.#newcomers.add(link, host.clock.monoMs())
     return greeting
   }
 

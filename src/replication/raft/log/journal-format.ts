@@ -52,13 +52,13 @@ const Kind = {
   OPENED: 4,
   /** `index:int64`: the entries after this one are removed. */
   CUT: 5,
-  /** `durable:int64 applied:int64` */
+  /** `durable:int64 applied:int64 syncedBytes:int64`: two entries, and the durable part of this journal. */
   MARK: 6,
 } as const
 
 const HEAD_BYTES = 8
 const ENTRY_HEAD_BYTES = 21
-const MARK_BYTES = 16
+const MARK_BYTES = 24
 const CHANGE_KINDS = [undefined, 'addLearner', 'addVoter', 'remove'] as const
 
 export function beginningRecords(
@@ -90,10 +90,11 @@ export function cutRecord(index: number): Buffer {
   return recordOf(Kind.CUT, 8, (bytes, at) => putInt64(bytes, at, index))
 }
 
-export function markRecord(durable: number, applied: number): Buffer {
+export function markRecord(durable: number, applied: number, syncedBytes: number): Buffer {
   return recordOf(Kind.MARK, MARK_BYTES, (bytes, at) => {
     putInt64(bytes, at, durable)
     putInt64(bytes, at + 8, applied)
+    putInt64(bytes, at + 16, syncedBytes)
   })
 }
 
@@ -110,7 +111,7 @@ export function decodeJournal(bytes: Buffer): Journaled | undefined {
   }
   const { applied, durable, entries, isOpened, snapshot, state } = read
   if (!isOpened || !state || !snapshot) return undefined
-  const hasLost = durableAfter(bytes, at) > snapshot.index + entries.length
+  const hasLost = syncedBytesAfter(bytes, at) > at
   return { state, snapshot, entries, durable, applied: Math.max(applied, snapshot.index), hasLost }
 }
 
@@ -136,15 +137,15 @@ class JournalReader {
   }
 }
 
-/** The highest durable entry that a mark after an invalid record names. A torn end has none beyond it. */
-function durableAfter(bytes: Buffer, from: number): number {
-  const size = markRecord(0, 0).subarray(0, 4)
-  let durable = 0
+/** The durable part of the journal according to the marks after an invalid record. A torn one is beyond it. */
+function syncedBytesAfter(bytes: Buffer, from: number): number {
+  const size = markRecord(0, 0, 0).subarray(0, 4)
+  let syncedBytes = 0
   for (let at = bytes.indexOf(size, from); at >= 0; at = bytes.indexOf(size, at + 1)) {
     const content = contentAt(bytes, at)
-    if (content?.[0] === Kind.MARK) durable = Math.max(durable, int64At(content, 1))
+    if (content?.[0] === Kind.MARK) syncedBytes = Math.max(syncedBytes, int64At(content, 17))
   }
-  return durable
+  return syncedBytes
 }
 
 /** Kind and content of the record at an offset; undefined if there is no valid one. */

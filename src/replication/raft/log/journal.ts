@@ -1,7 +1,7 @@
 import type { Disk, File } from '../../../base/host.ts'
 import { writeAll } from '../../../store/files/file-sequence.ts'
 import type { EngineEntry } from '../engine/engine.ts'
-import { beginningRecords, type NodeState } from './journal-format.ts'
+import { beginningRecords, markRecord, type NodeState } from './journal-format.ts'
 import type { RaftFolder } from './raft-folder.ts'
 import type { Snapshot } from './snapshot.ts'
 
@@ -9,6 +9,7 @@ interface OpenFile {
   readonly file: File
   readonly path: string
   end: number
+  syncedEnd: number
   /** Whether its name is durable. */
   isNamed: boolean
   /** Whether the journals before it are deleted. */
@@ -40,9 +41,14 @@ export class Journal {
     const path = this.#folder.nextPath()
     const file = this.#disk.openSync(path, 'create')
     this.close()
-    this.#open = { file, path, end: 0, isNamed: false, isAlone: false }
+    this.#open = { file, path, end: 0, syncedEnd: 0, isNamed: false, isAlone: false }
     this.#unwritten = beginningRecords(state, snapshot, entries)
     this.isDirty = true
+  }
+
+  /** Adds a record that tells a later start what was durable. See `Journaled`. */
+  mark(durable: number, applied: number): void {
+    this.add(markRecord(durable, applied, this.#open?.syncedEnd ?? 0))
   }
 
   add(record: Buffer): void {
@@ -67,8 +73,10 @@ export class Journal {
     this.write()
     this.isDirty = false
     this.#syncing = open
+    const { end } = open
     try {
       await open.file.datasync()
+      open.syncedEnd = Math.max(open.syncedEnd, end)
       if (!open.isNamed) await this.#disk.syncDir(this.#folder.dir)
       open.isNamed = true
       if (open === this.#open) this.#deleteOlder(open)
@@ -84,6 +92,7 @@ export class Journal {
     if (!open) return
     this.write()
     open.file.datasyncSync()
+    open.syncedEnd = open.end
     if (!open.isNamed) this.#disk.syncDirSync(this.#folder.dir)
     open.isNamed = true
     if (!this.#syncing) this.#deleteOlder(open)

@@ -6,14 +6,7 @@ import type { MessageStore } from '../../../store/message-store.ts'
 import type { EngineEntry } from '../engine/engine.ts'
 import { crcOf, type EntryEnd, type RaftEntry, withRange } from './entry.ts'
 import { Journal } from './journal.ts'
-import {
-  cutRecord,
-  entryRecord,
-  type Journaled,
-  markRecord,
-  type NodeState,
-  stateRecord,
-} from './journal-format.ts'
+import { cutRecord, entryRecord, type Journaled, type NodeState, stateRecord } from './journal-format.ts'
 import type { RaftFolder } from './raft-folder.ts'
 import type { Snapshot } from './snapshot.ts'
 
@@ -81,7 +74,7 @@ export class RaftLog {
     const end = Math.max(this.last.logEnd, store.confirmedEnd)
     // the doubt comes first: the next start finds no trace of what is removed now
     this.#journal.begin(this.state, this.snapshot, this.#entries)
-    this.#journal.add(markRecord(this.applied, this.applied))
+    this.#journal.mark(this.applied, this.applied)
     this.#journal.syncNow()
     follower.adopt(end)
   }
@@ -149,6 +142,8 @@ export class RaftLog {
     this.state = { ...this.state, ...changes }
     this.#journal.add(stateRecord(this.state))
     this.#journal.syncNow()
+    this.#mark()
+    this.#journal.write()
   }
 
   /**
@@ -207,7 +202,7 @@ export class RaftLog {
   }
 
   #mark(): void {
-    this.#journal.add(markRecord(this.#durable, Math.min(this.applied, this.#durable)))
+    this.#journal.mark(this.#durable, Math.min(this.applied, this.#durable))
   }
 
   #appendRange(entry: RaftEntry, { bytes, from }: LogBytes): void {

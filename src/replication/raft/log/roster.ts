@@ -17,9 +17,11 @@ export interface Roster {
   readonly seats: readonly Seat[]
   /** Voters that a new group needs before it accepts messages; 0 once it has had them. */
   readonly votersAwaited: number
+  /** The last nodes that were removed. They do not join again. */
+  readonly removed: readonly number[]
 }
 
-export const NO_ROSTER: Roster = { seats: [], votersAwaited: 0 }
+export const NO_ROSTER: Roster = { seats: [], votersAwaited: 0, removed: [] }
 
 export function votersOf({ seats }: Roster): number[] {
   return seats.filter(({ isVoter }) => isVoter).map(({ node }) => node)
@@ -51,5 +53,6 @@ export function readRoster(fields: JsonFields): Roster {
       isVoter: seat.flag('isVoter'),
     })),
     votersAwaited: fields.integer('votersAwaited'),
+    removed: fields.list('removed', Number),
   }
 }
