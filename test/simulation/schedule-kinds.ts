@@ -1,10 +1,16 @@
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
+import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
 import { storeSchedules } from './store/store-schedules.ts'
 
 /** All kinds, in the order in which they run. */
-export const scheduleKinds: readonly ScheduleKind[] = [storeSchedules, replicationSchedules, clusterSchedules]
+export const scheduleKinds: readonly ScheduleKind[] = [
+  storeSchedules,
+  replicationSchedules,
+  clusterSchedules,
+  raftSchedules,
+]
 
 /** @throws RangeError if there is no kind of this name */
 export function scheduleKind(name: string): ScheduleKind {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
+import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
 import { type Failure, runSchedules } from './schedules.ts'
@@ -12,6 +13,7 @@ const parts: readonly (readonly [ScheduleKind, number])[] = [
   [storeSchedules, 50],
   [replicationSchedules, 150],
   [clusterSchedules, 4],
+  [raftSchedules, 4],
 ]
 const reports: { kind: ScheduleKind; failures: readonly Failure[]; count: number }[] = []
 for (const [kind, count] of parts) {

@@ -4,23 +4,21 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Endpoint, Logger } from '#ternmq/base/host.ts'
-import type { ReceivedMessage } from '#ternmq/client/index.ts'
-import { PropertyName } from '#ternmq/protocol/message/message-properties.ts'
-import { dlqTopicOf, SystemTopic } from '#ternmq/protocol/model/names.ts'
 import { readLog } from '#ternmq/replication/stream/record-mark.ts'
 import { endpointText } from '#ternmq/server/config/addresses.ts'
 import type { ConsumeQueue } from '#ternmq/store/consume-queue/consume-queue.ts'
-import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { CONNECTIONS_MAX, clientLeftovers, Flood } from './bounds.ts'
 import { ClientMachine } from './client-machine.ts'
-import { CHECKS_MAX, ClusterLedger, type Sent } from './cluster-ledger.ts'
+import { ClusterLedger } from './cluster-ledger.ts'
+import { Deliveries } from './deliveries.ts'
 import { Histories, LOCK_MS } from './histories.ts'
 import { operating } from './operating.ts'
 import { consuming, popping, producing, type Stage, transacting } from './programs.ts'
+import { flags } from './server-flags.ts'
 import { ServerMachine } from './server-machine.ts'
 
 const START_MS = 1_795_000_000_000
@@ -38,24 +36,6 @@ const BACK_MS_MAX = 30_000
 
 /** Maximum time for the delivery of all messages after the last fault. */
 const FINISH_MS_MAX = 300_000
-
-const flags = {
-  storePathRootDir: '/store',
-  mappedFileSizeCommitLog: String(256 * 1024),
-  mappedFileSizeConsumeQueue: '2000',
-  maxHashSlotNum: '100',
-  maxIndexNum: '400',
-  tailMemoryBytes: String(2 * 1024 * 1024),
-  cacheMemoryBytes: String(1024 * 1024),
-  messageDelayLevel: '1s 1s 2s 2s 3s 3s 4s 4s 5s 5s 6s 6s 7s 7s 8s 8s 9s 9s',
-  transactionTimeOut: '2000',
-  transactionCheckInterval: '2000',
-  transactionCheckMax: String(CHECKS_MAX),
-  fileReservedTime: '1000000',
-  connectionsPerAddressMax: String(CONNECTIONS_MAX),
-  autoCreateTopicEnable: 'true',
-  defaultTopicQueueNums: '2',
-} as const
 
 /** Settings of brokers with a slave. A message is confirmed when both have it. */
 const pairFlags = { brokerName: 'pair', haSecret: 'secret', inSyncReplicas: '2' } as const
@@ -134,6 +114,7 @@ export class ClusterSchedule {
   #hasUnsafeRetry = false
   readonly #clients: ClientMachine[]
   readonly #stage: Stage
+  readonly #deliveries: Deliveries
   readonly #isSync: boolean
   /** Functions that end the current faults. */
   #ends: (() => void)[] = []
@@ -194,6 +175,7 @@ export class ClusterSchedule {
       failure: undefined,
     }
     const stage = this.#stage
+    this.#deliveries = new Deliveries(stage, () => this.#broker.system?.broker)
     const broker = (): string => endpointText(this.#endpoint)
     const programs = [
       ...[producing(stage), transacting(stage), popping(stage)],
@@ -443,7 +425,7 @@ export class ClusterSchedule {
       undefined,
       'I14: messages are refused after the end of all faults',
     )
-    this.#checkStored()
+    this.#deliveries.checkStored()
     await this.#stop(this.#clients.slice(0, -OPERATORS))
     await this.#untilLocksRunOut()
     // the last changes of settings may not have reached the slave
@@ -504,9 +486,9 @@ export class ClusterSchedule {
   async #untilDelivered(withinMs: number): Promise<void> {
     const endMs = this.#clock.monoMs() + withinMs
     for (
-      let outstanding = this.#outstanding();
+      let outstanding = this.#deliveries.outstanding(this.#hasChanged && this.#hasUnsafeRetry);
       outstanding !== undefined;
-      outstanding = this.#outstanding()
+      outstanding = this.#deliveries.outstanding(this.#hasChanged && this.#hasUnsafeRetry)
     ) {
       assert(this.#clock.monoMs() < endMs, `I14: after ${withinMs} ms without faults ${outstanding}`)
       await this.#advance(1000)
@@ -531,80 +513,4 @@ export class ClusterSchedule {
       }
     }
   }
-
-  /** Describes a message that still has to be parked or delivered. */
-  #outstanding(): string | undefined {
-    const { ledger } = this.#stage
-    const parked = new Set(this.#bodies(SystemTopic.TRANS_CHECK_MAX_TIME))
-    const rest = [...ledger.sent].filter(({ id }) => !parked.has(id))
-    const open = rest.find((sent) => ledger.isToBeParked(sent))
-    if (open) return `${describe(open)} is not parked`
-    return this.#undelivered(rest.filter((sent) => ledger.isExpected(sent)))
-  }
-
-  #undelivered(outstanding: readonly Sent[]): string | undefined {
-    for (const sent of outstanding) {
-      const groups = sent.topic === 'Order' ? ['ordered'] : sent.isPoison ? [] : ['pushed', 'popped']
-      const missing = groups.find((group) => !sent.handledBy.has(group))
-      if (missing) return `${missing} has not received ${describe(sent)}`
-    }
-    // it can be lost with the master
-    if (this.#hasChanged && this.#hasUnsafeRetry) return undefined
-    const deadLetters = new Set(this.#bodies(dlqTopicOf('pushed')))
-    const poison = outstanding.find(({ id, isPoison }) => isPoison && !deadLetters.has(id))
-    return poison && `${describe(poison)} is not in the dead-letter topic`
-  }
-
-  /**
-   * I5, I7: each committed transaction is stored once, unless it was parked. Only messages whose
-   * handlers always fail are dead letters.
-   */
-  #checkStored(): void {
-    const { ledger } = this.#stage
-    const parked = new Set(this.#parked())
-    const counts = new Map<string, number>()
-    for (const id of this.#bodies('Plain')) counts.set(id, (counts.get(id) ?? 0) + 1)
-    for (const sent of ledger.sent) {
-      if (sent.kind !== 'transaction') continue
-      const count = counts.get(sent.id) ?? 0
-      if (sent.decision !== 'commit' || parked.has(sent.id))
-        assert.equal(count, 0, `I5: ${describe(sent)} is stored`)
-      else assert(count <= 1, `I5: ${describe(sent)} is stored ${count} times`)
-    }
-    const deadLetters = this.#bodies(dlqTopicOf('pushed'))
-    for (const sent of ledger.sent) {
-      if (!sent.isCalm || !sent.isPoison || !ledger.isExpected(sent)) continue
-      const count = deadLetters.filter((id) => id === sent.id).length
-      assert.equal(count, 1, `I7: ${describe(sent)} is ${count} times in the dead-letter topic`)
-    }
-    const poison = new Set([...ledger.sent].filter(({ isPoison }) => isPoison).map(({ id }) => id))
-    for (const id of deadLetters) assert(poison.has(id), `I7: ${id} is in the dead-letter topic`)
-  }
-
-  /** I5: transactions that the broker has parked. Each must be parked once, after all checks. */
-  #parked(): string[] {
-    const parked = this.#stored(SystemTopic.TRANS_CHECK_MAX_TIME)
-    for (const { id, message } of parked) {
-      const checks = message.properties.get(PropertyName.TRANSACTION_CHECK_TIMES)
-      assert.equal(checks, String(CHECKS_MAX), `I5: ${id} was parked after ${checks} checks`)
-      this.#notes.tally.add('transaction parked')
-    }
-    const ids = parked.map(({ id }) => id)
-    assert.equal(new Set(ids).size, ids.length, `I5: a transaction was parked twice: ${ids.join()}`)
-    return ids
-  }
-
-  #bodies(topic: string): string[] {
-    return this.#stored(topic).map(({ id }) => id)
-  }
-
-  #stored(topic: string): { id: string; message: ReceivedMessage }[] {
-    const { broker } = this.#broker.system ?? {}
-    const messages = broker ? storedMessages(broker, topic) : []
-    return messages.map((message) => ({ id: message.text.split(' ')[0] ?? '', message }))
-  }
-}
-
-function describe({ id, kind, outcome, decision, isPoison }: Sent): string {
-  return `${id} (${[kind, outcome, decision, isPoison && 'always fails'].filter(Boolean).join(', ')})`
 }

@@ -38,6 +38,8 @@ export interface Stage {
   isCalm: boolean
   /** Whether the broker's disk may be full. */
   isDiskFull: boolean
+  /** Whether a send can be refused after an attempt whose result is unknown. */
+  readonly hasUnknownAttempts?: boolean
   /** The first error of a program. It ends the schedule. */
   failure: unknown
 }
@@ -110,7 +112,8 @@ async function recorded(
     outcome = status === 'SEND_OK' ? 'ok' : status === undefined ? 'unknown' : 'unsynced'
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
-    outcome = UNKNOWN.has(error.code) ? 'unknown' : 'refused'
+    const wasRepeated = stage.hasUnknownAttempts && sent[0]?.kind !== 'transaction'
+    outcome = UNKNOWN.has(error.code) || wasRepeated ? 'unknown' : 'refused'
     stage.trail.note(error.code)
     stage.tally.add(`error ${error.code}`)
   }

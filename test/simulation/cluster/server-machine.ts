@@ -70,7 +70,14 @@ export class ServerMachine extends Machine {
     this.#flags = { ...this.#flags, ...flags }
   }
 
-  /** Kills the process for good. */
+  /** Kills the process, and starts the next one with an empty disk. */
+  loseDisk(): void {
+    this.system = undefined
+    this.replaceDisk()
+    this.#startLater()
+  }
+
+  /** Kills the process. Only `start` starts another one. */
   retire(): void {
     this.system = undefined
     this.crashAs('kill')

@@ -2,7 +2,7 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster'
+  readonly part: 'store' | 'replication' | 'cluster' | 'raft'
   /** Path below `dist/`. */
   readonly file: string
   /** Text to replace. It must occur exactly once in the file, otherwise the run fails. */

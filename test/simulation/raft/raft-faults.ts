@@ -1,0 +1,144 @@
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import type { ServerMachine } from '../cluster/server-machine.ts'
+import type { World } from '../machine/machine.ts'
+import { beginFault, type MachineFault, machineFaults } from '../machine/machine-faults.ts'
+import type { Command } from './administering.ts'
+import type { SimulatedGroup } from './simulated-group.ts'
+
+const groupFaults = {
+  kill: 3,
+  powerLoss: 1.5,
+  blackout: 1,
+  restart: 1.5,
+  outage: 2,
+  isolation: 3,
+  oneWayCut: 1.5,
+  pairCut: 2,
+  reset: 1,
+  lostDisk: 1.5,
+  damagedLog: 1,
+  damagedJournal: 1,
+  addMember: 0.7,
+  removeMember: 1,
+  transfer: 1.5,
+} as const
+
+/** Faults and their weights. */
+export const raftFaults = { ...machineFaults, ...groupFaults } as const
+
+export type RaftFault = keyof typeof raftFaults
+
+interface Parts {
+  readonly world: World
+  readonly group: SimulatedGroup
+  readonly commands: Command[]
+  /** Whether members confirm from the page cache. */
+  readonly isLazy: boolean
+  readonly failed: (error: unknown) => void
+}
+
+/** Makes the members of a group and their network fail, within what the group promises to survive. */
+export class RaftFaults {
+  /** Machines whose disks have changed committed bytes. */
+  readonly damaged = new Set<ServerMachine>()
+  readonly #parts: Parts
+  readonly #ends: (() => void)[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** @returns false if the group need not survive this fault now */
+  begin(fault: RaftFault, machine: ServerMachine): boolean {
+    const { group, isLazy, world } = this.#parts
+    const isLoss =
+      ['lostDisk', 'damagedLog', 'damagedJournal'].includes(fault) || (isLazy && fault === 'powerLoss')
+    if ((isLoss && (!group.isWhole || this.#hasHiddenDamage)) || (isLazy && fault === 'blackout'))
+      return false
+    if (fault in machineFaults) this.#ends.push(beginFault(fault as MachineFault, machine, world.random))
+    else if (['isolation', 'oneWayCut', 'pairCut', 'reset'].includes(fault)) this.#cut(fault, machine)
+    else if (['addMember', 'removeMember', 'transfer'].includes(fault)) return this.#change(fault, machine)
+    else return this.#hit(fault, machine)
+    return true
+  }
+
+  endAll(): void {
+    for (const end of this.#ends.splice(0)) end()
+  }
+
+  /** Kills the process, in some cases with a power loss. */
+  crash(machine: ServerMachine, mayLosePower: boolean): void {
+    const kinds = mayLosePower ? (['kill', 'lost', 'torn'] as const) : (['kill'] as const)
+    machine.crash(kinds[below(this.#parts.world.random, kinds.length)] ?? 'kill')
+  }
+
+  /** A member notices a damaged message only when it reads it. */
+  get #hasHiddenDamage(): boolean {
+    return this.damaged.size > 0
+  }
+
+  #hit(fault: RaftFault, machine: ServerMachine): boolean {
+    const { failed, group, world } = this.#parts
+    const powerLoss = (): 'lost' | 'torn' => (below(world.random, 2) === 0 ? 'lost' : 'torn')
+    if (!machine.system) return false
+    if (fault === 'kill') machine.crash('kill')
+    else if (fault === 'powerLoss') machine.crash(powerLoss())
+    else if (fault === 'blackout') for (const each of group.machines) each.crash(powerLoss())
+    else if (fault === 'restart') machine.restart().catch(failed)
+    else if (fault === 'outage') {
+      machine.retire()
+      const { process } = machine
+      this.#ends.push(() => process.run(() => machine.start()))
+    } else if (fault === 'lostDisk') machine.loseDisk()
+    else return this.#damage(fault, machine)
+    return true
+  }
+
+  /** Changes a byte, and kills the process so that it is read from the disk. */
+  #damage(fault: RaftFault, machine: ServerMachine): boolean {
+    const { group, world } = this.#parts
+    const { disk } = machine
+    const store = group.brokerOf(machine)?.store
+    if (!store || store.lastRecordAt < 0) return false
+    if (fault === 'damagedLog') {
+      const { files } = store.log
+      const start = files.startOf(store.lastRecordAt)
+      // the magic of the last committed record
+      disk.corrupt(files.pathOf(start), store.lastRecordAt - start + 4, 0x55)
+      this.damaged.add(machine)
+    } else {
+      const path = `/store/ternmq/raft/${disk.listSync('/store/ternmq/raft').at(-1)}`
+      // damage of the last records cannot be told from a torn write
+      disk.corrupt(path, below(world.random, Math.max((disk.statSync(path)?.sizeBytes ?? 0) - 500, 1)), 0x55)
+    }
+    machine.crash('kill')
+    return true
+  }
+
+  #cut(fault: RaftFault, machine: ServerMachine): void {
+    const { group, world } = this.#parts
+    const { network } = world
+    const others = group.machines.filter((each) => each !== machine)
+    const isOutward = below(world.random, 2) === 0
+    const some =
+      fault === 'isolation' || fault === 'oneWayCut' ? others : [others[below(world.random, others.length)]]
+    for (const { address } of some as ServerMachine[]) {
+      if (fault === 'reset') network.reset(machine.address, address)
+      else if (fault !== 'oneWayCut') network.partition(machine.address, address)
+      else network.cut(isOutward ? machine.address : address, isOutward ? address : machine.address)
+      this.#ends.push(() => network.heal(machine.address, address))
+    }
+  }
+
+  #change(fault: RaftFault, machine: ServerMachine): boolean {
+    const { commands, group } = this.#parts
+    const extFields = { name: group.nameOf(group.drawAny()) }
+    if (fault === 'transfer') commands.push({ code: RequestCode.TERN_TRANSFER_LEADER, extFields })
+    else if (fault === 'addMember' && group.machines.length < 5 && machine.system) group.add().start()
+    else if (fault === 'removeMember' && group.voters.length > 3 && commands.length === 0)
+      commands.push({ code: RequestCode.TERN_REMOVE_MEMBER, extFields })
+    else return false
+    return true
+  }
+}

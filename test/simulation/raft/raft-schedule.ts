@@ -1,0 +1,270 @@
+import assert from 'node:assert/strict'
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import type { Logger } from '#ternmq/base/host.ts'
+import type { Broker } from '#ternmq/broker/broker.ts'
+import { ClientMachine } from '../cluster/client-machine.ts'
+import { ClusterLedger } from '../cluster/cluster-ledger.ts'
+import { Deliveries } from '../cluster/deliveries.ts'
+import { Histories } from '../cluster/histories.ts'
+import { operating } from '../cluster/operating.ts'
+import { consuming, popping, producing, type Stage, transacting } from '../cluster/programs.ts'
+import { flags } from '../cluster/server-flags.ts'
+import { ServerMachine } from '../cluster/server-machine.ts'
+import { draw } from '../draw.ts'
+import type { World } from '../machine/machine.ts'
+import type { Notes } from '../schedule-kind.ts'
+import { timedLog } from '../timed-log.ts'
+import { administering, type Command } from './administering.ts'
+import { RaftFaults, raftFaults } from './raft-faults.ts'
+import { RaftLedger, stateOf } from './raft-ledger.ts'
+import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
+
+const START_MS = 1_795_000_000_000
+const NAMESRV = '10.0.0.9'
+const STEP_MS = 100
+
+/** Lines of the members' logs that show which paths a run has taken. */
+export const COUNTED_LINES = [
+  'copying the messages of the leader',
+  'handing over the leadership',
+  'this member is no longer the leader',
+  'this member knows how much it may have lost',
+  'this member copies all messages of the group again, because its store is damaged',
+  'the broker of this member has failed',
+  'the former store of',
+  'is removed from the group',
+] as const
+
+const FAILURE = /the broker of this member (has failed|cannot start)|failed unexpectedly/
+const DISK_FAILURE = /EIO|ENOSPC|crashed|sync failed|is damaged/
+
+/**
+ * Simulates a Raft group with its NameServer and clients. One of four schedules has consumers and
+ * transactions; the others are quicker.
+ */
+export class RaftSchedule {
+  readonly #random: SeededRandom
+  readonly #notes: Notes
+  readonly #clock = new VirtualClock(START_MS)
+  readonly #world: World
+  readonly #namesrv: ServerMachine
+  readonly #group: SimulatedGroup
+  readonly #faults: RaftFaults
+  readonly #ledger = new RaftLedger()
+  readonly #stage: Stage
+  readonly #clients: ClientMachine[]
+  readonly #isLazy: boolean
+  readonly #hasConsumers: boolean
+  #leaderTerm = 0
+
+  constructor(seed: number, notes: Notes) {
+    const random = new SeededRandom(`raft ${seed}`)
+    const clock = this.#clock
+    const log = countingLog(timedLog(notes.log, clock), notes, (text) => failed(new Error(`I13: ${text}`)))
+    const world = {
+      clock,
+      log,
+      network: new SimulatedNetwork(clock, random.fork('network')),
+      random: random.fork('machines'),
+    }
+    const namesrv = `${NAMESRV}:9876`
+    this.#random = random
+    this.#notes = notes
+    this.#world = world
+    this.#isLazy = below(random, 3) === 0
+    this.#hasConsumers = below(random, 4) === 0
+    this.#namesrv = new ServerMachine(world, NAMESRV, {
+      part: 'namesrv',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    })
+    const preferredLeaderId = below(random, 5) === 0 ? 'n1' : ''
+    const group = new SimulatedGroup(world, 3, {
+      namesrvAddr: namesrv,
+      preferredLeaderId,
+      raftAckFrom: this.#isLazy ? 'PAGE_CACHE' : 'DISK',
+    })
+    this.#group = group
+    const stage: Stage = {
+      ...{
+        ledger: new ClusterLedger(),
+        histories: new Histories(clock),
+        clock,
+        log,
+        tally: notes.tally,
+        trail: notes.trail,
+      },
+      ...{
+        isSending: true,
+        isOperating: false,
+        isCalm: false,
+        isDiskFull: false,
+        hasUnknownAttempts: true,
+        failure: undefined,
+      },
+    }
+    this.#stage = stage
+    const commands: Command[] = []
+    const failed = (error: unknown): void => {
+      stage.failure ??= error
+    }
+    this.#faults = new RaftFaults({ world, group, commands, isLazy: this.#isLazy, failed })
+    this.#clients = this.#programs(commands).map(
+      (program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }),
+    )
+  }
+
+  #programs(commands: Command[]): ReturnType<typeof producing>[] {
+    const stage = this.#stage
+    const anyMember = (): string => `${this.#group.drawTarget().address}:10911`
+    const consumers = [
+      ...[transacting(stage), popping(stage), consuming(stage, { isOrdered: false })],
+      ...[consuming(stage, { isOrdered: true }), consuming(stage, { isOrdered: true })],
+    ]
+    return [
+      ...[
+        producing(stage),
+        operating(stage, anyMember),
+        operating(stage, anyMember),
+        administering(stage, commands, anyMember),
+      ],
+      ...(this.#hasConsumers ? consumers : [producing(stage)]),
+    ]
+  }
+
+  /** @throws an error if an invariant is violated */
+  async run(): Promise<void> {
+    this.#namesrv.start()
+    await this.#until(() => this.#namesrv.system !== undefined, 'the NameServer is ready')
+    for (const machine of this.#group.machines) machine.start()
+    // otherwise, faults meet the beginning of the group
+    if (below(this.#random, 5) > 0) await this.#until(() => this.#group.isWhole, 'the group has begun')
+    for (const client of this.#clients) client.start()
+    const steps = 6 + below(this.#random, 8)
+    for (let step = 0; step < steps; step++) await this.#step()
+    await this.#finish()
+  }
+
+  async #step(): Promise<void> {
+    const { tally, trail } = this.#notes
+    const random = this.#random
+    // a message for later follows the clock of the leader that stores it
+    const fault = draw(random, this.#hasConsumers ? { ...raftFaults, wallJump: 0 } : raftFaults)
+    await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
+    const machine = this.#group.drawTarget()
+    const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
+    const isBegun = this.#faults.begin(fault, machine)
+    this.#world.log.info({ fault, member: this.#group.nameOf(machine), role, isBegun }, 'EVENT')
+    trail.note(fault)
+    if (isBegun) tally.add(`${fault} of ${role}`)
+    await this.#advance(below(random, below(random, 3) === 0 ? 300 : 3500))
+    if (below(random, 2) > 0) return
+    this.#world.log.info({}, 'FAULTS END')
+    this.#faults.endAll()
+  }
+
+  async #advance(delayMs: number): Promise<void> {
+    const group = this.#group
+    for (const endMs = this.#clock.monoMs() + delayMs; this.#clock.monoMs() < endMs; ) {
+      await this.#clock.advance(Math.min(STEP_MS, endMs - this.#clock.monoMs()))
+      for (const machine of group.machines) {
+        if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
+        const broker = group.brokerOf(machine)
+        if (broker) this.#ledger.compare(group.nameOf(machine), broker, this.#faults.damaged.has(machine))
+        this.#notes.trail.count(machine.disk.opCount)
+      }
+      this.#checkLeaders()
+      if (this.#stage.failure !== undefined) throw this.#stage.failure
+    }
+  }
+
+  #checkLeaders(): void {
+    const group = this.#group
+    for (const machine of group.leaders)
+      this.#ledger.leads(group.nameOf(machine), group.brokerOf(machine)?.replication?.term ?? 0)
+    const term = group.leader?.replication?.term ?? 0
+    // checks that were sent, but whose marks were not committed
+    if (term > this.#leaderTerm) this.#stage.ledger.masterChanged()
+    this.#leaderTerm = Math.max(this.#leaderTerm, term)
+  }
+
+  async #until(isSo: () => boolean, what: string | (() => string), withinMs = 60_000): Promise<void> {
+    for (const endMs = this.#clock.monoMs() + withinMs; !isSo(); await this.#advance(3 * STEP_MS))
+      if (this.#clock.monoMs() >= endMs)
+        assert.fail(
+          `I14: timeout after ${withinMs} ms while waiting until ${typeof what === 'string' ? what : what()}`,
+        )
+  }
+
+  /** Ends all faults. Then the group must be whole again, with all acknowledged messages at all members. */
+  async #finish(): Promise<void> {
+    const group = this.#group
+    const stage = this.#stage
+    this.#world.log.info({}, 'ALL FAULTS END')
+    this.#faults.endAll()
+    this.#world.network.healAll()
+    for (const machine of group.machines) machine.disk.crashAt(Number.MAX_SAFE_INTEGER)
+    stage.isSending = false
+    await this.#advance(4000)
+    const statuses = (): string =>
+      JSON.stringify(
+        group.machines.map((machine) => machine.system?.refusal ?? group.brokerOf(machine)?.store.log.end),
+      )
+    await this.#until(
+      () => group.isWhole,
+      () => `the group is whole: ${statuses()}`,
+      120_000,
+    )
+    stage.histories.networkSettled()
+    if (this.#hasConsumers) await this.#checkDeliveries()
+    await this.#clock.advanceUntilSettled(Promise.all(this.#clients.map((client) => client.stop())), 60_000)
+    const sound = (): Broker[] =>
+      group.voters
+        .filter((each) => !this.#faults.damaged.has(each))
+        .flatMap((each) => group.brokerOf(each) ?? [])
+    await this.#until(
+      () => group.isWhole && differenceOf(sound()) === undefined,
+      () => `all members are the same: ${differenceOf(sound())}`,
+      30_000,
+    )
+    this.#ledger.checkAcknowledged(sound()[0] as Broker, stage.ledger.sent)
+    stage.histories.check()
+    this.#notes.tally.add('leaders', this.#ledger.leaderCount)
+    const stops = [...group.machines, this.#namesrv].map(({ system }) => system?.close())
+    await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
+  }
+
+  async #checkDeliveries(): Promise<void> {
+    const deliveries = new Deliveries(this.#stage, () => this.#group.leader)
+    const isDone = (): boolean => this.#group.leader !== undefined && deliveries.outstanding() === undefined
+    await this.#until(isDone, () => `all is delivered: ${deliveries.outstanding()}`, 300_000)
+    deliveries.checkStored()
+  }
+}
+
+/** Describes what one of these brokers has and another one lacks. */
+function differenceOf(brokers: readonly Broker[]): string | undefined {
+  const states = brokers.map((broker) => new Set(stateOf(broker)))
+  for (const [index, state] of states.entries()) {
+    const lines = [...state].filter((line) => states.some((other) => !other.has(line)))
+    if (lines.length > 0) return `not all have ${lines.slice(0, 3).join(', ')}, as number ${index} has`
+  }
+  return undefined
+}
+
+/** Counts `COUNTED_LINES`. A broker may fail only because of its disk. */
+function countingLog(log: Logger, { tally }: Notes, onBug: (text: string) => void): Logger {
+  const counting =
+    (level: 'info' | 'warn' | 'error'): Logger['info'] =>
+    (fields, text) => {
+      const line = COUNTED_LINES.find((each) => text.includes(each))
+      if (line) tally.add(line)
+      const whole = `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
+      if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) onBug(whole)
+      log[level](fields, text)
+    }
+  return { debug: log.debug, info: counting('info'), warn: counting('warn'), error: counting('error') }
+}

@@ -1,0 +1,26 @@
+import type { ScheduleKind } from '../schedule-kind.ts'
+import { raftFaults } from './raft-faults.ts'
+import { COUNTED_LINES, RaftSchedule } from './raft-schedule.ts'
+
+/** Schedules of a Raft group with clients. */
+export const raftSchedules: ScheduleKind = {
+  name: 'raft',
+  about:
+    'a Raft group with its NameServer and clients, with failing machines, disks and networks, and changing members',
+  count: 200,
+  expected: [
+    ...Object.keys(raftFaults).flatMap((fault) => [`${fault} of the leader`, `${fault} of another member`]),
+    ...COUNTED_LINES,
+    ...['send', 'batch', 'delay', 'ordered', 'transaction'].flatMap((kind) => [
+      `${kind} ok`,
+      `${kind} unknown`,
+    ]),
+    ...[
+      'pushed received delay',
+      'popped received transaction',
+      'ordered received ordered',
+      'transaction checked',
+    ],
+  ],
+  run: (seed, notes) => new RaftSchedule(seed, notes).run(),
+}
