@@ -159,24 +159,27 @@ export class DerivedFiles {
 
   /** After a crash at any point, an index names only files of its own leader, or files that are missing. */
   #install(listed: readonly Listed[], missing: readonly Listed[], term: number): void {
-    const { disk } = this.#host
     const isNewLeader = term !== this.#term
     this.#term = 0
     for (const folder of FOLDERS) {
-      const dir = this.#full(folder)
-      const indexes = isNewLeader
-        ? disk.listSync(dir).filter((name) => name === INDEX_NAME || name === `${INDEX_NAME}.bak`)
-        : []
-      for (const name of indexes) disk.unlinkSync(`${dir}/${name}`)
-      for (const { path, text } of missing.filter((each) => folderOf(each.path) === folder)) {
-        if (isNewLeader || text !== '') disk.syncDirSync(dir)
-        disk.renameSync(this.#full(path) + PART_SUFFIX, this.#full(path))
-      }
-      for (const name of disk.listSync(dir))
-        if (!listed.some(({ path }) => path === `${folder}/${name}`)) disk.unlinkSync(`${dir}/${name}`)
+      if (isNewLeader) this.#delete(folder, (name) => name === INDEX_NAME || name === `${INDEX_NAME}.bak`)
+      for (const each of missing) if (folderOf(each.path) === folder) this.#putInPlace(each, isNewLeader)
+      this.#delete(folder, (name) => listed.every(({ path }) => path !== `${folder}/${name}`))
     }
     this.#copied = new Map(listed.map((each) => [each.path, versionOf(each)]))
     this.#term = term
+  }
+
+  #putInPlace({ path, text }: Listed, isNewLeader: boolean): void {
+    const { disk } = this.#host
+    if (isNewLeader || text !== '') disk.syncDirSync(this.#full(folderOf(path)))
+    disk.renameSync(this.#full(path) + PART_SUFFIX, this.#full(path))
+  }
+
+  #delete(folder: string, isChosen: (name: string) => boolean): void {
+    const { disk } = this.#host
+    for (const name of disk.listSync(this.#full(folder)).filter(isChosen))
+      disk.unlinkSync(this.#full(`${folder}/${name}`))
   }
 
   #ask(leader: Peer, path: string, from: number): Promise<Buffer> {

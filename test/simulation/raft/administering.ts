@@ -15,11 +15,14 @@ export interface Command {
  * members meet deletions and new files at all points.
  * @param broker returns `host:port` of some member
  */
-export function administering(stage: Stage, commands: Command[], broker: () => string) {
+export function administering(
+  stage: Stage,
+  { broker, bytesMax, commands }: { commands: Command[]; broker: () => string; bytesMax: number },
+) {
   return async ({ admin }: Client, machine: ClientMachine): Promise<void> => {
     while (!machine.isStopped) {
       await machine.pause(below(machine.random, 300))
-      const command = commands.shift() ?? (stage.isSending ? churn(machine) : undefined)
+      const command = commands.shift() ?? (stage.isSending ? churn(machine, bytesMax) : undefined)
       if (command) await admin.ask(broker(), command).catch((error) => noteRefusal(stage, error))
     }
   }
@@ -30,7 +33,7 @@ function noteRefusal({ trail }: Stage, error: unknown): void {
   trail.note(error.code)
 }
 
-function churn(machine: ClientMachine): Command {
+function churn(machine: ClientMachine, bytesMax: number): Command {
   if (machine.happens(0.1)) return { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic: 'Churn' } }
   const extFields = {
     ...{
@@ -45,6 +48,6 @@ function churn(machine: ClientMachine): Command {
   return {
     code: RequestCode.SEND_MESSAGE,
     extFields,
-    body: Buffer.alloc(1 + below(machine.random, 12_000), 'c'),
+    body: Buffer.alloc(1 + below(machine.random, bytesMax), 'c'),
   }
 }

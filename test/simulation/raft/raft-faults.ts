@@ -43,6 +43,7 @@ export class RaftFaults {
   /** Machines whose disks have changed committed bytes. */
   readonly damaged = new Set<ServerMachine>()
   readonly #parts: Parts
+  readonly #slowed = new WeakSet<object>()
   readonly #ends: (() => void)[] = []
 
   constructor(parts: Parts) {
@@ -61,6 +62,17 @@ export class RaftFaults {
     else if (['addMember', 'removeMember', 'transfer'].includes(fault)) return this.#change(fault, machine)
     else return this.#hit(fault, machine)
     return true
+  }
+
+  /** Lets each sync of the present disk take a moment, so that other things happen meanwhile. */
+  addLatency({ disk }: ServerMachine): void {
+    const { clock, random } = this.#parts.world
+    if (this.#slowed.has(disk)) return
+    this.#slowed.add(disk)
+    disk.slowDown(
+      ({ kind }) => kind === 'datasync',
+      () => new Promise((resolve) => void clock.after(below(random, 20), resolve)),
+    )
   }
 
   endAll(): void {

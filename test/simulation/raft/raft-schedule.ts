@@ -58,6 +58,8 @@ export class RaftSchedule {
   readonly #clients: ClientMachine[]
   readonly #isLazy: boolean
   readonly #hasConsumers: boolean
+  /** Whether some are so large that the store writes them asynchronously. */
+  readonly #hasLargeMessages: boolean
   #leaderTerm = 0
 
   constructor(seed: number, notes: Notes) {
@@ -76,6 +78,7 @@ export class RaftSchedule {
     this.#world = world
     this.#isLazy = below(random, 3) === 0
     this.#hasConsumers = below(random, 4) === 0
+    this.#hasLargeMessages = below(random, 8) === 0
     this.#namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
       flags,
@@ -85,6 +88,7 @@ export class RaftSchedule {
     const group = new SimulatedGroup(world, 3, {
       namesrvAddr: namesrv,
       preferredLeaderId,
+      mappedFileSizeCommitLog: String(this.#hasLargeMessages ? 1024 * 1024 : 64 * 1024),
       raftAckFrom: this.#isLazy ? 'PAGE_CACHE' : 'DISK',
     })
     this.#group = group
@@ -129,7 +133,11 @@ export class RaftSchedule {
         producing(stage),
         operating(stage, anyMember),
         operating(stage, anyMember),
-        administering(stage, commands, anyMember),
+        administering(stage, {
+          commands,
+          broker: anyMember,
+          bytesMax: this.#hasLargeMessages ? 400_000 : 12_000,
+        }),
       ],
       ...(this.#hasConsumers ? consumers : [producing(stage)]),
     ]
@@ -172,6 +180,7 @@ export class RaftSchedule {
       await this.#clock.advance(Math.min(STEP_MS, endMs - this.#clock.monoMs()))
       for (const machine of group.machines) {
         if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
+        this.#faults.addLatency(machine)
         const broker = group.brokerOf(machine)
         if (broker) this.#ledger.compare(group.nameOf(machine), broker, this.#faults.damaged.has(machine))
         this.#notes.trail.count(machine.disk.opCount)

@@ -29,8 +29,6 @@ export class SimulatedGroup {
       flags: {
         ...flags,
         ...{
-          mappedFileSizeCommitLog: String(64 * 1024),
-
           connectionsPerAddressMax: '1000',
         },
         ...{ enableDLegerCommitLog: 'true', dLegerPeers: peers.join(';'), dLegerSelfId: `n${index}` },
