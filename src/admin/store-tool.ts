@@ -49,6 +49,19 @@ export interface RebuildReport {
   readonly setAside: number
 }
 
+/** A store that RocketMQ has written with DLedger, and the new folder for its copy. */
+export interface Conversion extends StoreLocation {
+  /** storePathDLedgerCommitLog of the broker. Undefined if the log is in `dir`. */
+  readonly dledgerLog: string | undefined
+  readonly target: string
+}
+
+/** Result of a conversion. */
+export interface ConversionReport extends RebuildReport {
+  /** Offset of an incomplete entry at the end of the old log. Undefined if there is none. */
+  readonly tornAt: number | undefined
+}
+
 /** Place of a store. */
 export interface StoreLocation {
   readonly dir: string
@@ -82,6 +95,9 @@ export interface StoreTool {
   /**
    * Deletes consume queues and key index, and builds them again from the log. All complete messages
    * stay.
+   * @throws MqError notSupported for the store of a member of a Raft group
    */
   rebuild(dir: string): Promise<RebuildReport>
+  /** Copies a store of DLedger to a new one of a single broker. Takes both locks itself. */
+  convert(conversion: Conversion, notify: (text: string) => void): Promise<ConversionReport>
 }

@@ -134,7 +134,38 @@ const bringBack = verb('store', 'restore', {
   },
 })
 
-export const storeVerbs: readonly Verb[] = [check, dump, rebuild, bringBack]
+const convert = verb('store', 'convert', {
+  about:
+    'copy a store that RocketMQ has written with DLedger to a new store, with topics, groups and offsets',
+  options: {
+    dir,
+    target: required('folder', 'folder for the new store. It must not exist'),
+    dledgerLog: text('folder', 'storePathDLedgerCommitLog of the broker (default: dledger-*/data in <dir>)'),
+    storePathCommitLog,
+  },
+  positional: ['dir', 'target'],
+  isLocal: true,
+  async run({ notify, store }, input) {
+    const { dledgerLog, target } = input
+    const { records, setAside, tornAt } = await store.convert(
+      { ...locationOf(input), dledgerLog, target },
+      notify,
+    )
+    const lines = [
+      `Copied ${counted(records, 'message')} to ${target}, with topics, groups and offsets.`,
+      ...(tornAt === undefined
+        ? []
+        : [`The last entry of the log, at ${tornAt}, is incomplete, and was left out.`]),
+      ...(setAside === 0
+        ? []
+        : [`Left out ${counted(setAside, 'damaged place')}, with a copy in ${target}/ternmq/cut.`]),
+      'Set storePathRootDir to this folder for one broker. The other members of its Raft group start with empty folders.',
+    ]
+    return done(lines.join('\n'), { records, setAside, tornAt })
+  },
+})
+
+export const storeVerbs: readonly Verb[] = [check, dump, rebuild, bringBack, convert]
 
 function locationOf(input: {
   readonly dir: string

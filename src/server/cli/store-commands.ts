@@ -1,4 +1,5 @@
-import type { StoreTool } from '../../admin/store-tool.ts'
+import { dirname } from 'node:path'
+import type { Conversion, ConversionReport, StoreTool } from '../../admin/store-tool.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Disk, Host, Logger } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
@@ -14,6 +15,9 @@ import { allLogDirs, type LogPlace } from '../../store/store-settings.ts'
 import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
+import { isMemberStore, raftFolder } from '../config/replica-folder.ts'
+import { LedgerConversion, ledgerLogOf } from '../dledger/ledger-conversion.ts'
+import { ledgerFolders } from '../dledger/ledger-store.ts'
 import { moveMisplaced } from './misplaced-files.ts'
 import { setAsideMessages } from './set-aside.ts'
 
@@ -26,15 +30,7 @@ export function storeTool(host: Host): StoreTool {
     const dirs = log ? allLogDirs(log) : [`${dir}/commitlog`]
     if (dirs.every((each) => disk.statSync(each)?.isDirectory))
       return new StoreInspector({ ...host, disk }, dir, log)
-    const noted = notedLogFolders(disk, dir).map((folder) => folder.dir)
-    const what =
-      noted.length > 0
-        ? `add --store-path-commit-log ${noted.join(',')}, where its broker had the log`
-        : 'give the folder of storePathRootDir, and --store-path-commit-log if the broker has that setting'
-    throw new MqError(
-      'storeUnreadable',
-      `${dir} is not a store: there is no folder ${dirs.join(', ')}; ${what}`,
-    )
+    throw notAStore(disk, dir, dirs)
   }
   return {
     take: async ({ dir, log: folders }, notify) => {
@@ -55,7 +51,9 @@ export function storeTool(host: Host): StoreTool {
       if (!disk.statSync(`${dir}/ternmq`)) inspectorOf(dir)
       return setAsideMessages({ disk, log: host.log }, dir)
     },
+    convert: (conversion, notify) => convert(host, conversion, notify),
     rebuild: async (dir) => {
+      refuseMember(disk, dir)
       const inspector = inspectorOf(dir)
       const { logFileBytes, queueFileBytes } = inspector
       const flags = {
@@ -88,6 +86,68 @@ export function storeTool(host: Host): StoreTool {
       await store.close()
       return { records, setAside: gapCount + (cut ? 1 : 0) }
     },
+  }
+}
+
+/** @param logDirs folders in which its log was expected */
+function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError {
+  if (ledgerFolders(disk, dir).length > 0)
+    return new MqError(
+      'storeUnreadable',
+      `${dir} has the format of DLedger: copy it first with ternmq store convert ${dir} ${dir}-ternmq`,
+    )
+  const noted = notedLogFolders(disk, dir).map((folder) => folder.dir)
+  const what =
+    noted.length > 0
+      ? `add --store-path-commit-log ${noted.join(',')}, where its broker had the log`
+      : 'give the folder of storePathRootDir, and --store-path-commit-log if the broker has that setting'
+  return new MqError(
+    'storeUnreadable',
+    `${dir} is not a store: there is no folder ${logDirs.join(', ')}; ${what}`,
+  )
+}
+
+/**
+ * A recovery would make the end of a member's log visible, which its group may never have committed, and
+ * its log must stay equal to those of the others.
+ * @throws MqError notSupported
+ */
+function refuseMember(disk: Disk, dir: string): void {
+  if (!isMemberStore(disk, dir)) return
+  throw new MqError(
+    'notSupported',
+    `${dir} is the store of a member of a Raft group, and the end of its log may not be committed. Nothing was changed. ` +
+      `If the other members are intact, empty ${dir} and start this member: it copies the group again. ` +
+      `To leave the group and continue as a single broker, delete ${raftFolder(dir)}, and run this command again`,
+  )
+}
+
+/** The new store gets its name when it is complete, so that no broker starts with a part of it. */
+async function convert(
+  host: Host,
+  { dir, dledgerLog, log: folders, target: given }: Conversion,
+  notify: (text: string) => void,
+): Promise<ConversionReport> {
+  const { disk } = host
+  const ledgerLog = ledgerLogOf(disk, dir, dledgerLog)
+  const target = given.replace(/(?<=.)[\\/]+$/, '')
+  const unfinished = `${target}.unfinished`
+  if (disk.statSync(target)) throw new MqError('invalidParameter', `${target} exists: choose a new folder`)
+  if (disk.statSync(unfinished))
+    throw new MqError('invalidParameter', `${unfinished} is left from an earlier attempt: delete it first`)
+  const log = folders === undefined ? undefined : logPlaceIn(dir, folders)
+  const plainLogs = log ? allLogDirs(log) : [`${dir}/commitlog`]
+  const source = await takeDir(disk, { dir, log }, notify)
+  try {
+    const tornAt = new LedgerConversion(disk, { rootDir: dir, ledgerLog, plainLogs }, unfinished).run()
+    const tool = storeTool(host)
+    const release = await tool.take({ dir: unfinished }, notify)
+    const report = await tool.rebuild(unfinished).finally(release)
+    disk.renameSync(unfinished, target)
+    disk.syncDirSync(dirname(target))
+    return { ...report, tornAt }
+  } finally {
+    source.release()
   }
 }
 
