@@ -31,21 +31,24 @@ export function endWithoutTerminal(): void {
 /** Stops the servers, then ends the process. */
 export class ProcessStop {
   readonly #stop: () => Promise<void>
+  readonly #limitMs: number
   #sinceMs: number | undefined
 
-  constructor(stop: () => Promise<void>) {
+  /** @param lingerMs additional time in which a member of a Raft group passes requests on */
+  constructor(stop: () => Promise<void>, lingerMs: number) {
     this.#stop = stop
+    this.#limitMs = STOP_MS_MAX + lingerMs
   }
 
-  /** Stops at signals, and a shard when its supervisor stops it or has ended. */
+  /** Stops at signals, and a broker when its supervisor stops it or has ended. */
   listen(): void {
     const signals: NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
     // Ctrl+Break on Windows
     if (process.platform === 'win32') signals.push('SIGBREAK')
     for (const signal of signals) process.on(signal, () => this.#onSignal(signal))
-    const stopShard = (): void => this.begin('the end of the channel to the supervisor')
-    if (process.connected) process.once('disconnect', stopShard)
-    else if (process.send) stopShard()
+    const stopBroker = (): void => this.begin('the end of the channel to the supervisor')
+    if (process.connected) process.once('disconnect', stopBroker)
+    else if (process.send) stopBroker()
   }
 
   /** A second call has no effect. */
@@ -53,9 +56,9 @@ export class ProcessStop {
     if (this.#sinceMs !== undefined) return
     this.#sinceMs = process.uptime() * 1000
     setTimeout(() => {
-      process.stderr.write(`ternmq: still running ${STOP_MS_MAX} ms after ${reason}: exiting\n`)
+      process.stderr.write(`ternmq: still running ${this.#limitMs} ms after ${reason}: exiting\n`)
       process.exit(1)
-    }, STOP_MS_MAX).unref()
+    }, this.#limitMs).unref()
     this.#stop().then(end, (error) => {
       process.stderr.write(`ternmq: ${startFailureText(error)}\n`)
       process.exit(1)

@@ -107,10 +107,15 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     .addHelpText('after', HELP_END)
   if (alias !== name) command.alias(alias)
   if (parts.hasNamesrv && parts.hasBroker)
-    command.option(
-      '--shards <count>',
-      'number of brokers, each in its own process. auto: as many as the store has, or one per core in a new store',
-    )
+    command
+      .option(
+        '--shards <count>',
+        'number of brokers, each in its own process. auto: as many as the store has, or one per core in a new store',
+      )
+      .option(
+        '--replicas <count>',
+        'start a Raft group of this many brokers on this machine, for trials and tests. With --shards, one group per shard',
+      )
   command.argument(
     name === 'start' ? '[setting...]' : '[verb...]',
     name === 'start'
@@ -132,6 +137,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
       {
         ...parts,
         shards: typeof options.shards === 'string' ? options.shards : undefined,
+        replicas: typeof options.replicas === 'string' ? options.replicas : undefined,
         isPrintOnly: options.printConfig === true,
       },
     )

@@ -2,18 +2,18 @@ import { hostname } from 'node:os'
 import { pino } from 'pino'
 import { realHost } from '../../base/host/real/real-host.ts'
 import type { Host, Logger } from '../../base/host.ts'
-import { dialText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { type HttpServer, type Serving, startHttp } from '../http/http.ts'
-import { SHARD_QUESTION, SHARD_READY, STARTING } from '../system/shard-ready.ts'
-import type { Shards } from '../system/shards.ts'
+import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
+import type { Supervisor } from '../system/supervisor.ts'
+import { BROKER_QUESTION, BROKER_STARTED, type BrokerState, STARTING } from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
 import { homeDir } from './home-dir.ts'
 import { LogOutput } from './log-output.ts'
 import { endWithoutTerminal, hasLostTerminal, ProcessStop } from './process-stop.ts'
 import { startFailureText } from './start-failure.ts'
-import { startupBanner } from './startup-banner.ts'
+import { reportStart } from './start-report.ts'
 
 /** After the store was lost, time to send responses that refuse messages. */
 const REFUSALS_MS = 100
@@ -26,13 +26,15 @@ export interface Parts {
    * Value of `--shards`: brokers in their own processes. Undefined for one broker in this process.
    */
   readonly shards?: string | undefined
+  /** Value of `--replicas`: members of a Raft group in their own processes. */
+  readonly replicas?: string | undefined
 }
 
 /** Servers to stop with the process, as far as they have started. */
 interface Running {
   system?: System
   http?: HttpServer
-  shards?: Shards
+  supervisor?: Supervisor
 }
 
 /**
@@ -51,20 +53,21 @@ export async function start(line: CommandLine, parts: Parts & { isPrintOnly: boo
     process.umask(0o077)
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
-    const hasBroker = parts.hasBroker && parts.shards === undefined
+    const hasBroker = parts.hasBroker && parts.shards === undefined && parts.replicas === undefined
     const config = await loadConfig(host, { ...line, machine, hasBroker }).catch((error) => {
       output.setFormat('auto')
       throw error
     })
     output.setFormat(config.values.logFormat)
     log.level = config.values.logLevel
-    // several shards write to one output, so each adds its name
-    if (process.send) log.setBindings({ brokerName: config.values.brokerName })
+    const { brokerName, dLegerSelfId, enableDLegerCommitLog } = config.values
+    // the brokers of a supervisor write to one output, so each adds its name
+    if (process.send) log.setBindings({ brokerName, ...(enableDLegerCommitLog && { self: dLegerSelfId }) })
     if (parts.isPrintOnly) await printConfig(config)
     else await startParts({ host, line, config, log, output, parts, running })
   } catch (error) {
     fail(error)
-    await running.shards?.stop()
+    await running.supervisor?.stop()
     await running.system?.close()
     process.exit(1)
   }
@@ -85,20 +88,23 @@ async function startParts(all: Starting): Promise<void> {
   const { config, host, log, output, parts, running } = all
   const { values, sources } = config
   warnOfPorts(all)
-  const shardCount = await planStores(all)
+  const layout = await planStores(all)
   // loaded late, as errors in settings and --help do not need it
   const { System } = await import('../system/system.ts')
   const { hasNamesrv } = parts
-  const hasBroker = parts.hasBroker && shardCount === undefined
+  const hasBroker = parts.hasBroker && layout === undefined
   const onFailed = (reason: string): void => endWithoutStore(reason, all)
   const system = new System({ host, config, processId: process.pid, hasNamesrv, hasBroker, onFailed })
   running.system = system
-  const stop = new ProcessStop(async () => {
-    await running.http?.close()
-    await running.shards?.stop()
-    await system.close()
-    log.info({}, 'stopped')
-  })
+  const stop = new ProcessStop(
+    async () => {
+      await running.http?.close()
+      await running.supervisor?.stop()
+      await system.close()
+      log.info({}, 'stopped')
+    },
+    values.enableDLegerCommitLog ? values.raftLingerMs : 0,
+  )
   stop.listen()
   process.on('SIGHUP', () => {
     if (!hasLostTerminal()) return system.reload()
@@ -110,7 +116,7 @@ async function startParts(all: Starting): Promise<void> {
   if (hasHttp) {
     const at = { host: values.bindAddress, port: values.httpPort }
     const problem = async (): Promise<string | undefined> =>
-      problemOf(system) ?? (shardCount === undefined ? undefined : problemOfShards(running))
+      problemOf(system) ?? (layout && problemOfBrokers(running))
     const serving: Serving = {
       problem,
       get broker() {
@@ -120,20 +126,17 @@ async function startParts(all: Starting): Promise<void> {
     running.http = await startHttp(serving, at)
   }
   await system.start()
-  if (shardCount !== undefined) await startShards(all, system, shardCount)
+  const plans = layout ? await startBrokers(all, system, layout) : []
+  const members = plans.filter(({ member }) => member !== undefined)
+  const registrationProblem =
+    members.length > 0 ? await running.supervisor?.untilLeaders() : system.registrationProblem
   const { brokerEndpoint: broker, namesrvEndpoint: namesrv } = system
   const http = running.http?.endpoint
   const startMs = Math.round(process.uptime() * 1000)
-  const { registrationProblem } = system
-  if (!output.isText) {
-    const clients = namesrv && `NAMESRV_ADDR=${dialText(namesrv, values)}`
-    const fields = { namesrv, broker, http, clients, store: values.storePathRootDir, startMs }
-    if (registrationProblem === undefined) log.info(fields, 'ready')
-    else log.warn({ ...fields, registrationProblem }, 'started, but not registered')
-  } else
-    process.stdout.write(
-      startupBanner({ config: values, namesrv, broker, http, startMs, registrationProblem }),
-    )
+  const started = { config: values, namesrv, broker, http, members, startMs, registrationProblem }
+  // a member is not ready before its group has a leader, which its supervisor waits for
+  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, http }, 'listening')
+  else reportStart(started, log, output.isText)
   if (process.connected) reportToSupervisor(system)
 }
 
@@ -150,36 +153,39 @@ function warnOfPorts({ config: { sources, values }, log, parts }: Starting): voi
 
 /**
  * Checks the existing stores before anything is opened.
- * @returns number of shards; undefined for a single broker
+ * @returns undefined for a single broker in this process
  */
-async function planStores({ config, host, log, parts }: Starting): Promise<number | undefined> {
+async function planStores({ config, host, log, parts }: Starting): Promise<Layout | undefined> {
   if (!parts.hasBroker) return undefined
   const { checkForLogAtHome, noteOtherStore, shardsToStart } = await import('../system/stored-shards.ts')
+  const { replicasToStart } = await import('../system/stored-replicas.ts')
+  const { refuseLedgerStore } = await import('../dledger/ledger-store.ts')
+  refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
   noteOtherStore(host.disk, config, homeDir(), log)
   checkForLogAtHome(host.disk, config.values, homeDir())
-  return shardsToStart(host.disk, config.values, parts.shards)
+  const shards = shardsToStart(host.disk, config.values, parts.shards)
+  const replicas = replicasToStart(host.disk, config.values, { replicas: parts.replicas, shards })
+  return shards === undefined && replicas === undefined ? undefined : { shards, replicas }
 }
 
 /**
- * Starts the brokers of `--shards`. Each has its own process and registers with the NameServer of
- * this process.
+ * Starts the brokers of `--shards` and `--replicas`. Each has its own process and registers with the
+ * NameServer of this process.
  */
-async function startShards(
-  { config, host, line, log, running }: Starting,
+async function startBrokers(
+  { config: { values }, host, line, log, running }: Starting,
   system: System,
-  count: number,
-): Promise<void> {
-  const { Shards } = await import('../system/shards.ts')
-  const shards = new Shards({
-    count,
-    line,
-    config: config.values,
-    log,
-    clock: host.clock,
-    namesrvAddr: system.namesrvAddrs().join(';'),
-  })
-  running.shards = shards
-  await shards.start()
+  layout: Layout,
+): Promise<BrokerPlan[]> {
+  const { brokerPlans } = await import('../system/broker-plans.ts')
+  const { freePorts } = await import('../system/free-ports.ts')
+  const { Supervisor } = await import('../system/supervisor.ts')
+  const portCount = values.listenPort === 0 ? (layout.shards ?? 1) * (layout.replicas ?? 0) : 0
+  const plans = brokerPlans(values, layout, await freePorts(host, values.bindAddress, portCount))
+  const namesrvAddr = system.namesrvAddrs().join(';')
+  running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr })
+  await running.supervisor.start()
+  return plans
 }
 
 /** Why clients cannot use the servers of this process. Undefined if they can. */
@@ -187,19 +193,21 @@ function problemOf({ isReady, refusal, registrationProblem }: System): string | 
   return refusal ?? registrationProblem ?? (isReady ? undefined : STARTING)
 }
 
-/** The same for the brokers of `--shards`, which start after the NameServer of this process. */
-async function problemOfShards({ shards }: Running): Promise<string | undefined> {
-  return shards ? shards.problem() : STARTING
+/** The same for the brokers in other processes, which start after the NameServer of this one. */
+async function problemOfBrokers({ supervisor }: Running): Promise<string | undefined> {
+  return supervisor ? supervisor.problem() : STARTING
 }
 
-/** Tells the supervisor of this shard that it has started, and later whether clients can use it. */
+/** Tells the supervisor of this broker that it has started, and later whether clients can use it. */
 function reportToSupervisor(system: System): void {
   process.on('message', (message) => {
-    if (message !== SHARD_QUESTION) return
-    // an error means that the supervisor has ended: then `disconnect` stops this shard
-    process.send?.(problemOf(system) ?? '', undefined, undefined, () => undefined)
+    if (message !== BROKER_QUESTION) return
+    const isLeader = system.broker?.settings.isSlave === false
+    const state: BrokerState = { problem: problemOf(system) ?? '', isLeader }
+    // an error means that the supervisor has ended: then `disconnect` stops this broker
+    process.send?.(state, undefined, undefined, () => undefined)
   })
-  process.send?.(SHARD_READY)
+  process.send?.(BROKER_STARTED)
 }
 
 /** Prints a properties file that `-c` can read. */

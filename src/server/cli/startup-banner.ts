@@ -1,6 +1,8 @@
 import type { Endpoint } from '../../base/host.ts'
 import { dialText, endpointText } from '../config/addresses.ts'
+import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
+import type { BrokerPlan } from '../system/broker-plans.ts'
 import { packageVersion } from '../version.ts'
 
 /** What has been started. */
@@ -9,6 +11,8 @@ export interface Started {
   readonly namesrv: Endpoint | undefined
   readonly broker: Endpoint | undefined
   readonly http: Endpoint | undefined
+  /** The members of `--replicas`. Default: none. */
+  readonly members?: readonly BrokerPlan[]
   /** Time from the start of the process to the open ports. */
   readonly startMs: number
   /** Why clients cannot find the broker. Undefined if they can. */
@@ -21,6 +25,7 @@ export function startupBanner({
   config,
   registrationProblem,
   http,
+  members = [],
   namesrv,
   startMs,
 }: Started): string {
@@ -29,8 +34,10 @@ export function startupBanner({
   if (namesrv) rows.push(['NameServer', endpointText(namesrv)])
   if (broker) {
     rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${flushDiskType})`])
+    if (config.enableDLegerCommitLog) rows.push(['Raft group', groupText(config)])
     rows.push(['store', storePathRootDir])
   }
+  rows.push(...members.map(memberRow))
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
   const next = nextText({ config, registrationProblem, namesrv })
   const state = registrationProblem === undefined ? 'is ready' : 'is running, but not registered'
@@ -41,6 +48,17 @@ export function startupBanner({
     'Press Ctrl+C to stop.',
     '',
   ].join('\n')
+}
+
+function groupText(config: Config): string {
+  const names = [...raftPeersOf(config).keys()].join(', ')
+  return `${config.dLegerGroup}, as member ${config.dLegerSelfId} of ${names}. Messages are accepted while it has a leader`
+}
+
+function memberRow({ member, settings }: BrokerPlan): readonly [string, string] {
+  const { brokerName, listenPort, storePathRootDir } = settings
+  const port = listenPort === '0' ? '' : `port ${listenPort}, `
+  return [`member ${member}`, `of ${brokerName}: ${port}store ${storePathRootDir}`]
 }
 
 function nextText({

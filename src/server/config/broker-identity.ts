@@ -4,6 +4,7 @@ import type { Disk, Logger } from '../../base/host.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { SettingSource } from './config.ts'
+import { replicaFolder, replicasIn } from './replica-folder.ts'
 import { type Config, settings } from './settings.ts'
 
 /** Warning for a default that surprises: the role suggests more. */
@@ -53,7 +54,7 @@ export interface MachineName {
 export function brokerNameFor({ disk, config, source, machine }: NameGrounds): string {
   if (source !== 'default') return config.brokerName
   const { storePathRootDir: rootDir } = config
-  const known = nameInStore(disk, rootDir) ?? nameInStore(disk, `${rootDir}/shard-0`)?.replace(/-0$/, '')
+  const known = nameInGroup(disk, rootDir) ?? nameInGroup(disk, `${rootDir}/shard-0`)?.replace(/-0$/, '')
   if (known !== undefined) return known
   if (!machine) return config.brokerName
   const { hostName, isForNewStores } = machine
@@ -107,6 +108,12 @@ export function noteBrokerName(
   }
   disk.mkdirSync(`${rootDir}/ternmq`)
   replaceFileSync(disk, pathIn(rootDir), Buffer.from(`${brokerName}\n`))
+}
+
+/** The name in a store, or in those of the members of `--replicas` in this folder. */
+function nameInGroup(disk: Disk, dir: string): string | undefined {
+  const dirs = [dir, ...replicasIn(disk, dir).map((index) => replicaFolder(dir, index))]
+  return dirs.map((each) => nameInStore(disk, each)).find((name) => name !== undefined)
 }
 
 /** The name that is written in a store. Undefined for a new store. */

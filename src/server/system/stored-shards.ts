@@ -2,11 +2,10 @@ import { dirname } from 'node:path'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
-import { allLogDirs } from '../../store/store-settings.ts'
-import { logPlaceOf } from '../config/broker-config.ts'
 import type { SettingSource } from '../config/config.ts'
 import type { Config } from '../config/settings.ts'
-import { shardCount, shardSettings } from './shards.ts'
+import { shardCount } from './broker-plans.ts'
+import { holdsMessages, isUsed, storedShards } from './store-contents.ts'
 
 /** Whether the user can read the home folder. In a container it may belong to another user. */
 function isReadable(disk: Disk, homeDir: string): boolean {
@@ -17,28 +16,6 @@ function isReadable(disk: Disk, homeDir: string): boolean {
     if (errnoOf(error) === undefined) throw error
     return false
   }
-}
-
-/** Whether a store has a log, or queues. */
-function holdsMessages(disk: Disk, config: Config): boolean {
-  const isLogThere = allLogDirs(logPlaceOf(config)).some((dir) => hasFiles(disk, dir))
-  return isLogThere || disk.listSync(`${config.storePathRootDir}/consumequeue`).length > 0
-}
-
-/** Numbers of the shards with messages. */
-function storedShards(disk: Disk, config: Config): number[] {
-  const numbers = disk.listSync(config.storePathRootDir).flatMap((name) => {
-    const [, digits] = /^shard-(\d{1,3})$/.exec(name) ?? []
-    return digits === undefined ? [] : [Number(digits)]
-  })
-  return numbers
-    .filter((index) => holdsMessages(disk, { ...config, ...placeOfShard(config, index) }))
-    .sort((one, other) => one - other)
-}
-
-function placeOfShard(config: Config, index: number): Partial<Config> {
-  const { storePathRootDir, storePathCommitLog, readOnlyCommitLogStorePaths } = shardSettings(config, index)
-  return { storePathRootDir, storePathCommitLog, readOnlyCommitLogStorePaths }
 }
 
 /**
@@ -67,10 +44,11 @@ export function shardsToStart(
         'no longer needed, add --accept-fewer-shards true',
     )
   }
-  if (count && holdsMessages(disk, config)) {
+  if (count && isUsed(disk, config)) {
+    const owner = holdsMessages(disk, config) ? 'broker' : 'Raft group'
     throw new MqError(
       'badSetting',
-      `${storePathRootDir} has messages of a single broker, which shards would leave out: start without --shards. If the messages are ` +
+      `${storePathRootDir} has messages of a single ${owner}, which shards would leave out: start without --shards. If the messages are ` +
         'no longer needed, add --accept-fewer-shards true',
     )
   }
@@ -107,7 +85,7 @@ export function noteOtherStore(
   log: Logger,
 ): void {
   const { storePathRootDir: rootDir } = values
-  if (holdsMessages(disk, values) || storedShards(disk, values).length > 0) return
+  if (isUsed(disk, values) || storedShards(disk, values).length > 0) return
   const isDefault = sources.get('storePathRootDir') === 'default'
   const atHome = isDefault && isReadable(disk, homeDir) ? [`${homeDir}/store`] : []
   const found = [...atHome, `${rootDir}/store`, `${rootDir}/data`, dirname(rootDir)].find((dir) => {

@@ -1,0 +1,23 @@
+import type { Endpoint, Logger } from '../../base/host.ts'
+import { dialText } from '../config/addresses.ts'
+import { type Started, startupBanner } from './startup-banner.ts'
+
+/** Prints what has been started: a banner for people, or a line of the log for programs. */
+export function reportStart(started: Started, log: Logger, isText: boolean): void {
+  if (isText) {
+    process.stdout.write(startupBanner(started))
+    return
+  }
+  const { broker, config, http, namesrv, registrationProblem, startMs } = started
+  const fields = {
+    ...{ namesrv, broker, http, clients: clientsOf(namesrv, started) },
+    ...(broker && config.enableDLegerCommitLog && { group: config.dLegerGroup, member: config.dLegerSelfId }),
+    ...{ store: config.storePathRootDir, startMs },
+  }
+  if (registrationProblem === undefined) log.info(fields, 'ready')
+  else log.warn({ ...fields, registrationProblem }, 'started, but not registered')
+}
+
+function clientsOf(namesrv: Endpoint | undefined, { config }: Started): string | undefined {
+  return namesrv && `NAMESRV_ADDR=${dialText(namesrv, config)}`
+}

@@ -1,0 +1,69 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { readConfig } from '../config/config.ts'
+import type { Config } from '../config/settings.ts'
+import { brokerPlans, shardSettings } from './broker-plans.ts'
+
+const log = { debug() {}, info() {}, warn() {}, error() {} }
+
+function configOf(flags: Readonly<Record<string, string>>): Config {
+  const given = { flags, environment: {}, runTime: {}, file: {} }
+  return readConfig({ ...given, paths: { file: '', 'run time': '' } }, log).config
+}
+
+describe('shardSettings', () => {
+  it('gives each shard the ports for its slaves, or those of its master', () => {
+    const ports = (flags: Readonly<Record<string, string>>): unknown[] =>
+      [0, 2].map((index) => {
+        const { haListenPort, haMasterAddress } = shardSettings(configOf(flags), index)
+        return [haListenPort, haMasterAddress]
+      })
+    assert.deepEqual(ports({}), [
+      ['0', ''],
+      ['0', ''],
+    ])
+    assert.deepEqual(ports({ haListenPort: '12000' }), [
+      ['12000', ''],
+      ['12020', ''],
+    ])
+    assert.deepEqual(ports({ haMasterAddress: '[fd00::1]:12000' }), [
+      ['0', '[fd00::1]:12000'],
+      ['0', '[fd00::1]:12020'],
+    ])
+  })
+})
+
+describe('brokerPlans', () => {
+  it('gives each member its own ports and folders, and each shard its own group', () => {
+    const plans = brokerPlans(configOf({ storePathCommitLog: '/a,/b' }), { shards: 2, replicas: 3 })
+    const ports = plans.flatMap(({ member, settings: { dLegerPeers = '', httpPort, listenPort } }) => [
+      ...[Number(listenPort), Number(listenPort) - 2, Number(httpPort)],
+      Number(new RegExp(`${member}-[\\d.]+:(\\d+)`).exec(dLegerPeers)?.[1]),
+    ])
+    assert.equal(new Set(ports).size, 6 * 4)
+    assert.deepEqual(plans[4]?.settings, {
+      ...{ brokerName: 'broker-a-1', listenPort: '10951', httpPort: '8087', raftLingerMs: '0' },
+      ...{ enableDLegerCommitLog: 'true', dLegerGroup: 'broker-a-1', dLegerSelfId: 'n1' },
+      dLegerPeers: 'n0-127.0.0.1:10942;n1-127.0.0.1:10952;n2-127.0.0.1:10962',
+      storePathRootDir: './data/shard-1/replica-1',
+      storePathCommitLog: '/a/shard-1/replica-1,/b/shard-1/replica-1',
+      readOnlyCommitLogStorePaths: '',
+    })
+  })
+
+  it('uses free ports between members if listenPort is 0', () => {
+    const config = configOf({ listenPort: '0', bindAddress: '::1' })
+    const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [20_001, 20_007])
+    const { brokerName, dLegerPeers, listenPort, storePathRootDir } = first?.settings ?? {}
+    assert.deepEqual(
+      [brokerName, listenPort, dLegerPeers, storePathRootDir],
+      ['broker-a', '0', 'n0-[::1]:20001;n1-[::1]:20007', './data/replica-0'],
+    )
+  })
+
+  it('makes each shard a member of its own group if the settings are those of a member', () => {
+    const config = configOf({ enableDLegerCommitLog: 'true', dLegerPeers: 'n0-a:40911;n1-b:40911' })
+    const { dLegerGroup, dLegerPeers } = shardSettings(config, 2)
+    assert.deepEqual([dLegerGroup, dLegerPeers], ['broker-a-2', 'n0-a:40931;n1-b:40931'])
+  })
+})

@@ -1,0 +1,161 @@
+import { availableParallelism } from 'node:os'
+import { MqError } from '../../base/errors.ts'
+import { endpointText } from '../config/addresses.ts'
+import { foldersOf } from '../config/broker-config.ts'
+import { raftPeersOf } from '../config/raft-config.ts'
+import { replicaFolder } from '../config/replica-folder.ts'
+import type { Config, SettingName } from '../config/settings.ts'
+import { shardFolder } from '../config/shard-folder.ts'
+
+/**
+ * Distance between the ports of two brokers, also on the machine of their masters. Leaves room for
+ * the VIP port of each, and for its port for slaves or other members.
+ */
+const PORT_DISTANCE = 10
+
+const SHARDS_MAX = 256
+const REPLICAS_MAX = 9
+
+/** The brokers of `ternmq start`. A count is undefined without its option. */
+export interface Layout {
+  readonly shards: number | undefined
+  readonly replicas: number | undefined
+}
+
+/** A broker in its own process. */
+export interface BrokerPlan {
+  /** Counted from 0. Undefined without `--shards`. */
+  readonly shard: number | undefined
+  /** Its name in its Raft group. Undefined without `--replicas`. */
+  readonly member: string | undefined
+  /** Those that differ from the settings of the supervisor. */
+  readonly settings: OwnSettings
+}
+
+/** Settings for the place of a store. */
+type Place = Pick<Config, 'storePathRootDir' | 'storePathCommitLog' | 'readOnlyCommitLogStorePaths'>
+
+type OwnSettings = Partial<Record<SettingName, string>> & Place
+
+/**
+ * Number of shards for `--shards`: a number, or `auto` for one per core.
+ * @throws MqError badSetting
+ */
+export function shardCount(text: string): number {
+  if (text === 'auto') return availableParallelism()
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  if (count >= 1 && count <= SHARDS_MAX) return count
+  throw new MqError('badSetting', `--shards must be auto or a number from 1 to ${SHARDS_MAX}, got "${text}"`)
+}
+
+/**
+ * Number of members of each group for `--replicas`.
+ * @throws MqError badSetting
+ */
+export function replicaCount(text: string): number {
+  const count = /^\d{1,3}$/.test(text) ? Number(text) : 0
+  if (count >= 1 && count <= REPLICAS_MAX) return count
+  throw new MqError('badSetting', `--replicas must be a number from 1 to ${REPLICAS_MAX}, got "${text}"`)
+}
+
+/**
+ * The brokers to start, by shard and then by member.
+ * @param freePorts one for each member if `listenPort` is 0, as the others must know its port
+ */
+export function brokerPlans(config: Config, layout: Layout, freePorts: readonly number[] = []): BrokerPlan[] {
+  const { replicas, shards } = layout
+  const numbers = shards === undefined ? [undefined] : Array.from({ length: shards }, (_, shard) => shard)
+  return numbers.flatMap((shard): BrokerPlan[] =>
+    replicas === undefined
+      ? [{ shard, member: undefined, settings: shardSettings(config, shard ?? 0) }]
+      : memberPlans(config, { shard, replicas, freePorts }),
+  )
+}
+
+/** Host at which the members of `--replicas` reach each other. */
+function memberHost({ bindAddress }: Config): string {
+  return bindAddress === '0.0.0.0' || bindAddress === '::' ? '127.0.0.1' : bindAddress
+}
+
+/** The settings with the store of a shard, or of a member of `--replicas`, in place of their own. */
+export function withStoreOf(config: Config, kind: 'shard' | 'replica', index: number): Config {
+  const folderIn = kind === 'shard' ? shardFolder : replicaFolder
+  const inEach = (text: string): string =>
+    foldersOf(config, text)
+      .map((dir) => folderIn(dir, index))
+      .join(',')
+  return {
+    ...config,
+    storePathRootDir: folderIn(config.storePathRootDir, index),
+    storePathCommitLog: inEach(config.storePathCommitLog),
+    readOnlyCommitLogStorePaths: inEach(config.readOnlyCommitLogStorePaths),
+  }
+}
+
+/** Settings of shard `index`, counted from 0, that differ from those of other shards. */
+export function shardSettings(config: Config, index: number): OwnSettings {
+  const { brokerName, dLegerGroup, enableDLegerCommitLog, haListenPort, haMasterAddress } = config
+  const peers = [...raftPeersOf(config)].map(([name, address]) => `${name}-${addressOf(address, index)}`)
+  return {
+    brokerName: `${brokerName}-${index}`,
+    ...portsOf(config, index),
+    haListenPort: portOf(haListenPort, PORT_DISTANCE * index),
+    haMasterAddress: haMasterAddress && addressOf(haMasterAddress, index),
+    ...(enableDLegerCommitLog && {
+      dLegerGroup: `${dLegerGroup || brokerName}-${index}`,
+      dLegerPeers: peers.join(';'),
+    }),
+    ...placeOf(withStoreOf(config, 'shard', index)),
+  }
+}
+
+function memberPlans(
+  config: Config,
+  group: {
+    readonly shard: number | undefined
+    readonly replicas: number
+    readonly freePorts: readonly number[]
+  },
+): BrokerPlan[] {
+  const { freePorts, replicas, shard } = group
+  const brokerName = shard === undefined ? config.brokerName : `${config.brokerName}-${shard}`
+  const ofGroup = shard === undefined ? config : withStoreOf(config, 'shard', shard)
+  const members = Array.from({ length: replicas }, (_, number) => {
+    const index = (shard ?? 0) * replicas + number
+    const port = freePorts[index] ?? config.listenPort + PORT_DISTANCE * index + 1
+    return { index, number, name: `n${number}`, address: endpointText({ host: memberHost(config), port }) }
+  })
+  return members.map(({ index, name, number }) => ({
+    shard,
+    member: name,
+    settings: {
+      brokerName,
+      ...portsOf(config, index),
+      enableDLegerCommitLog: 'true',
+      dLegerGroup: brokerName,
+      dLegerPeers: members.map((each) => `${each.name}-${each.address}`).join(';'),
+      dLegerSelfId: name,
+      // all members stop together, so none could take the requests of another
+      raftLingerMs: '0',
+      ...placeOf(withStoreOf(ofGroup, 'replica', number)),
+    },
+  }))
+}
+
+function portsOf({ httpPort, listenPort }: Config, index: number): Record<'listenPort' | 'httpPort', string> {
+  return { listenPort: portOf(listenPort, PORT_DISTANCE * index), httpPort: portOf(httpPort, 1 + index) }
+}
+
+function portOf(first: number, distance: number): string {
+  return String(first === 0 ? 0 : first + distance)
+}
+
+/** The address of shard `index` on the machine whose first shard has this `host:port`. */
+function addressOf(first: string, index: number): string {
+  const portAt = first.lastIndexOf(':') + 1
+  return first.slice(0, portAt) + portOf(Number(first.slice(portAt)), PORT_DISTANCE * index)
+}
+
+function placeOf({ readOnlyCommitLogStorePaths, storePathCommitLog, storePathRootDir }: Config): Place {
+  return { storePathRootDir, storePathCommitLog, readOnlyCommitLogStorePaths }
+}

@@ -1,0 +1,40 @@
+import type { Disk } from '../../base/host.ts'
+import { hasFiles } from '../../store/files/file-folders.ts'
+import { allLogDirs } from '../../store/store-settings.ts'
+import { logPlaceOf } from '../config/broker-config.ts'
+import { isMemberStore, replicasIn } from '../config/replica-folder.ts'
+import type { Config } from '../config/settings.ts'
+import { withStoreOf } from './broker-plans.ts'
+
+/** Whether a store has a log, or queues. */
+export function holdsMessages(disk: Disk, config: Config): boolean {
+  const isLogThere = allLogDirs(logPlaceOf(config)).some((dir) => hasFiles(disk, dir))
+  return isLogThere || disk.listSync(`${config.storePathRootDir}/consumequeue`).length > 0
+}
+
+/** Whether a start has something to continue with here: messages, or a Raft group. */
+export function isUsed(disk: Disk, config: Config): boolean {
+  return holdsOwnData(disk, config) || storedReplicas(disk, config).length > 0
+}
+
+/** Numbers of the shards that are used. */
+export function storedShards(disk: Disk, config: Config): number[] {
+  const numbers = disk.listSync(config.storePathRootDir).flatMap((name) => {
+    const [, digits] = /^shard-(\d{1,3})$/.exec(name) ?? []
+    return digits === undefined ? [] : [Number(digits)]
+  })
+  return numbers
+    .filter((index) => isUsed(disk, withStoreOf(config, 'shard', index)))
+    .sort((one, other) => one - other)
+}
+
+/** Numbers of the members of `--replicas` that have a store. */
+export function storedReplicas(disk: Disk, config: Config): number[] {
+  return replicasIn(disk, config.storePathRootDir).filter((index) =>
+    holdsOwnData(disk, withStoreOf(config, 'replica', index)),
+  )
+}
+
+function holdsOwnData(disk: Disk, config: Config): boolean {
+  return holdsMessages(disk, config) || isMemberStore(disk, config.storePathRootDir)
+}

@@ -1,0 +1,15 @@
+/** First message from a broker to its supervisor, after its start. */
+export const BROKER_STARTED = 'ready'
+
+/** Question of the supervisor whether clients can use the broker. The answer is a `BrokerState`. */
+export const BROKER_QUESTION = 'usable?'
+
+export interface BrokerState {
+  /** Why clients cannot use it. Empty if they can. */
+  readonly problem: string
+  /** Whether it is a master, or the leader of its group. */
+  readonly isLeader: boolean
+}
+
+/** Why clients cannot use a process that is not ready yet, or not any more. */
+export const STARTING = 'starting or stopping'

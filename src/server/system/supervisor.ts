@@ -1,0 +1,203 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Clock, Logger } from '../../base/host.ts'
+import { flagName } from '../config/config.ts'
+import type { CommandLine } from '../config/load-config.ts'
+import type { SettingName } from '../config/settings.ts'
+import type { BrokerPlan } from './broker-plans.ts'
+import { BROKER_QUESTION, BROKER_STARTED, type BrokerState, STARTING } from './supervisor-messages.ts'
+
+/** Delay before a broker is restarted, so that one that always fails does not fill the log. */
+const RESTART_MS = 1000
+
+/** Time for a broker to say whether clients can use it. */
+const ANSWER_MS = 1000
+
+/** How long a start waits for the leaders of Raft groups, and how often it asks for them. */
+const LEADERS_MS_MAX = 30_000
+const LEADERS_POLL_MS = 50
+
+/** The process of a broker. */
+interface Supervised {
+  readonly plan: BrokerPlan
+  child: ChildProcess | undefined
+  /** Whether it has started. */
+  isReady: boolean
+}
+
+/**
+ * Brokers on the same machine, each in its own process: shards, as a broker uses one event loop, and
+ * members of Raft groups. Starts them, restarts those that have ended, and stops all.
+ */
+export class Supervisor {
+  readonly #brokers: readonly Supervised[]
+  readonly #line: CommandLine
+  readonly #namesrvAddr: string
+  readonly #clock: Clock
+  readonly #log: Logger
+  #isStopping = false
+
+  /** @param namesrvAddr NameServers for the brokers */
+  constructor(parts: {
+    readonly plans: readonly BrokerPlan[]
+    readonly line: CommandLine
+    readonly namesrvAddr: string
+    readonly clock: Clock
+    readonly log: Logger
+  }) {
+    this.#brokers = parts.plans.map((plan) => ({ plan, child: undefined, isReady: false }))
+    this.#line = parts.line
+    this.#namesrvAddr = parts.namesrvAddr
+    this.#clock = parts.clock
+    this.#log = parts.log
+  }
+
+  /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
+  async problem(): Promise<string | undefined> {
+    const states = await Promise.all(
+      this.#brokers.map(async (broker) => ({ ...(await this.#ask(broker)), plan: broker.plan })),
+    )
+    // a Raft group does not need all of its members
+    const led = new Set(
+      states.filter(({ isLeader, problem }) => isLeader && problem === '').map(({ plan }) => plan.shard),
+    )
+    const problems = states.flatMap(({ plan, problem }) => {
+      const text = problem || (plan.member === undefined ? '' : 'not the leader')
+      return text === '' || led.has(plan.shard) ? [] : [`${nameOf(plan)}: ${text}`]
+    })
+    return problems.length === 0 ? undefined : problems.join('; ')
+  }
+
+  /**
+   * Starts all brokers and waits until their ports are open.
+   * @throws MqError badSetting when one fails; the others are stopped
+   */
+  async start(): Promise<void> {
+    const started = await Promise.all(this.#brokers.map((broker) => this.#start(broker)))
+    const failed = this.#brokers[started.indexOf(false)]
+    if (!failed) return
+    await this.stop()
+    throw new MqError('badSetting', `${nameOf(failed.plan)} did not start: see the error above`)
+  }
+
+  /**
+   * Waits until each Raft group has a leader that is registered.
+   * @returns the problem if that takes too long
+   */
+  async untilLeaders(): Promise<string | undefined> {
+    const untilMs = this.#clock.monoMs() + LEADERS_MS_MAX
+    for (;;) {
+      const problem = await this.problem()
+      if (problem === undefined) return undefined
+      if (this.#clock.monoMs() > untilMs)
+        return `there is no leader after ${LEADERS_MS_MAX / 1000} s (${problem}). Run ternmq doctor`
+      await new Promise<void>((resolve) => this.#clock.after(LEADERS_POLL_MS, resolve))
+    }
+  }
+
+  /** Stops all cleanly. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    await Promise.all(
+      this.#brokers.map(async ({ child }) => {
+        if (!child) return
+        const isOver = new Promise((resolve) => child.once('exit', resolve))
+        // not a signal: on Windows it would kill the process
+        if (child.connected) child.disconnect()
+        await isOver
+      }),
+    )
+  }
+
+  #ask({ child, isReady }: Supervised): Promise<BrokerState> {
+    if (!child || !isReady) return Promise.resolve(unusable(STARTING))
+    return new Promise((resolve) => {
+      const done = (state: BrokerState): void => {
+        timer.cancel()
+        child.off('message', done)
+        child.off('exit', ended)
+        resolve(state)
+      }
+      const ended = (): void => done(unusable(STARTING))
+      const timer = this.#clock.after(ANSWER_MS, () => done(unusable('its process does not respond')))
+      child.on('message', done)
+      child.on('exit', ended)
+      // without this function, an error would end the supervisor
+      child.send(BROKER_QUESTION, (error) => {
+        if (error) ended()
+      })
+    })
+  }
+
+  /**
+   * Starts a broker. If it ends after it was ready, it is restarted.
+   * @returns whether it is ready
+   */
+  #start(broker: Supervised): Promise<boolean> {
+    const { plan } = broker
+    const { member, shard } = plan
+    const child = spawn(process.execPath, [...process.execArgv, ...this.#argv(plan)], {
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    })
+    broker.child = child
+    return new Promise((resolve) => {
+      child.once('message', (message) => {
+        broker.isReady = message === BROKER_STARTED
+        if (broker.isReady) this.#log.info({ shard, member, pid: child.pid }, `${kindOf(plan)} started`)
+        resolve(broker.isReady)
+      })
+      // there is no `exit` event if the system could not create the process
+      child.on('error', (error) => {
+        this.#log.error({ shard, member, error: messageOf(error) }, `${kindOf(plan)} process failed`)
+        if (child.pid !== undefined) return
+        broker.child = undefined
+        resolve(false)
+      })
+      child.once('exit', (code, signal) => {
+        const wasReady = broker.isReady
+        broker.child = undefined
+        broker.isReady = false
+        resolve(false)
+        if (wasReady) this.#restart(broker, { code, signal })
+      })
+    })
+  }
+
+  #restart(broker: Supervised, end: { readonly code: number | null; readonly signal: string | null }): void {
+    if (this.#isStopping) return
+    const { member, shard } = broker.plan
+    this.#log.error({ shard, member, ...end }, `${kindOf(broker.plan)} has ended unexpectedly; restarting it`)
+    this.#clock.after(RESTART_MS, () => {
+      if (this.#isStopping) return
+      this.#start(broker).then((isReady) => {
+        if (!isReady) this.#restart(broker, { code: null, signal: null })
+      })
+    })
+  }
+
+  #argv({ settings }: BrokerPlan): string[] {
+    const { file, flags, isInsecureOpen } = this.#line
+    const own = { ...flags, ...settings, namesrvAddr: this.#namesrvAddr }
+    return [
+      fileURLToPath(new URL('main.js', import.meta.url)),
+      'broker',
+      ...(file === undefined ? [] : ['-c', file]),
+      ...(isInsecureOpen ? ['--insecure-open'] : []),
+      ...Object.entries(own).map(([name, value]) => `--${flagName(name as SettingName)}=${value}`),
+    ]
+  }
+}
+
+function unusable(problem: string): BrokerState {
+  return { problem, isLeader: false }
+}
+
+function kindOf({ member }: BrokerPlan): string {
+  return member === undefined ? 'shard' : 'member'
+}
+
+function nameOf({ member, shard }: BrokerPlan): string {
+  if (member === undefined) return `shard ${shard}`
+  return shard === undefined ? `member ${member}` : `member ${member} of shard ${shard}`
+}
