@@ -1,5 +1,4 @@
-import { MqError } from '../base/errors.ts'
-import type { Logger } from '../base/host.ts'
+import type { Host, Logger } from '../base/host.ts'
 import {
   callback,
   check,
@@ -23,12 +22,12 @@ import { topicConfig } from '../protocol/model/topic-config.ts'
 import { loadConfig, Machine, System } from './broker-parts.ts'
 import { type Duration, durationMs } from './duration.ts'
 import { lagOf, storedMessages } from './stored-messages.ts'
+import { TestGroup } from './test-group.ts'
 
 /** Default number of queues per topic. Few queues are assigned quickly. */
 const TOPIC_QUEUES = 4
 
-/** Candidate ports. The system does not use this range for outgoing connections. */
-const PORTS = { from: 16_384, count: 16_000, attempts: 50 }
+const REPLICAS_MAX = 9
 
 /** Interval at which `waitFor` checks the topic. */
 const LOOK_MS = 2
@@ -63,6 +62,11 @@ export interface TestBrokerOptions {
    * message.
    */
   readonly topics?: readonly string[]
+  /**
+   * Runs a Raft group with this many members, from 1 to 9, each with its own disk. Default: a single
+   * broker.
+   */
+  readonly replicas?: number
   /** Broker settings with RocketMQ's names (docs/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -86,9 +90,15 @@ const settingsRule: Rule = {
     Object.values(value).every((each) => ['string', 'number', 'boolean'].includes(typeof each)),
 }
 
+const replicasRule: Rule = {
+  expected: `a whole number from 1 to ${REPLICAS_MAX}`,
+  accepts: (value) => finiteCount(1).accepts(value) && Number(value) <= REPLICAS_MAX,
+}
+
 const optionRules: RulesOf<TestBrokerOptions> = {
   clock: oneOf('virtual', 'real'),
   topics: texts,
+  replicas: replicasRule,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -123,15 +133,17 @@ export class TestBroker {
   readonly #machine: Machine
   readonly #settings: Readonly<Record<string, string>>
   readonly #clients = new Set<Client>()
+  readonly #group: TestGroup
   #namesrvSystem: System | undefined
-  #system: System | undefined
-  #port = 0
   #closing: Promise<void> | undefined
 
-  constructor({ clock = 'virtual', settings = {}, log = silent }: TestBrokerOptions) {
+  constructor({ clock = 'virtual', replicas, settings = {}, log = silent }: TestBrokerOptions) {
     this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
     this.#settings = Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
+    )
+    this.#group = new TestGroup(this.#machine, replicas, (host, own) =>
+      this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
 
@@ -140,9 +152,17 @@ export class TestBroker {
     return `127.0.0.1:${this.#namesrvSystem?.namesrvEndpoint?.port ?? 0}`
   }
 
-  /** Address of the broker, as `host:port`. */
+  /** Address of the broker, as `host:port`. With `replicas`, that of the present leader. */
   get address(): string {
-    return `127.0.0.1:${this.#port}`
+    return `127.0.0.1:${this.#group.port}`
+  }
+
+  /**
+   * Name of the member that accepts messages: `n0`, `n1` and so on. Undefined while there is none, and
+   * without `replicas`.
+   */
+  get leader(): string | undefined {
+    return this.#group.leader
   }
 
   /** Current time of the broker, in milliseconds since 1970. */
@@ -167,14 +187,15 @@ export class TestBroker {
     checkTopicName(topic)
     check('queueCount', queueCount, finiteCount(1))
     const queueNums = { readQueueNums: queueCount, writeQueueNums: queueCount }
-    this.#broker.topics.put(topicConfig(topic, queueNums))
+    await this.#group.untilLeader()
+    this.#group.broker.topics.put(topicConfig(topic, queueNums))
     await this.#machine.settled()
   }
 
   /** Returns all stored messages of a topic, in the order in which they were stored. */
   messages(topic: string): ReceivedMessage[] {
     check('topic', topic, text)
-    return storedMessages(this.#broker, topic)
+    return storedMessages(this.#group.broker, topic)
   }
 
   /**
@@ -187,6 +208,7 @@ export class TestBroker {
     const { count: expected = 1, where = () => true, within = 5000 } = options
     const deadlineMs = this.#machine.realMs + durationMs(within, 'within')
     for (;;) {
+      if (this.leader === undefined) await this.#group.untilLeader()
       const found = this.messages(topic).filter(where)
       if (found.length >= expected) return found
       if (this.#machine.realMs > deadlineMs) {
@@ -206,7 +228,7 @@ export class TestBroker {
   lag(group: string, topic: string): number {
     check('group', group, text)
     check('topic', topic, text)
-    return lagOf(this.#broker, group, topic)
+    return lagOf(this.#group.broker, group, topic)
   }
 
   /**
@@ -219,27 +241,35 @@ export class TestBroker {
     await this.#machine.advance(durationMs(duration))
   }
 
-  /** Starts the broker again after `stop`, with the same port and the same data. */
+  /**
+   * Starts the broker again after `stop`, with the same port and the same data. With `replicas`, starts
+   * all members that are stopped, and waits for a leader.
+   */
   async start(): Promise<void> {
-    this.#namesrvSystem ??= await this.#startPart({ namesrvPort: '0' }, 'namesrv')
-    for (let attempt = 1; !this.#system; attempt++) {
-      const port = this.#port || this.#somePort()
-      try {
-        const settings = { listenPort: String(port), namesrvAddr: this.namesrv }
-        this.#system = await this.#startPart(settings, 'broker')
-        this.#port = port
-      } catch (error) {
-        const isTaken = error instanceof MqError && error.kind === 'portTaken'
-        if (!isTaken || attempt === PORTS.attempts || this.#port > 0) throw error
-      }
-    }
+    this.#namesrvSystem ??= await this.#startPart(this.#machine.host, { namesrvPort: '0' }, 'namesrv')
+    await this.#group.start()
   }
 
-  /** Shuts the broker down cleanly. The NameServer keeps running. */
+  /** Shuts the broker down cleanly, with `replicas` all members. The NameServer keeps running. */
   async stop(): Promise<void> {
-    const system = this.#system
-    this.#system = undefined
-    await system?.close()
+    await this.#group.stop()
+  }
+
+  /**
+   * Shuts one member of `replicas` down cleanly. If a majority is left, waits until it has a leader.
+   * `start` brings the member back.
+   * @param member `n0`, `n1` and so on. Default: the leader.
+   * @throws Error without `replicas`
+   */
+  async stopMember(member?: string): Promise<void> {
+    const { names } = this.#group
+    if (names.length === 0)
+      throw new Error('a single broker has no members: create the test broker with replicas: 3')
+    await this.#group.untilLeader()
+    const name = member ?? this.leader
+    if (name === undefined) throw new Error('the test broker has no leader: name the member to stop')
+    if (!names.includes(name)) throw invalid('member', { expected: `one of ${names.join(', ')}` }, member)
+    await this.#group.stop(name)
   }
 
   /** Closes the clients from `connect`, then the broker. Further calls have no effect. */
@@ -259,18 +289,11 @@ export class TestBroker {
     this.#machine.stop()
   }
 
-  get #broker(): NonNullable<System['broker']> {
-    const broker = this.#system?.broker
-    if (!broker) throw new Error('the test broker is stopped: call start first')
-    return broker
-  }
-
-  #somePort(): number {
-    return PORTS.from + (this.#machine.host.random.u32() % PORTS.count)
-  }
-
-  async #startPart(settings: Record<string, string>, part: 'namesrv' | 'broker'): Promise<System> {
-    const { host } = this.#machine
+  async #startPart(
+    host: Host,
+    settings: Record<string, string>,
+    part: 'namesrv' | 'broker',
+  ): Promise<System> {
     const flags = { ...smallFiles, ...this.#settings, ...settings }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
     const config = await loadConfig(host, line)

@@ -1,0 +1,163 @@
+import { MqError } from '../base/errors.ts'
+import type { Host } from '../base/host.ts'
+import type { System } from '../server/system/system.ts'
+import type { Machine } from './machine.ts'
+
+/** How often other ports are tried at the first start. */
+const ATTEMPTS_MAX = 50
+
+/** Longest real time for an election, and the interval at which its end is checked. */
+const ELECTION_MS_MAX = 20_000
+const LOOK_MS = 2
+
+type Settings = Readonly<Record<string, string>>
+
+/** A broker with its own disk. It keeps its ports when it is stopped. */
+interface Member {
+  readonly name: string
+  readonly host: Host
+  port: number
+  raftPort: number
+  system: System | undefined
+}
+
+/** The brokers of a test broker: a single one, or the members of a Raft group. */
+export class TestGroup {
+  readonly #machine: Machine
+  readonly #members: readonly Member[]
+  readonly #isRaft: boolean
+  readonly #startSystem: (host: Host, settings: Settings) => Promise<System>
+  #hasRun = false
+
+  /** @param replicas undefined for a single broker */
+  constructor(
+    machine: Machine,
+    replicas: number | undefined,
+    startSystem: (host: Host, settings: Settings) => Promise<System>,
+  ) {
+    this.#machine = machine
+    this.#isRaft = replicas !== undefined
+    this.#startSystem = startSystem
+    this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
+      name: `n${index}`,
+      host: index === 0 ? machine.host : machine.hostWithNewDisk(),
+      ...{ port: 0, raftPort: 0, system: undefined },
+    }))
+  }
+
+  /** Names of the members. None for a single broker. */
+  get names(): string[] {
+    return this.#isRaft ? this.#members.map(({ name }) => name) : []
+  }
+
+  /** Name of the leader. Undefined while there is none, and for a single broker. */
+  get leader(): string | undefined {
+    return this.#isRaft ? this.#leader?.name : undefined
+  }
+
+  /** Port of the leader for clients; that of the first member while there is none. */
+  get port(): number {
+    return (this.#leader ?? this.#members[0])?.port ?? 0
+  }
+
+  /** @throws Error while no broker has all messages */
+  get broker(): NonNullable<System['broker']> {
+    const broker = this.#leader?.system?.broker
+    if (broker) return broker
+    if (this.#running.length === 0) throw new Error('the test broker is stopped: call start first')
+    throw new Error('the test broker has no leader: a majority of its members must run')
+  }
+
+  /** Starts the stopped members, and waits for the leader. */
+  async start(): Promise<void> {
+    for (let attempt = 1; !this.#hasRun; attempt++) {
+      try {
+        await this.#choosePorts()
+        await this.#startAll()
+        this.#hasRun = true
+      } catch (error) {
+        await this.stop()
+        const isTaken = error instanceof MqError && error.kind === 'portTaken'
+        if (!isTaken || attempt === ATTEMPTS_MAX) throw error
+      }
+    }
+    await this.#startAll()
+    await this.untilLeader()
+  }
+
+  /** Stops all members, or one of them. If a majority is left, waits for its leader. */
+  async stop(name?: string): Promise<void> {
+    const chosen = this.#members.filter((member) => name === undefined || member.name === name)
+    await Promise.all(
+      chosen.map((member) => {
+        const { system } = member
+        member.system = undefined
+        return system?.close()
+      }),
+    )
+    await this.untilLeader()
+  }
+
+  /**
+   * Waits until the running members have a leader that clients can find. Returns at once if they are
+   * no majority.
+   * @throws Error when that takes too long
+   */
+  async untilLeader(): Promise<void> {
+    const deadlineMs = this.#machine.realMs + ELECTION_MS_MAX
+    while (this.#isRaft && this.#running.length > this.#members.length / 2) {
+      if (this.#isAgreed) return this.#machine.settled()
+      if (this.#machine.realMs > deadlineMs) {
+        const reasons = this.#running.map(({ name, system }) => `${name}: ${system?.refusal ?? 'no problem'}`)
+        throw new Error(`the test broker has no leader after ${ELECTION_MS_MAX} ms (${reasons.join('; ')})`)
+      }
+      await this.#machine.pause(LOOK_MS)
+    }
+  }
+
+  /** Whether all running members vote and follow the leader. Then any one of them may stop. */
+  get #isAgreed(): boolean {
+    const leader = this.#leader
+    const members = leader?.system?.broker?.replication?.status().raft?.members ?? []
+    return this.#running.every(({ name, system }) => {
+      const role = members.find((member) => member.name === name)?.role
+      const known = system?.broker?.replication?.status().raft?.leader
+      return (
+        (role === 'LEADER' || role === 'FOLLOWER') && known === leader?.name && !system?.registrationProblem
+      )
+    })
+  }
+
+  get #running(): Member[] {
+    return this.#members.filter(({ system }) => system !== undefined)
+  }
+
+  get #leader(): Member | undefined {
+    return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.settings.isSlave === false)
+  }
+
+  async #choosePorts(): Promise<void> {
+    // members must know each other's ports before they start
+    const raftPorts = this.#isRaft ? await this.#machine.freePorts(this.#members.length) : []
+    for (const [index, member] of this.#members.entries()) {
+      member.port = this.#machine.somePort()
+      member.raftPort = raftPorts[index] ?? 0
+    }
+  }
+
+  async #startAll(): Promise<void> {
+    for (const member of this.#members)
+      member.system ??= await this.#startSystem(member.host, this.#settingsOf(member))
+  }
+
+  #settingsOf({ name, port }: Member): Settings {
+    if (!this.#isRaft) return { listenPort: String(port) }
+    return {
+      listenPort: String(port),
+      enableDLegerCommitLog: 'true',
+      dLegerPeers: this.#members.map((each) => `${each.name}-127.0.0.1:${each.raftPort}`).join(';'),
+      dLegerSelfId: name,
+      raftLingerMs: '0',
+    }
+  }
+}
