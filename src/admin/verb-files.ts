@@ -78,6 +78,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/role-verbs.ts')).roleVerbs,
   },
   {
+    words: ['broker'],
+    load: async () => (await import('./verbs/member-verbs.ts')).memberVerbs,
+  },
+  {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
   },

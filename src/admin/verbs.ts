@@ -14,6 +14,7 @@ import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
 import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
+import { memberVerbs } from './verbs/member-verbs.ts'
 import { messageVerbs } from './verbs/message-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
@@ -37,6 +38,7 @@ export const verbs: readonly Verb[] = [
   ...brokerVerbs,
   ...replicationVerbs,
   ...roleVerbs,
+  ...memberVerbs,
   ...clusterVerbs,
   ...namesrvVerbs,
   ...traceVerbs,

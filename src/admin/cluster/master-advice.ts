@@ -2,6 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { newNameProblem, partsOfProblem } from './problem-text.ts'
+import { adviceForLeader } from './raft-leader.ts'
 import { refusedBrokers, statusAt, statusOfRefused } from './refused-brokers.ts'
 import type { BrokerAddress, Servers } from './servers.ts'
 
@@ -40,6 +41,7 @@ export async function adviceForMaster(
   const status = await statusOfSlave(cluster, address)
   if (status === 'notSupported')
     return `start the master, or make its slave the master: set brokerRole=ASYNC_MASTER in the settings of ${address}, and restart it`
+  if (status?.raft) return adviceForLeader(status.raft)
   // as the master, it would be a second one with the messages of its former group
   const newName = status?.groupBefore && partsOfProblem(newNameProblem(status.groupBefore, address)).advice
   if (newName) return newName

@@ -3,6 +3,7 @@ import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/repli
 import { counted } from '../output/rows.ts'
 import type { Cluster } from './cluster.ts'
 import { newNameProblem } from './problem-text.ts'
+import { type RaftGroup, raftGroupOf } from './raft-groups.ts'
 import { type BrokerReport, isChosenByAddress, type Registered, reportOf } from './replication-report.ts'
 import type { BrokerAddress } from './servers.ts'
 import { slaveEntries } from './slave-entries.ts'
@@ -31,10 +32,12 @@ export interface GroupMember {
 export interface ReplicationGroup {
   readonly cluster: string
   readonly brokerName: string
-  /** The master first. */
+  /** The master first. Empty for a Raft group. */
   readonly members: readonly GroupMember[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
+  /** Undefined for a master and its slaves. */
+  readonly raft?: RaftGroup
 }
 
 /** Reads the state of each group: registered brokers, and others that the masters know. */
@@ -48,9 +51,24 @@ export async function replicationGroups(
   return Promise.all(
     [...names].map(async (name) => {
       const registered = all.filter(({ brokerName }) => brokerName === name)
+      const raft = raftGroupOf(await withLeader(cluster, clock, registered))
+      if (raft)
+        return { cluster: registered[0]?.cluster ?? '', brokerName: name, members: [], copiesNeeded: 1, raft }
       return groupOf(registered, await masterElsewhere(cluster, clock, registered))
     }),
   )
+}
+
+/** Adds the leader of members of a Raft group that were chosen without it. */
+async function withLeader(
+  cluster: Cluster,
+  clock: Clock,
+  registered: readonly Registered[],
+): Promise<readonly Registered[]> {
+  const follower = registered.find(({ status }) => status?.raft && status.masterAddress !== '')
+  const address = follower?.status?.masterAddress ?? ''
+  if (!follower || registered.some((broker) => broker.address === address)) return registered
+  return [...registered, await reportOf(cluster, clock, { ...follower, brokerId: 0, address })]
 }
 
 /** The master of slaves that were chosen without it, or that are registered without it. */

@@ -1,5 +1,4 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Clock } from '../../base/host.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
@@ -11,8 +10,10 @@ import {
 } from '../cluster/cluster.ts'
 import { clientCount, mustExist, progressOf } from '../cluster/group-progress.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
+import { raftFindings } from '../cluster/raft-findings.ts'
+import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
+import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
@@ -73,7 +74,8 @@ const dlq = verb('check', 'dlq', {
 })
 
 const brokers = verb('check', 'brokers', {
-  about: 'check that all brokers respond, accept messages, copy their masters and have free disk space',
+  about:
+    'check that all brokers respond, accept messages, copy their masters or leaders, and have free disk space',
   options: {
     warn: integer(75, PERCENT, 'disk usage for WARNING, in %'),
     critical: integer(90, PERCENT, 'disk usage for CRITICAL, in %'),
@@ -81,10 +83,8 @@ const brokers = verb('check', 'brokers', {
   },
   async run({ cluster, clock }, input) {
     const chosen = await cluster.chosen(input)
-    const texts = slavesWithoutMaster(chosen).map(
-      ({ brokerName }) => `${brokerName} accepts no messages, because it has no running master`,
-    )
-    let state: CheckState = texts.length > 0 ? 'CRITICAL' : 'OK'
+    const texts: string[] = []
+    let state: CheckState = 'OK'
     const figures: Record<string, number> = {}
     const running: BrokerAddress[] = []
     for (const broker of chosen) {
@@ -105,21 +105,26 @@ const brokers = verb('check', 'brokers', {
         texts.push(`${name} does not respond: ${messageOf(error)}`)
       }
     }
-    const copies = await copyProblems(cluster, clock, running)
+    const others = await unregisteredMembers(cluster, running)
+    const groups = await replicationGroups(cluster, clock, [...running, ...others])
+    const findings = groups.flatMap(({ raft }) => (raft ? raftFindings(raft) : []))
+    const copies = [
+      ...findings.flatMap(({ finding, todo, what }) => (todo === undefined ? [] : [`${what}: ${finding}`])),
+      ...copyProblems(groups),
+    ]
+    const leaderless = groups.filter(({ raft }) => raft && !hasLeader(raft)).map((each) => each.brokerName)
+    const masterless = slavesWithoutMaster(chosen)
+      .filter(({ brokerName }) => !leaderless.includes(brokerName))
+      .map(({ brokerName }) => `${brokerName} accepts no messages, because it has no running master`)
     if (copies.length > 0) state = worse(state, 'WARNING')
+    if (leaderless.length + masterless.length > 0) state = 'CRITICAL'
     // a short display shows only the beginning
-    return check(state, [...copies, ...texts].join(', '), figures)
+    return check(state, [...copies, ...masterless, ...texts].join(', '), figures)
   },
 })
 
-/** What is wrong with the copies of these brokers. */
-async function copyProblems(
-  cluster: Cluster,
-  clock: Clock,
-  brokers: readonly BrokerAddress[],
-): Promise<string[]> {
-  const others = await unregisteredMembers(cluster, brokers)
-  const groups = await replicationGroups(cluster, clock, [...brokers, ...others])
+/** What is wrong with the copies that slaves have. */
+function copyProblems(groups: readonly ReplicationGroup[]): string[] {
   return groups.flatMap((group) => {
     const { brokerName, members } = group
     const hasMaster = members.some(({ role }) => role !== 'SLAVE')

@@ -6,6 +6,7 @@ import { objectsOf } from '../cluster/acl-file.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
+import { raftFindings } from '../cluster/raft-findings.ts'
 import {
   type GroupMember,
   missingCopies,
@@ -20,13 +21,17 @@ export type Report = (what: string, finding: string, todo?: string) => void
 
 const FILE_SIZE = 'mappedFileSizeCommitLog'
 
-/** Checks masters and slaves. Reports nothing about a master that needs no slaves. */
+/** Checks masters, slaves and Raft groups. Reports nothing about a master that needs no slaves. */
 export async function checkReplication(
   cluster: Cluster,
   { all, clock }: { readonly all: readonly BrokerAddress[]; readonly clock: Clock },
   report: Report,
 ): Promise<void> {
   for (const group of await replicationGroups(cluster, clock, all)) {
+    if (group.raft) {
+      for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
+      continue
+    }
     checkCopies(group, report)
     const hasMaster = group.members.some(({ role }) => role !== undefined && role !== 'SLAVE')
     const slaves = group.members.filter(({ role }) => role === 'SLAVE')

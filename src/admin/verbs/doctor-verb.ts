@@ -6,7 +6,8 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { refusedBrokers, statusOfRefused } from '../cluster/refused-brokers.ts'
+import { hasLeader } from '../cluster/raft-leader.ts'
+import { refusedBrokers, statusAt, statusOfRefused } from '../cluster/refused-brokers.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { localText } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -18,7 +19,17 @@ const CLOCK_MS_MAX = 5000
 /** Share of the request queue above which a broker is reported as overloaded. */
 const QUEUE_SHARE_MAX = 0.8
 
+/** `ternmq store rebuild` refuses the store of a member of a Raft group. */
+const COPY_AGAIN = 'stop this member, empty its store folder, and start it: it copies its group again'
+
 type Info = ReadonlyMap<string, string>
+
+interface BrokerState {
+  readonly info: Info
+  readonly clock: Clock
+  /** Whether it is a member of a Raft group. */
+  readonly isMember: boolean
+}
 
 const doctor = verb('', 'doctor', {
   about: 'check a cluster, and show problems and what to do about them',
@@ -57,7 +68,8 @@ const doctor = verb('', 'doctor', {
           const { address: holder, brokerId, brokerName } = broker
           await reportSameName(cluster, brokerName, { holder, out, brokerId }, report)
         }
-        checkBroker({ ...broker, brokerName: name }, { info, clock }, report)
+        const isMember = (await statusAt(cluster, broker.address))?.raft !== undefined
+        checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
       } catch (error) {
         const todo =
           'check that the broker is running, and that its brokerIP1 is an address that clients can reach'
@@ -79,11 +91,15 @@ async function checkMasters(cluster: Cluster, all: readonly BrokerAddress[], rep
   for (const brokerName of new Set(all.map((broker) => broker.brokerName))) {
     const addresses = all.filter((broker) => broker.brokerName === brokerName)
     if (addresses.some(({ brokerId }) => brokerId === 0)) continue
+    const best = await mostComplete(cluster, addresses)
+    const raft = (await statusAt(cluster, best.address))?.raft
+    // a Raft group without a leader is reported with its members
+    if (raft && !hasLeader(raft)) continue
     const found = addresses.map(({ address, brokerId }) => `${address} with id ${brokerId}`).join(', ')
     report(
       `master of ${brokerName}`,
       `no master, only ${found}. Clients cannot send to this broker`,
-      await adviceForMaster(cluster, await mostComplete(cluster, addresses)),
+      await adviceForMaster(cluster, best),
     )
   }
 }
@@ -176,9 +192,10 @@ async function holderOfName(cluster: Cluster, address: string): Promise<string |
 
 function checkBroker(
   { brokerName, brokerId, address }: BrokerAddress,
-  { info, clock }: { info: Info; clock: Clock },
+  state: BrokerState,
   report: Report,
 ): void {
+  const { clock, info } = state
   const nowMs = clock.nowMs()
   const host = address.slice(0, address.lastIndexOf(':'))
   if (/^(127\.|localhost$|\[?::1)/.test(host))
@@ -204,14 +221,14 @@ function checkBroker(
       `${size} of at most ${capacity} sends are waiting`,
       'reduce the load, or add brokers',
     )
-  checkStore(brokerName, { info, clock }, report)
+  checkStore(brokerName, state, report)
   // slaves are never active
   if (brokerId === 0 && info.get('brokerActive') === 'false')
     report(`state of ${brokerName}`, 'not active', 'check its log')
 }
 
 /** Checks the store. Brokers report these values only if there is a problem. */
-function checkStore(brokerName: string, { info, clock }: { info: Info; clock: Clock }, report: Report): void {
+function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, report: Report): void {
   const refusal = info.get('messagesRefused')
   if (refusal !== undefined)
     report(
@@ -234,14 +251,15 @@ function checkStore(brokerName: string, { info, clock }: { info: Info; clock: Cl
       `queues of ${brokerName}`,
       `messages of ${unreadable} queues cannot be read. Newest error: ${info.get('unreadableQueueNewest')}`,
       'the messages are still in the log. Stop the broker, check the file system with fsck and the permissions of that folder, and start it again. ' +
-        'If both are correct, run ternmq store rebuild before the start',
+        `If both are correct, ${isMember ? COPY_AGAIN : 'run ternmq store rebuild before the start'}`,
     )
   const damaged = info.get('damagedRecords')
   if (damaged !== undefined)
     report(
       `messages of ${brokerName}`,
       `${damaged} are damaged on the disk. Newest: ${info.get('damagedRecordNewest')}`,
-      'consumers get all other messages, and the log of the broker lists the damaged ones. Check the disk. To remove them, stop the broker and run ternmq store rebuild',
+      'consumers get all other messages, and the log of the broker lists the damaged ones. Check the disk. ' +
+        (isMember ? `Then ${COPY_AGAIN}` : 'To remove them, stop the broker and run ternmq store rebuild'),
     )
   const cut = info.get('cutRecords')
   if (cut !== undefined)

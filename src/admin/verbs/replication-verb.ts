@@ -1,5 +1,8 @@
+import type { MemberStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
+import type { RaftGroup } from '../cluster/raft-groups.ts'
+import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { type GroupMember, missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
 import { type Row, table, type Value, type Verb, verb } from '../verb.ts'
@@ -10,8 +13,11 @@ const COLUMNS = [
   ...['isInSync', 'bytesPerSecond', 'problem'],
 ]
 
+/** With a Raft group. */
+const RAFT_COLUMNS = ['broker', 'member', 'id', 'role', 'term', ...COLUMNS.slice(COLUMNS.indexOf('address'))]
+
 const replication = verb('broker', 'replication', {
-  about: 'show masters and slaves, and how far each slave has copied its master',
+  about: 'show masters, slaves and the members of Raft groups, and how far each has copied the log',
   options: choice,
   mqadmin: {
     name: 'haStatus',
@@ -21,8 +27,9 @@ const replication = verb('broker', 'replication', {
     const registered = await cluster.chosen(input)
     const others = await unregisteredMembers(cluster, registered)
     const groups = await replicationGroups(cluster, clock, [...registered, ...others])
-    const rows = groups.flatMap((group) => {
-      const { brokerName, members } = group
+    const rows = groups.flatMap((group): Row[] => {
+      const { brokerName, members, raft } = group
+      if (raft) return raft.members.map((member) => memberRow(raft, member))
       const inSync = members.filter(({ isInSync, role }) => role === 'SLAVE' && isInSync).length
       return members.map((member) => {
         const problem = member.problem || (member.role === 'SYNC_MASTER' ? missingCopies(group) : '')
@@ -41,19 +48,55 @@ const replication = verb('broker', 'replication', {
       bytesPerSecond: { heading: 'B/s' },
       problem: { heading: 'problem', text: (problem: Value) => partsOfProblem(String(problem ?? '')).reason },
     }
-    return { ...table(rows, COLUMNS, adviceOf(rows)), shown }
+    const rafts = groups.flatMap(({ raft }) => raft ?? [])
+    const notes = [...rafts.flatMap(leaderAdvice), ...adviceOf(rows)]
+    const columns = rafts.length === 0 ? COLUMNS : RAFT_COLUMNS
+    return { ...table(rows, columns, notes.join('\n') || undefined), shown }
   },
 })
 
 export const replicationVerbs: readonly Verb[] = [replication]
 
 /** The problems of these rows that say what to do. That is too long for a column. */
-function adviceOf(rows: readonly Row[]): string | undefined {
-  const lines = rows.flatMap(({ address, problem }) => {
+function adviceOf(rows: readonly Row[]): string[] {
+  return rows.flatMap(({ address, problem }) => {
     const text = String(problem ?? '')
     return partsOfProblem(text).advice === undefined ? [] : [`At ${address}, ${text}`]
   })
-  return lines.length === 0 ? undefined : lines.join('\n')
+}
+
+function leaderAdvice(group: RaftGroup): string[] {
+  return hasLeader(group)
+    ? []
+    : [`${group.brokerName} has ${withoutLeader(group)}: ${adviceForLeader(group)}`]
+}
+
+function memberRow(group: RaftGroup, member: MemberStatus): Row {
+  const isUp = member.role !== 'DOWN'
+  // only a leader knows what a member lacks
+  const hasLag = isUp && hasLeader(group) && member.role !== 'JOINING'
+  return {
+    broker: group.brokerName,
+    member: member.name,
+    id: member.brokerId < 0 ? undefined : member.brokerId,
+    role: member.role,
+    term: member.term || undefined,
+    address: member.address || undefined,
+    processId: (isUp && member.processId) || undefined,
+    maxOffset: isUp ? member.logEnd : undefined,
+    behind: hasLag ? member.lagBytes : undefined,
+    behindSeconds: hasLag ? secondsOf(member.lagMs) : undefined,
+    isInSync: member.isInSync,
+    bytesPerSecond: member.bytesPerSecond,
+    problem: member.problem,
+    inSync: group.members.filter(({ isInSync, role }) => isInSync && role === 'FOLLOWER').length,
+    leader: hasLeader(group) ? group.leader : undefined,
+    raftAddress: member.raftAddress,
+  }
+}
+
+function secondsOf(ms: number): number {
+  return Math.round(ms / 100) / 10
 }
 
 function rowOf(broker: string, member: GroupMember): Row {
@@ -68,7 +111,7 @@ function rowOf(broker: string, member: GroupMember): Row {
     processId: member.processId,
     maxOffset: member.logEnd,
     behind: isRefused ? undefined : member.lagBytes,
-    behindSeconds: lagMs === undefined ? undefined : Math.round(lagMs / 100) / 10,
+    behindSeconds: lagMs === undefined ? undefined : secondsOf(lagMs),
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
     problem: member.problem,

@@ -1,12 +1,17 @@
 import { ClientError } from '../../client/client-error.ts'
-import { decodeReplicationStatus } from '../../protocol/body/replication-status.ts'
+import {
+  decodeReplicationStatus,
+  type RaftStatus,
+  type ReplicationStatus,
+} from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
+import { transferLeader } from '../cluster/raft-changes.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { flag, required } from '../option.ts'
-import { done, pause, type Verb, type VerbContext, verb } from '../verb.ts'
+import { done, type Output, pause, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const POLL_MS = 200
 
@@ -19,7 +24,8 @@ const SAME_ROLE_MS_MAX = 10_000
 const slave = required('broker', 'the slave: host:port, or its brokerName if it has only one slave')
 
 const promote = verb('broker', 'promote', {
-  about: 'make a slave the master of its group, without a restart of the process',
+  about:
+    'make a slave the master of its group, or a member of a Raft group its leader, without a restart of the process',
   options: {
     slave,
     force: flag(
@@ -30,7 +36,9 @@ const promote = verb('broker', 'promote', {
   needs: 'Only brokers of TernMQ can change their role. For RocketMQ, set brokerRole and restart',
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
-    if (!force) await checkName(context.cluster, broker)
+    const status = await statusOf(context.cluster, broker)
+    if (status.raft) return makeLeader(context, broker, status.raft)
+    if (!force) checkName(status)
     const notes = await change(context, broker, RequestCode.TERN_PROMOTE_SLAVE, { isForced: force })
     await untilRole(context, broker, (role) => role !== 'SLAVE')
     return done([`${broker.address} is the master now.`, ...notes].join('\n'), { master: broker.address })
@@ -53,6 +61,8 @@ const rebuild = verb('broker', 'rebuild', {
     'Only brokers of TernMQ can do this. To save the messages of a RocketMQ slave, start TernMQ on its store as a slave, and run this command again. If they are not needed, delete its store',
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
+    const { raft } = await statusOf(context.cluster, broker)
+    if (raft) throw notForMembers(broker, raft)
     const notes = await change(context, broker, RequestCode.TERN_REBUILD_SLAVE, { isForced: force })
     await untilRole(context, broker, () => true)
     return done([`${broker.address} copies its master again.`, ...notes].join('\n'), {
@@ -76,15 +86,39 @@ async function slaveOf(cluster: Cluster, chosen: string): Promise<BrokerAddress>
 /**
  * Checks that the slave has not got another name by mistake: as the master, it would be a second one
  * with the same messages.
- * @throws ClientError refused, and notSupported for a slave of RocketMQ
+ * @throws ClientError refused
  */
-async function checkName(cluster: Cluster, { address }: BrokerAddress): Promise<void> {
-  const { body } = await askRegistered(cluster, address, RequestCode.TERN_GET_REPLICATION)
-  const { groupBefore } = decodeReplicationStatus(body)
+function checkName({ groupBefore }: ReplicationStatus): void {
   if (groupBefore === undefined) return
   throw new ClientError(
     'refused',
     `This slave has the messages of ${groupBefore}, but another brokerName now. If that is a mistake, correct brokerName in its settings, and restart it. Otherwise add --force.`,
+  )
+}
+
+/** @throws ClientError, notSupported for a broker of RocketMQ */
+async function statusOf(cluster: Cluster, { address }: BrokerAddress): Promise<ReplicationStatus> {
+  return decodeReplicationStatus(
+    (await askRegistered(cluster, address, RequestCode.TERN_GET_REPLICATION)).body,
+  )
+}
+
+async function makeLeader(
+  context: VerbContext,
+  { address }: BrokerAddress,
+  raft: RaftStatus,
+): Promise<Output> {
+  const { group, leader, name } = raft
+  if (leader !== name) await transferLeader(context, address, name)
+  const text = `${name} at ${address} is the leader of ${group} ${leader === name ? 'already' : 'now'}.`
+  return done(text, { master: address, leader: name })
+}
+
+function notForMembers({ address }: BrokerAddress, { group, name }: RaftStatus): ClientError {
+  return new ClientError(
+    'refused',
+    `${address} is member ${name} of the Raft group ${group}, which keeps the logs of its members equal. Nothing was changed. ` +
+      'To let it copy the group again, check with ternmq broker replication that the other members are in sync. Then stop it, empty its store folder, and start it.',
   )
 }
 

@@ -9,6 +9,7 @@ import { versionName } from '../../protocol/frame/client-version.ts'
 import { languageName } from '../../protocol/frame/language.ts'
 import { isDlqTopic, isRetryTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import type { Metric, Sample } from './metric.ts'
+import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 
 /** How many messages a group has not consumed yet in a topic. */
@@ -184,6 +185,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ({ broker: { store } }) => one(store.refusal === undefined ? 1 : 0),
   ),
   ...replicationMetrics,
+  ...raftMetrics,
 ]
 
 function counter(

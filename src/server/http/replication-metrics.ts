@@ -9,7 +9,7 @@ interface Source {
 
 /**
  * Metrics of replication. A master reports all its slaves. A slave reports itself too, so that its
- * state is known while the master is down.
+ * state is known while the master is down. Raft groups have their own metrics, as their roles change.
  */
 export const replicationMetrics: readonly Metric<Source>[] = [
   {
@@ -19,7 +19,7 @@ export const replicationMetrics: readonly Metric<Source>[] = [
     // without a label, a slave would have the value 0
     labels: ['broker_role'],
     samples: ({ replication }) => {
-      if (!replication || replication.role === 'SLAVE') return []
+      if (!replication || replication.raft || replication.role === 'SLAVE') return []
       const connected = replication.slaves.filter(({ problem }) => problem === '').length
       return [{ labels: { broker_role: replication.role }, value: connected }]
     },
@@ -50,7 +50,7 @@ export const replicationMetrics: readonly Metric<Source>[] = [
     kind: 'gauge',
     labels: ['slave'],
     samples: ({ broker, replication }) => {
-      if (replication?.role !== 'SLAVE') return []
+      if (replication?.role !== 'SLAVE' || replication.raft) return []
       const { masterReadMs, self } = replication
       const ageMs = masterReadMs === 0 ? self.lagMs : broker.host.clock.nowMs() - masterReadMs
       return [{ labels: { slave: self.address }, value: Math.max(ageMs, 0) / 1000 }]
@@ -65,7 +65,7 @@ function ofSlaves(
   value: (slave: ReplicaStatus, isOwn: boolean) => number | undefined,
 ): Metric<Source> {
   const samples = ({ replication }: Source): Sample[] => {
-    if (!replication) return []
+    if (!replication || replication.raft) return []
     const isOwn = replication.role === 'SLAVE'
     return (isOwn ? [replication.self] : replication.slaves).flatMap((slave) => {
       const present = value(slave, isOwn)

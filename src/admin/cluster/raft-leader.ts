@@ -1,0 +1,31 @@
+import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+
+/** Whether a group accepts messages. */
+export function hasLeader(group: RaftStatus): boolean {
+  return group.leader !== '' && !lacksMajority(group)
+}
+
+/** Why a group accepts no messages. */
+export function withoutLeader(group: RaftStatus): string {
+  const { reachableCount, voterCount } = group
+  if (voterCount === 0) return 'no leader, because the group has not formed yet'
+  if (!lacksMajority(group)) return 'no leader, although a majority runs'
+  return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(group)} are needed`
+}
+
+/** What to do about a group without a leader. */
+export function adviceForLeader(group: RaftStatus): string {
+  const down = group.members.filter(({ role }) => role === 'DOWN')
+  if (down.length === 0 || !lacksMajority(group))
+    return 'wait some seconds for the election. If no leader is elected, check the logs of the members'
+  const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')
+  return `start the members that are down, or open their ports for each other: ${names}`
+}
+
+function lacksMajority(group: RaftStatus): boolean {
+  return group.voterCount === 0 || group.reachableCount < majorityOf(group)
+}
+
+function majorityOf({ voterCount }: RaftStatus): number {
+  return Math.floor(voterCount / 2) + 1
+}

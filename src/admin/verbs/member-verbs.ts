@@ -1,0 +1,73 @@
+import { ClientError } from '../../client/client-error.ts'
+import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { removeMember } from '../cluster/raft-changes.ts'
+import { statusAt } from '../cluster/refused-brokers.ts'
+import { required, text } from '../option.ts'
+import { counted } from '../output/rows.ts'
+import { done, type Verb, verb } from '../verb.ts'
+
+const remove = verb('broker', 'remove-member', {
+  about: 'remove a member from its Raft group, so that it no longer counts for the majority',
+  options: {
+    member: required('member', 'its dLegerSelfId, such as n2'),
+    broker: text(
+      'broker',
+      'brokerName of the group, or host:port of a member (default: the only Raft group)',
+    ),
+  },
+  positional: ['member'],
+  destroys: ({ member }) => member,
+  isLossless: true,
+  effect: ({ member }) => `${member} will be removed from its Raft group, and gets no more messages.`,
+  async run(context, { broker, member }) {
+    const { address, group } = await groupOf(context.cluster, { broker, member })
+    if (!group.members.some(({ name }) => name === member)) {
+      const names = group.members.map(({ name }) => name).join(', ')
+      throw new ClientError('notFound', `${group.group} has no member ${member}. Its members are: ${names}`)
+    }
+    const { voterCount } = await removeMember(context, address, member)
+    const spare = Math.floor((voterCount - 1) / 2)
+    const lines = [
+      `${member} is no longer a member of ${group.group}. The group has ${counted(voterCount, 'voter')}, of which ${spare || 'none'} may fail.`,
+      `Stop ${member} if it runs, and remove it from dLegerPeers of the others.`,
+    ]
+    return done(lines.join('\n'), { removed: member, voters: voterCount })
+  },
+})
+
+export const memberVerbs: readonly Verb[] = [remove]
+
+/**
+ * The chosen Raft group, and the member to ask: the leader, if it is registered.
+ * @throws ClientError notFound, invalidParameter
+ */
+async function groupOf(
+  cluster: Cluster,
+  { broker, member }: { readonly broker: string | undefined; readonly member: string },
+): Promise<{ readonly address: string; readonly group: RaftStatus }> {
+  const reports = await Promise.all(
+    (await cluster.chosen({ broker })).map(async (each) => ({
+      ...each,
+      status: await statusAt(cluster, each.address),
+    })),
+  )
+  const members = reports.flatMap(({ address, brokerName, status }) => {
+    if (!status?.raft) return []
+    // a member does not learn of its own removal in each case
+    const stays = status.raft.name !== member || status.masterAddress === ''
+    return [{ address: stays ? address : status.masterAddress, brokerName, group: status.raft }]
+  })
+  const [first] = members
+  const names = [...new Set(members.map(({ brokerName }) => brokerName))]
+  if (names.length > 1)
+    throw new ClientError(
+      'invalidParameter',
+      `There are several Raft groups. Choose one with --broker: ${names.join(', ')}`,
+    )
+  if (first) return first
+  throw new ClientError(
+    'notFound',
+    `No member of a Raft group responds${broker === undefined ? '' : ` as ${broker}`}. ternmq broker replication shows the brokers. A slave needs no removal: just stop it.`,
+  )
+}
