@@ -5,7 +5,7 @@ import { ForwardClock } from '../base/host/simulated/forward-clock.ts'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { WatchedNet } from '../base/host/simulated/watched-net.ts'
 import type { Clock, Host, Logger } from '../base/host.ts'
-import { freePorts, somePort } from '../server/system/free-ports.ts'
+import { somePort } from '../server/system/free-ports.ts'
 
 /** Maximum number of event loop turns to wait for activity to end. */
 const TURNS_MAX = 2000
@@ -46,10 +46,6 @@ export class Machine {
   /** A port that may be in use. */
   somePort(): number {
     return somePort(this.host)
-  }
-
-  freePorts(count: number): Promise<number[]> {
-    return freePorts(this.host, '127.0.0.1', count)
   }
 
   /** @throws Error if the clock is real */

@@ -17,7 +17,6 @@ interface Member {
   readonly name: string
   readonly host: Host
   port: number
-  raftPort: number
   system: System | undefined
 }
 
@@ -41,7 +40,8 @@ export class TestGroup {
     this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
       name: `n${index}`,
       host: index === 0 ? machine.host : machine.hostWithNewDisk(),
-      ...{ port: 0, raftPort: 0, system: undefined },
+      port: 0,
+      system: undefined,
     }))
   }
 
@@ -72,7 +72,7 @@ export class TestGroup {
   async start(): Promise<void> {
     for (let attempt = 1; !this.#hasRun; attempt++) {
       try {
-        await this.#choosePorts()
+        this.#choosePorts()
         await this.#startAll()
         this.#hasRun = true
       } catch (error) {
@@ -136,13 +136,10 @@ export class TestGroup {
     return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.settings.isSlave === false)
   }
 
-  async #choosePorts(): Promise<void> {
-    // members must know each other's ports before they start
-    const raftPorts = this.#isRaft ? await this.#machine.freePorts(this.#members.length) : []
-    for (const [index, member] of this.#members.entries()) {
-      member.port = this.#machine.somePort()
-      member.raftPort = raftPorts[index] ?? 0
-    }
+  /** Members get different ports, ten apart: each needs a VIP port below, and one for the others above. */
+  #choosePorts(): void {
+    const first = this.#machine.somePort()
+    for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
   }
 
   async #startAll(): Promise<void> {
@@ -155,7 +152,7 @@ export class TestGroup {
     return {
       listenPort: String(port),
       enableDLegerCommitLog: 'true',
-      dLegerPeers: this.#members.map((each) => `${each.name}-127.0.0.1:${each.raftPort}`).join(';'),
+      dLegerPeers: this.#members.map((each) => `${each.name}-127.0.0.1:${each.port + 1}`).join(';'),
       dLegerSelfId: name,
       raftLingerMs: '0',
     }

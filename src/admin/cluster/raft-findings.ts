@@ -1,5 +1,6 @@
 import type { MemberStatus } from '../../protocol/body/replication-status.ts'
 import { counted } from '../output/rows.ts'
+import { partsOfProblem } from './problem-text.ts'
 import type { RaftGroup } from './raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from './raft-leader.ts'
 
@@ -43,7 +44,8 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
   const { address, isInSync, lagBytes, lagMs, name, problem, raftAddress, role } = member
   const what = `member ${name} of ${group.brokerName}`
   const at = address || raftAddress
-  const reason = problem === '' ? '' : `: ${problem}`
+  const { advice, reason: cause } = partsOfProblem(problem)
+  const reason = cause === '' ? '' : `: ${cause}`
   const remove = `ternmq broker remove-member ${name} --broker ${group.brokerName}`
   if (role === 'DOWN') {
     const ifLost = hasLeader(group) ? `. If it will not return, run: ${remove}` : ''
@@ -54,12 +56,14 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
     return {
       what,
       finding: `${at} runs, but is not part of the group${reason}`,
-      todo: 'wait if it was started lately. If it was removed, stop it. Otherwise check its log and its dLegerPeers',
+      todo:
+        advice ??
+        'wait if it was started lately. If it was removed, stop it. Otherwise check its log and its dLegerPeers',
     }
+  if (problem !== '')
+    return { what, finding: `${at} has a problem${reason}`, todo: advice ?? 'check its log' }
   // without a leader, nobody knows what a member lacks
   if (!hasLeader(group)) return { what, finding: `${at} runs` }
-  if (problem !== '')
-    return { what, finding: `${at} does not copy the leader${reason}`, todo: 'check its log' }
   if (isInSync && role !== 'LEARNER') return { what, finding: `${at} is in sync` }
   return {
     what,

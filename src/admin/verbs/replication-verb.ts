@@ -59,9 +59,9 @@ export const replicationVerbs: readonly Verb[] = [replication]
 
 /** The problems of these rows that say what to do. That is too long for a column. */
 function adviceOf(rows: readonly Row[]): string[] {
-  return rows.flatMap(({ address, problem }) => {
+  return rows.flatMap(({ address, member, problem }) => {
     const text = String(problem ?? '')
-    return partsOfProblem(text).advice === undefined ? [] : [`At ${address}, ${text}`]
+    return partsOfProblem(text).advice === undefined ? [] : [`At ${member ?? address}, ${text}`]
   })
 }
 

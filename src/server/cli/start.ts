@@ -178,10 +178,9 @@ async function startBrokers(
   layout: Layout,
 ): Promise<BrokerPlan[]> {
   const { brokerPlans } = await import('../system/broker-plans.ts')
-  const { freePorts } = await import('../system/free-ports.ts')
+  const { memberPorts } = await import('../system/member-ports.ts')
   const { Supervisor } = await import('../system/supervisor.ts')
-  const portCount = values.listenPort === 0 ? (layout.shards ?? 1) * (layout.replicas ?? 0) : 0
-  const plans = brokerPlans(values, layout, await freePorts(host, values.bindAddress, portCount))
+  const plans = brokerPlans(values, layout, await memberPorts(host, values, layout))
   const namesrvAddr = system.namesrvAddrs().join(';')
   running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr })
   await running.supervisor.start()

@@ -35,7 +35,10 @@ describe('shardSettings', () => {
 
 describe('brokerPlans', () => {
   it('gives each member its own ports and folders, and each shard its own group', () => {
-    const plans = brokerPlans(configOf({ storePathCommitLog: '/a,/b' }), { shards: 2, replicas: 3 })
+    const plans = brokerPlans(configOf({ storePathCommitLog: '/a,/b' }), { shards: 2, replicas: 3 }, [
+      [10_912, 10_922, 10_932],
+      [10_942, 10_952, 10_962],
+    ])
     const ports = plans.flatMap(({ member, settings: { dLegerPeers = '', httpPort, listenPort } }) => [
       ...[Number(listenPort), Number(listenPort) - 2, Number(httpPort)],
       Number(new RegExp(`${member}-[\\d.]+:(\\d+)`).exec(dLegerPeers)?.[1]),
@@ -51,9 +54,9 @@ describe('brokerPlans', () => {
     })
   })
 
-  it('uses free ports between members if listenPort is 0', () => {
+  it('has no shard in names and folders without --shards', () => {
     const config = configOf({ listenPort: '0', bindAddress: '::1' })
-    const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [20_001, 20_007])
+    const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [[20_001, 20_007]])
     const { brokerName, dLegerPeers, listenPort, storePathRootDir } = first?.settings ?? {}
     assert.deepEqual(
       [brokerName, listenPort, dLegerPeers, storePathRootDir],

@@ -60,16 +60,29 @@ export function replicaCount(text: string): number {
 
 /**
  * The brokers to start, by shard and then by member.
- * @param freePorts one for each member if `listenPort` is 0, as the others must know its port
+ * @param memberPorts for each group of `--replicas`, the ports of its members for each other
  */
-export function brokerPlans(config: Config, layout: Layout, freePorts: readonly number[] = []): BrokerPlan[] {
-  const { replicas, shards } = layout
-  const numbers = shards === undefined ? [undefined] : Array.from({ length: shards }, (_, shard) => shard)
-  return numbers.flatMap((shard): BrokerPlan[] =>
+export function brokerPlans(
+  config: Config,
+  { replicas, shards }: Layout,
+  memberPorts: readonly (readonly number[])[] = [],
+): BrokerPlan[] {
+  return Array.from({ length: shards ?? 1 }).flatMap((_, shard): BrokerPlan[] =>
     replicas === undefined
-      ? [{ shard, member: undefined, settings: shardSettings(config, shard ?? 0) }]
-      : memberPlans(config, { shard, replicas, freePorts }),
+      ? [{ shard, member: undefined, settings: shardSettings(config, shard) }]
+      : memberPlans(config, shards === undefined ? undefined : shard, memberPorts[shard] ?? []),
   )
+}
+
+/** The port for other members of broker `index`: the next after that for clients. Undefined if that is 0. */
+export function defaultMemberPort({ listenPort }: Config, index: number): number | undefined {
+  return listenPort === 0 ? undefined : listenPort + PORT_DISTANCE * index + 1
+}
+
+/** The settings with the folders of each shard; without shards, the settings themselves. */
+export function groupConfigs(config: Config, shards: number | undefined): Config[] {
+  if (shards === undefined) return [config]
+  return Array.from({ length: shards }, (_, shard) => withStoreOf(config, 'shard', shard))
 }
 
 /** Host at which the members of `--replicas` reach each other. */
@@ -109,20 +122,11 @@ export function shardSettings(config: Config, index: number): OwnSettings {
   }
 }
 
-function memberPlans(
-  config: Config,
-  group: {
-    readonly shard: number | undefined
-    readonly replicas: number
-    readonly freePorts: readonly number[]
-  },
-): BrokerPlan[] {
-  const { freePorts, replicas, shard } = group
+function memberPlans(config: Config, shard: number | undefined, ports: readonly number[]): BrokerPlan[] {
   const brokerName = shard === undefined ? config.brokerName : `${config.brokerName}-${shard}`
   const ofGroup = shard === undefined ? config : withStoreOf(config, 'shard', shard)
-  const members = Array.from({ length: replicas }, (_, number) => {
-    const index = (shard ?? 0) * replicas + number
-    const port = freePorts[index] ?? config.listenPort + PORT_DISTANCE * index + 1
+  const members = ports.map((port, number) => {
+    const index = (shard ?? 0) * ports.length + number
     return { index, number, name: `n${number}`, address: endpointText({ host: memberHost(config), port }) }
   })
   return members.map(({ index, name, number }) => ({

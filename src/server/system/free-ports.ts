@@ -13,26 +13,26 @@ export function somePort({ random }: Pick<Host, 'random'>): number {
 }
 
 /**
- * Finds different free ports for servers that must know each other's ports before they start.
- * @throws MqError portTaken when there are too few; the error of the network
+ * Finds a free port for a server whose port others must know before it starts.
+ * @param planned ports for other servers that do not listen yet
+ * @throws MqError portTaken when there is none; the error of the network
  */
-export async function freePorts(
+export async function freePort(
   host: Pick<Host, 'net' | 'random'>,
   address: string,
-  count: number,
-): Promise<number[]> {
-  const ports = new Set<number>()
-  for (let taken = 0; ports.size < count; ) {
+  planned: ReadonlySet<number>,
+): Promise<number> {
+  for (let taken = 0; ; ) {
     const port = somePort(host)
+    if (planned.has(port)) continue
     try {
       const probe = await host.net.listen({ host: address, port }, (connection) => connection.destroy())
       await probe.close()
-      ports.add(port)
+      return port
     } catch (error) {
       if (!isPortTaken(error) || ++taken === TAKEN_MAX) throw error
     }
   }
-  return [...ports]
 }
 
 function isPortTaken(error: unknown): boolean {

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { isMemberStore, replicaFolder, replicasIn } from '../config/replica-folder.ts'
 import type { Config } from '../config/settings.ts'
-import { replicaCount, withStoreOf } from './broker-plans.ts'
+import { groupConfigs, replicaCount } from './broker-plans.ts'
 import { holdsMessages, storedReplicas } from './store-contents.ts'
 
 /**
@@ -17,10 +17,7 @@ export function replicasToStart(
 ): number | undefined {
   const count = options.replicas === undefined ? undefined : replicaCount(options.replicas)
   if (count !== undefined) refuseOtherGroup(config)
-  const groups = Array.from({ length: options.shards ?? 0 }, (_, shard) =>
-    withStoreOf(config, 'shard', shard),
-  )
-  for (const group of options.shards === undefined ? [config] : groups) {
+  for (const group of groupConfigs(config, options.shards)) {
     refuseFewer(disk, group, count)
     if (count !== undefined) refuseSingleStore(disk, group)
   }
