@@ -5,6 +5,11 @@
  */
 export interface Host {
   readonly clock: Clock
+  /**
+   * Clock for the ticks of a Raft group, if `clock` is moved forward by hours: each tick causes traffic
+   * between the members. Default: `clock`.
+   */
+  readonly tickClock?: Clock
   readonly random: Random
   readonly disk: Disk
   readonly net: Net

@@ -30,6 +30,7 @@ export class Machine {
     this.#net = new WatchedNet(new RealNet(log))
     this.host = {
       clock,
+      tickClock: this.#real,
       log,
       net: this.#net,
       random: new RealRandom(),

@@ -87,14 +87,14 @@ export class TestGroup {
 
   /** Stops all members, or one of them. If a majority is left, waits for its leader. */
   async stop(name?: string): Promise<void> {
+    const leader = this.#leader
     const chosen = this.#members.filter((member) => name === undefined || member.name === name)
-    await Promise.all(
-      chosen.map((member) => {
-        const { system } = member
-        member.system = undefined
-        return system?.close()
-      }),
-    )
+    // the leader last: it would wait for a successor among members that stop too
+    for (const member of chosen.sort((one, other) => Number(one === leader) - Number(other === leader))) {
+      const { system } = member
+      member.system = undefined
+      await system?.close()
+    }
     await this.untilLeader()
   }
 

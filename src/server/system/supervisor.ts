@@ -87,10 +87,12 @@ export class Supervisor {
    */
   async untilLeaders(): Promise<string | undefined> {
     const untilMs = this.#clock.monoMs() + LEADERS_MS_MAX
-    for (;;) {
+    // a leader registers right after it has begun to lead, so it must be seen twice
+    for (let wasLed = false; ; ) {
       const problem = await this.problem()
-      if (problem === undefined) return undefined
-      if (this.#clock.monoMs() > untilMs)
+      if (problem === undefined && wasLed) return undefined
+      wasLed = problem === undefined
+      if (!wasLed && this.#clock.monoMs() > untilMs)
         return `there is no leader after ${LEADERS_MS_MAX / 1000} s (${problem}). Run ternmq doctor`
       await new Promise<void>((resolve) => this.#clock.after(LEADERS_POLL_MS, resolve))
     }
