@@ -60,6 +60,12 @@ describe('The findings about a Raft group', () => {
     }
   })
 
+  it('tell a new group from one that has lost its majority', () => {
+    const members = [member(0, { role: 'JOINING' }), member(1, down), member(2, down)]
+    const found = problems(report({ members, leader: '', term: 0, reachableCount: 0 }))
+    assert.match(found, /none of the running members has joined a group yet: start the members/)
+  })
+
   it('name frequent elections that any member has seen', () => {
     assert.equal(problems(report({ recentElectionCount: 4 })), '')
     assert.match(problems(report(), report({ name: 'n1', recentElectionCount: 5 })), /changed 5 times/)

@@ -7,8 +7,8 @@ export function hasLeader(group: RaftStatus): boolean {
 
 /** Why a group accepts no messages. */
 export function withoutLeader(group: RaftStatus): string {
-  const { reachableCount, voterCount } = group
-  if (voterCount === 0) return 'no leader, because the group has not formed yet'
+  const { reachableCount, term, voterCount } = group
+  if (term === 0) return 'no leader, because none of the running members has joined a group yet'
   if (!lacksMajority(group)) return 'no leader, although a majority runs'
   return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(group)} are needed`
 }
@@ -23,7 +23,7 @@ export function adviceForLeader(group: RaftStatus): string {
 }
 
 function lacksMajority(group: RaftStatus): boolean {
-  return group.voterCount === 0 || group.reachableCount < majorityOf(group)
+  return group.reachableCount < majorityOf(group)
 }
 
 function majorityOf({ voterCount }: RaftStatus): number {

@@ -61,7 +61,8 @@ export const replicationVerbs: readonly Verb[] = [replication]
 function adviceOf(rows: readonly Row[]): string[] {
   return rows.flatMap(({ address, member, problem }) => {
     const text = String(problem ?? '')
-    return partsOfProblem(text).advice === undefined ? [] : [`At ${member ?? address}, ${text}`]
+    if (partsOfProblem(text).advice === undefined) return []
+    return [member === undefined ? `At ${address}, ${text}` : `Member ${member}: ${text}`]
   })
 }
 

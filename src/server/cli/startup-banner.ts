@@ -33,7 +33,8 @@ export function startupBanner({
   const rows: (readonly [string, string])[] = []
   if (namesrv) rows.push(['NameServer', endpointText(namesrv)])
   if (broker) {
-    rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${flushDiskType})`])
+    const safety = config.enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
+    rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`])
     if (config.enableDLegerCommitLog) rows.push(['Raft group', groupText(config)])
     rows.push(['store', storePathRootDir])
   }
