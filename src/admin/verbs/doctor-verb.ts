@@ -8,6 +8,7 @@ import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { refusedBrokers, statusAt, statusOfRefused } from '../cluster/refused-brokers.ts'
+import { reportOf } from '../cluster/replication-report.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { localText } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -68,7 +69,7 @@ const doctor = verb('', 'doctor', {
           const { address: holder, brokerId, brokerName } = broker
           await reportSameName(cluster, brokerName, { holder, out, brokerId }, report)
         }
-        const isMember = (await statusAt(cluster, broker.address))?.raft !== undefined
+        const isMember = (await reportOf(cluster, clock, broker)).status?.raft !== undefined
         checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
       } catch (error) {
         const todo =
