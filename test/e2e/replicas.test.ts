@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, renameSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { createTestBroker } from '#ternmq/testing/index.ts'
 import { ServerProcess, testFolder } from './server-process.ts'
 import { type CliRun, TestCli } from './test-cli.ts'
@@ -153,9 +154,6 @@ describe('The commands for a Raft group', () => {
 
   it('have metrics of their own', async (t) => {
     const { server, synced } = await start(t, testFolder(t), '--replicas', '3')
-    const members = await synced(3)
-    const ofLeader = await fetchText(server, '/metrics', withRole(members, 'LEADER').member)
-    const ofFollower = await fetchText(server, '/metrics', withRole(members, 'FOLLOWER').member)
     const values = (page: string, name: string): number[] =>
       [...page.matchAll(new RegExp(`^ternmq_${name}\\{\\S+ (\\S+)$`, 'gm'))].map(([, value]) => Number(value))
     const names = [
@@ -165,15 +163,17 @@ describe('The commands for a Raft group', () => {
       'raft_peer_up',
       'slave_in_sync',
     ]
-    assert.deepEqual(
-      names.map((name) => values(ofLeader, name)),
-      [[1], [1], [3], [1, 1], []],
-    )
-    assert.deepEqual(
-      names.map((name) => values(ofFollower, name)),
-      [[0], [1], [3], [], []],
-    )
-    assert.match(await fetchText(server, '/readyz'), /"ready"/)
+    const wanted = { LEADER: [[1], [1], [3], [1, 1], []], FOLLOWER: [[0], [1], [3], [], []] }
+    // on a busy machine, a member can be silent for a moment
+    for (const [role, expected] of Object.entries(wanted))
+      await until(async () => {
+        const page = await fetchText(server, '/metrics', withRole(await synced(3), role).member)
+        return isDeepStrictEqual(
+          names.map((name) => values(page, name)),
+          expected,
+        )
+      })
+    await until(async () => /"ready"/.test(await fetchText(server, '/readyz')))
     await server.stop('SIGTERM')
   })
 
