@@ -1,4 +1,5 @@
 import { type ErrorKind, MqError, messageOf } from '../base/errors.ts'
+import { LEADER_LOST } from '../protocol/frame/leader-lost.ts'
 import { ResponseCode, responseCodeName } from '../protocol/frame/response-code.ts'
 
 /** Error codes for programs to compare. They are listed in docs/errors.md. */
@@ -64,7 +65,8 @@ export function refusalOf(
 ): ClientError {
   const { code, extFields, remark = '' } = response
   const name = responseCodeName(code) ?? 'unknown'
-  return new ClientError(codesOfResponses.get(code) ?? 'refused', `${from}: ${remark} (${name}, ${code})`, {
+  const kind = remark === LEADER_LOST ? 'connectionLost' : (codesOfResponses.get(code) ?? 'refused')
+  return new ClientError(kind, `${from}: ${remark} (${name}, ${code})`, {
     responseCode: code,
     ...(extFields && { fields: extFields }),
   })

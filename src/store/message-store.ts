@@ -27,6 +27,7 @@ import type { QueueEntry } from './consume-queue/queue-entry.ts'
 import { adoptQueueFileSize } from './consume-queue/queue-file-size.ts'
 import { TagsCode } from './consume-queue/tags-code.ts'
 import { TopicDeletions } from './consume-queue/topic-deletions.ts'
+import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
 import { BlockCache } from './files/block-cache.ts'
@@ -267,6 +268,11 @@ export class MessageStore {
     return this.queues.topic(topic)
   }
 
+  /** Whether `open` has succeeded. */
+  get isOpen(): boolean {
+    return this.#durability !== undefined
+  }
+
   /** Why messages are rejected now; undefined while they are accepted. */
   get refusal(): string | undefined {
     return this.#pipeline.refusal ?? this.#pipeline.groupRefusal
@@ -340,6 +346,15 @@ export class MessageStore {
       redispatch: this.#redispatch,
       intake: this.#intake,
       mark: this.#checkpointer.mark,
+    })
+  }
+
+  /** The queues that have no message in the log. */
+  get expiredQueues(): ExpiredQueues {
+    return new ExpiredQueues({
+      queues: this.queues,
+      clock: this.clock,
+      save: () => this.#checkpointer.saveQueues(),
     })
   }
 

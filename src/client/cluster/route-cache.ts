@@ -169,6 +169,11 @@ export class RouteCache {
     return this.#addressesOf(brokerName)?.get(0)
   }
 
+  /** Whether other brokers of this name could take the place of its master. */
+  hasSlaves(brokerName: string): boolean {
+    return [...(this.#addressesOf(brokerName)?.keys() ?? [])].some((id) => id !== 0)
+  }
+
   /**
    * Returns the address of the broker with this id. If there is none, returns that of the next slave
    * for a slave, or else of the master, or else of any slave.

@@ -157,8 +157,9 @@ abstract class Operation<Value> implements GateEntry {
    * Attempts again with a new route, as a slave may become the master.
    * @param error reason to fail if the time limit passes before
    * @param former master that did not take the message. If it is still the master, the send fails.
+   * @param isFirst whether the route may have been read before the NameServer noticed that it is gone
    */
-  protected awaitMaster(error: ClientError, former?: SendTarget): void {
+  protected awaitMaster(error: ClientError, former?: SendTarget, isFirst = true): void {
     const { clock, routes } = this.port
     const { topic } = this.message
     let isOver = false
@@ -169,8 +170,9 @@ abstract class Operation<Value> implements GateEntry {
     void routes.reload(topic).then(() => {
       if (isOver) return
       timer.cancel()
-      if (former && routes.masterOf(former.queue.brokerName) === former.address) this.fail(error)
-      else this.attempt(undefined)
+      if (!former || routes.masterOf(former.queue.brokerName) !== former.address) this.attempt(undefined)
+      else if (isFirst && routes.hasSlaves(former.queue.brokerName)) this.awaitMaster(error, former, false)
+      else this.fail(error)
     })
   }
 

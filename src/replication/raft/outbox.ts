@@ -59,6 +59,14 @@ export class Outbox {
     peer.send(FrameKind.LOG, [encodeOffsets(asked, from), bytes.subarray(0, count)])
   }
 
+  /**
+   * Responds to a member that has copied the log into an empty store.
+   * @throws the disk's error
+   */
+  async respondWithExpired(peer: Peer): Promise<void> {
+    peer.send(FrameKind.EXPIRED, [await this.#parts.store.expiredQueues.encode()])
+  }
+
   #frameOf(message: EngineMessage): Buffer[] | undefined {
     const { follower, log } = this.#parts
     const { entryCount, kind, position } = message

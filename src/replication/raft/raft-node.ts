@@ -211,7 +211,10 @@ export class RaftNode {
       this.#run(() => this.#receive(peer, envelope))
     } else if (kind === FrameKind.FETCH && this.leadership)
       this.#outbox.respondToFetch(peer, content).catch(this.#fetchFailed)
+    else if (kind === FrameKind.LIST_EXPIRED && this.leadership)
+      this.#outbox.respondWithExpired(peer).catch(this.#fetchFailed)
     else if (kind === FrameKind.LOG) this.#run(() => this.#copy?.take(content))
+    else if (kind === FrameKind.EXPIRED) this.#copy?.takeExpired(Buffer.from(content))
   }
 
   /** See `Proposals.whenCommitted`. It never calls back if this member loses the leadership before. */
@@ -312,7 +315,10 @@ export class RaftNode {
     this.#machine.takeTables(snapshot)
     const complete = (done: Offer): void => this.#run(() => this.#copied(done))
     const tooFarBehind = (): void => this.end({ kind: 'tooFarBehind' })
-    this.#copy ??= new SnapshotCopy({ store, complete, tooFarBehind, failed: this.failed }, offer)
+    this.#copy ??= new SnapshotCopy(
+      { store, isFirst: log.snapshot.index === 0, complete, tooFarBehind, failed: this.failed },
+      offer,
+    )
     this.#copy.offer = offer
     host.log.info(
       { leader: peer.name, bytes: Math.max(snapshot.logEnd - store.log.end, 0) },

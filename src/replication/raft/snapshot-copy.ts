@@ -10,6 +10,9 @@ import { ticksOf } from './timing.ts'
 /** A request without a response is repeated after this time. */
 const ASK_AGAIN_TICKS = ticksOf(1000)
 
+/** The same for the list of expired queues, for which the leader must open all. */
+const LIST_AGAIN_TICKS = ticksOf(10_000)
+
 /** No more is requested while this much is not synced. */
 const UNDURABLE_BYTES_MAX = 48 * 1024 * 1024
 
@@ -24,6 +27,8 @@ export interface Offer {
 
 interface Parts {
   readonly store: MessageStore
+  /** Whether the store was empty before. */
+  readonly isFirst: boolean
   /** Called when the commit log is durable up to the end of the snapshot. */
   readonly complete: (offer: Offer) => void
   /** Called when the leader no longer has the messages that follow those here. */
@@ -43,6 +48,7 @@ export class SnapshotCopy {
   /** Ticks until the next request. */
   #pauseTicks = 0
   #isSyncing = false
+  #hasExpired = false
 
   constructor(parts: Parts, offer: Offer) {
     this.#parts = parts
@@ -98,10 +104,29 @@ export class SnapshotCopy {
     this.continue()
   }
 
+  /** Takes the list of the leader's expired queues. */
+  takeExpired(content: Buffer): void {
+    const { failed, store } = this.#parts
+    if (this.#isSyncing || this.#hasExpired) return
+    this.#isSyncing = true
+    const saved = (): void => {
+      this.#isSyncing = false
+      this.#hasExpired = true
+      this.#pauseTicks = 0
+    }
+    store.expiredQueues.take(content).then(saved, failed)
+  }
+
   #complete(): void {
     const { complete, failed, store } = this.#parts
     const { offer } = this
     if (this.#isSyncing) return
+    const hasLostStart = store.log.files.isEmpty ? store.log.end > 0 : store.log.minOffset > 0
+    if (this.#parts.isFirst && hasLostStart && !this.#hasExpired) {
+      offer.peer.send(FrameKind.LIST_EXPIRED, [])
+      this.#pauseTicks = LIST_AGAIN_TICKS
+      return
+    }
     this.#isSyncing = true
     const synced = (): void => {
       this.#isSyncing = false

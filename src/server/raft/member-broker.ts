@@ -69,7 +69,14 @@ export class MemberBroker {
     const found = folder.read()
     const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
     const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }))
-    opened.broker.openStore()
+    const { broker } = opened
+    try {
+      broker.openStore()
+    } catch (error) {
+      // the tables have failed. This process continues, so the store must not
+      if (broker.store.isOpen) await broker.store.close()
+      throw error
+    }
     try {
       opened.#begin(found)
     } catch (error) {

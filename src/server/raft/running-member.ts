@@ -196,7 +196,8 @@ export class RunningMember {
   }
 
   readonly #tick = (): void => {
-    this.#timer = this.#parts.host.clock.after(TICK_MS, this.#tick)
+    const { clock, tickClock = clock } = this.#parts.host
+    this.#timer = tickClock.after(TICK_MS, this.#tick)
     this.#mesh.tick(this.#view.addresses)
     const member = this.#member
     if (member && !member.node) this.#enter(member)

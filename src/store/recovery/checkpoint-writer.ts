@@ -194,6 +194,23 @@ export class CheckpointWriter {
   }
 
   /**
+   * Makes the entries of all queues durable now, between two checkpoints.
+   * @throws the disk's error
+   */
+  async saveQueues(): Promise<void> {
+    while (this.#isRunning) await this.#running
+    this.#checkpointTimer?.cancel()
+    this.#isRunning = true
+    const saved = this.#syncLog(this.#pipeline.confirmedEnd).then(() => this.#saveQueues())
+    const ended = (): void => {
+      this.#isRunning = false
+      this.#armCheckpoint(CHECKPOINT_INTERVAL_MS)
+    }
+    this.#running = saved.then(ended, ended)
+    await saved
+  }
+
+  /**
    * Stops after a last checkpoint, which makes everything durable and marks the stop as clean for
    * RocketMQ.
    * @throws the disk's error: the next start recovers then

@@ -41,7 +41,11 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
   const hasLog = logDirs.some((dir) => hasFiles(disk, dir))
   const dirs = hasLog ? logDirs : ledgers.map((name) => `${rootDir}/${name}/data`)
   const ledger = dirs.find((dir) => isLedger(disk, dir))
-  if (ledger !== undefined) throw foreign(`the log in ${ledger} has the DLedger format`)
+  if (ledger !== undefined)
+    throw foreign(
+      `the log in ${ledger} has the DLedger format`,
+      'Copy its messages with ternmq store convert',
+    )
   // next to files of TernMQ, the databases are outdated
   if (acceptsLostLog || isOurs) return
   for (const { dir, isElsewhere } of databases) {
@@ -51,10 +55,10 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
   }
 }
 
-function foreign(what: string): MqError {
+function foreign(what: string, todo = 'Consume these messages with RocketMQ'): MqError {
   return new MqError(
     'badSetting',
-    `${what}, which TernMQ cannot read. Nothing was changed. Consume these messages with RocketMQ, and set storePathRootDir to another folder`,
+    `${what}, which TernMQ cannot read. Nothing was changed. ${todo}, and set storePathRootDir to another folder`,
   )
 }
 

@@ -1,5 +1,6 @@
 import type { Connection } from '../../../base/host.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import { LEADER_LOST } from '../../../protocol/frame/leader-lost.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-connection.ts'
@@ -77,12 +78,10 @@ export class Relay {
     this.#isClosed = true
     this.#upstream?.destroy()
     for (const [opaque, isPoll] of [...this.#open]) {
-      // clients repeat a send after this code, as they do when DLedger has no majority
-      const remark = `the connection to the leader was lost${isPoll ? '' : ', so the result of this request is unknown'}`
-      this.#client.respond(opaque, {
-        code: isPoll ? ResponseCode.SYSTEM_BUSY : ResponseCode.SYSTEM_ERROR,
-        remark,
-      })
+      const response = isPoll
+        ? { code: ResponseCode.SYSTEM_BUSY, remark: 'the leader has changed. Try again' }
+        : { code: ResponseCode.SYSTEM_ERROR, remark: LEADER_LOST }
+      this.#client.respond(opaque, response)
       this.#ended(opaque)
     }
   }

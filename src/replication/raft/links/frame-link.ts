@@ -28,6 +28,10 @@ export const FrameKind = {
   READ_FILE: 10,
   /** `number:int64 isFound:int64 bytes`: the response. */
   FILE: 11,
+  /** Has no content. Asks for the ends of expired queues. */
+  LIST_EXPIRED: 12,
+  /** The response, from `ExpiredQueues`. */
+  EXPIRED: 13,
 } as const
 
 const HEAD_BYTES = 5
