@@ -1,0 +1,55 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { readConfig } from './config.ts'
+import { preferredLeadersOf, raftIdentityOf, raftPeersOf } from './raft-config.ts'
+import type { Config } from './settings.ts'
+
+const quiet = { debug() {}, info() {}, warn() {}, error() {} }
+
+function configOf(changed: Readonly<Record<string, string>> = {}): Config {
+  const file = {
+    ...{ enableDLegerCommitLog: 'true', brokerName: 'broker-a', dLegerSelfId: 'n1' },
+    ...{ dLegerPeers: 'n0-127.0.0.1:40911;n1-127.0.0.1:40912', ...changed },
+  }
+  const paths = { file: 'broker.conf', 'run time': 'dynamic.json' }
+  return readConfig({ flags: {}, environment: {}, runTime: {}, file, paths }, quiet).config
+}
+
+describe('the settings of a Raft group', () => {
+  it('have hosts with hyphens, IPv6 addresses and several preferred leaders', () => {
+    const config = configOf({ dLegerPeers: 'n0-mq-0.mq-set:1;n1-[::1]:2', preferredLeaderId: 'n1;n0' })
+    assert.deepEqual(
+      [...raftPeersOf(config)],
+      [
+        ['n0', 'mq-0.mq-set:1'],
+        ['n1', '[::1]:2'],
+      ],
+    )
+    assert.deepEqual(preferredLeadersOf(config), ['n1', 'n0'])
+    assert.deepEqual(preferredLeadersOf(configOf()), [])
+  })
+
+  it('give a member the broker id that DLedger gives it, whatever is set', () => {
+    const identity = raftIdentityOf(configOf({ brokerId: '0', brokerRole: 'SYNC_MASTER' }))
+    assert.deepEqual(identity, { brokerRole: 'SLAVE', brokerId: 2, dLegerGroup: 'broker-a' })
+    assert.equal(raftIdentityOf(configOf({ dLegerGroup: 'RaftNode00' })).dLegerGroup, 'RaftNode00')
+  })
+
+  const refused: [Record<string, string>, RegExp][] = [
+    [{ dLegerPeers: '' }, /needs dLegerPeers and dLegerSelfId/],
+    [{ dLegerSelfId: '' }, /needs dLegerPeers and dLegerSelfId/],
+    [{ dLegerSelfId: 'n5' }, /dLegerSelfId is n5, but dLegerPeers has only n0, n1/],
+    [{ preferredLeaderId: 'n0;n5' }, /preferredLeaderId is n5/],
+    [{ dLegerPeers: 'n1-localhost' }, /dLegerPeers/],
+    [{ dLegerPeers: 'n1-localhost:0' }, /from 1 to 65535/],
+    [{ dLegerPeers: 'n1-localhost:65536' }, /from 1 to 65535/],
+    [{ dLegerPeers: 'n1-localhost:1;m1-localhost:2' }, /the same number/],
+    [{ dLegerPeers: 'n1-localhost:1;n2-localhost:1' }, /both at localhost:1/],
+    [{ dLegerPeers: 'n1-127.0.0.1:1;n2-192.0.2.1:1' }, /Set bindAddress too/],
+    [{ authenticationEnabled: 'true' }, /needs haSecret/],
+  ]
+  for (const [changed, message] of refused)
+    it(`are refused with ${JSON.stringify(changed)}`, () => {
+      assert.throws(() => raftIdentityOf(configOf(changed)), { kind: 'badSetting', message })
+    })
+})

@@ -1,0 +1,103 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
+import type { LogFollower } from './log-follower.ts'
+
+const topic = 'orders'
+const bodies = Array.from({ length: 25 }, (_, index) => String(index).padEnd(300))
+
+/** A log of three files, and its end after each message. */
+async function leaderLog(): Promise<{ bytes: Buffer; endOf: (count: number) => number }> {
+  const leader = new TestStore()
+  const { log } = leader.store
+  leader.store.open()
+  const ends = [0]
+  for (const body of bodies) {
+    await leader.send({ topic, body })
+    ends.push(log.end)
+  }
+  const bytes = Buffer.concat(leader.store.followLog().read(0, log.end))
+  return { bytes, endOf: (count) => ends[count] ?? assert.fail() }
+}
+
+/** Opens the store of a member. */
+function memberOf(host = testHost(), committedEnd = 0): { test: TestStore; follower: LogFollower } {
+  const test = new TestStore(host, testSettings({ committedEnd }))
+  test.store.copyRule = { waits: true, isRevocable: true, stored() {} }
+  test.store.refuseOwn()
+  test.store.open()
+  return { test, follower: test.store.followLog() }
+}
+
+describe('the log of a member of a Raft group', () => {
+  it('shows messages only when they are confirmed, also across files', async () => {
+    const { bytes, endOf } = await leaderLog()
+    const { follower, test } = memberOf()
+    follower.append(bytes)
+    test.store.log.writeSync()
+    for (let count = 0; count <= bodies.length; count++) {
+      follower.confirm(endOf(count))
+      assert.deepEqual(await test.bodies(topic), bodies.slice(0, count))
+    }
+  })
+
+  it('keeps its unconfirmed end at a start, as far as it is adopted, and does not show it', async () => {
+    const { bytes, endOf } = await leaderLog()
+    for (const committed of [0, 3, 9, 10, 11]) {
+      const before = memberOf()
+      before.follower.append(bytes)
+      before.test.store.log.writeSync()
+      before.follower.confirm(endOf(committed))
+      before.follower.abandon()
+      await before.test.store.close()
+      const { follower, test } = memberOf(before.test.host, endOf(committed))
+      follower.adopt(endOf(15))
+      assert.deepEqual(await test.bodies(topic), bodies.slice(0, committed))
+      assert.ok(Buffer.concat(follower.read(0, endOf(15))).equals(bytes.subarray(0, endOf(15))))
+      follower.confirm(endOf(15))
+      await test.store.close()
+      // without a limit, a start reads all that the files still have
+      const plain = new TestStore(test.host)
+      plain.store.open()
+      assert.deepEqual(await plain.bodies(topic), bodies.slice(0, 15))
+    }
+  })
+
+  it('gives the queue offsets of removed messages to its own, which wait for the group', async () => {
+    const { bytes, endOf } = await leaderLog()
+    const { follower, test } = memberOf()
+    const { store } = test
+    follower.append(bytes)
+    store.log.writeSync()
+    follower.confirm(endOf(2))
+    store.log.cutAt(endOf(2))
+    follower.lead()
+    const offsets: number[] = []
+    test.append({ topic, body: 'own' }, ({ queueOffset }) => offsets.push(queueOffset))
+    await test.host.clock.advance(60_000)
+    assert.deepEqual([offsets, await test.bodies(topic)], [[], bodies.slice(0, 2)])
+    store.confirm(store.log.end)
+    assert.deepEqual([offsets, await test.bodies(topic)], [[2], [...bodies.slice(0, 2), 'own']])
+  })
+
+  it('tells no producer a result when it is abandoned', async () => {
+    const { follower, test } = memberOf()
+    follower.lead()
+    const results: unknown[] = []
+    test.append({ topic }, (result) => results.push(result))
+    await test.host.clock.settle()
+    follower.abandon()
+    await test.store.close()
+    assert.deepEqual(results, [])
+    assert.deepEqual(await memberOf(test.host).test.bodies(topic), [])
+  })
+
+  it('refuses to confirm a part of a record', async () => {
+    const { bytes, endOf } = await leaderLog()
+    const { follower, test } = memberOf()
+    follower.append(bytes)
+    test.store.log.writeSync()
+    assert.throws(() => follower.confirm(endOf(1) - 1), { kind: 'storeUnreadable' })
+    assert.equal(test.store.confirmedEnd, 0)
+  })
+})
