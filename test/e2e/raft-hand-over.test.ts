@@ -1,0 +1,76 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RaftGroup } from './raft-group.ts'
+import { RaftLoad } from './raft-load.ts'
+import { RaftTool } from './raft-tool.ts'
+import { until } from './test-system.ts'
+
+describe('the leader of a Raft group', () => {
+  it('hands over under load without a failed send, whichever member the client uses', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const tool = new RaftTool(t)
+    const load = new RaftLoad(t, group, (body) => tool.send(group.member(Number(body) % 3), body))
+    for (const index of [1, 2, 0]) {
+      await load.progress()
+      await group.transfer(group.member(index))
+    }
+    await load.check()
+  })
+
+  it('passes requests on when it stops, so that no send fails in a rolling restart', async (t) => {
+    const group = await RaftGroup.create(t)
+    const lingering = { raftLingerMs: '60000' }
+    for (const member of group.members) await member.start(lingering)
+    await group.settled()
+    await (await group.topic()).close()
+    // like an official client, it uses the master of its route until it reads a new one
+    let route = { tool: new RaftTool(t), master: await group.settled(), sends: [] as Promise<number>[] }
+    const load = new RaftLoad(t, group, (body) => {
+      const sent = route.tool.send(route.master, body)
+      route.sends.push(sent)
+      return sent
+    })
+    for (let round = 0; round < 3; round++) {
+      const old = route
+      await load.progress()
+      const stopped = old.master.stop()
+      await until(() => group.leader !== undefined && group.leader !== old.master)
+      await load.progress()
+      route = { tool: new RaftTool(t), master: group.leader ?? assert.fail(), sends: [] }
+      await Promise.allSettled(old.sends)
+      await old.tool.close()
+      await stopped
+      await old.master.start(lingering)
+      await until(() => group.status?.members.every(({ isInSync }) => isInSync) === true)
+    }
+    await load.check()
+    await route.tool.close()
+  })
+
+  it('is the member of preferredLeaderId whenever that one runs', async (t) => {
+    const group = await RaftGroup.start(t, 3, { preferredLeaderId: 'n2' })
+    const preferred = group.member(2)
+    await until(() => group.leader === preferred)
+    await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n1'), /preferredLeaderId/)
+    await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n7'), /no member n7/)
+    await group.topic()
+    await new RaftTool(t).send(await group.crashLeader(), 'a')
+    await preferred.start()
+    await until(() => group.leader === preferred)
+    await group.expectTexts(['a'])
+  })
+
+  it('does not hand over to a member that is down', async (t) => {
+    const group = await RaftGroup.start(t)
+    const { follower, leader } = group
+    await follower.crash()
+    await group.settled()
+    await assert.rejects(
+      group.change(RequestCode.TERN_TRANSFER_LEADER, follower.name),
+      /cannot take over now/,
+    )
+    assert.equal(group.leader, leader)
+  })
+})

@@ -1,0 +1,141 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { RaftGroup } from './raft-group.ts'
+import { RaftLoad } from './raft-load.ts'
+import type { RaftMember } from './raft-member.ts'
+import { RaftTool } from './raft-tool.ts'
+import { until } from './test-system.ts'
+
+const REMOVE = RequestCode.TERN_REMOVE_MEMBER
+
+/** Fills a little more than this many files of the log. @returns the bodies */
+async function fill(t: TestContext, leader: RaftMember, fileCount: number): Promise<string[]> {
+  const tool = new RaftTool(t)
+  const bodies = Array.from({ length: fileCount * 4 + 1 }, (_, index) => `${index}`.padEnd(60_000))
+  for (const body of bodies) await tool.send(leader, body)
+  return bodies
+}
+
+/** Deletes the older files of the log at n0, which is the leader. */
+async function expire(t: TestContext, group: RaftGroup): Promise<void> {
+  const [tool, leader] = [new RaftTool(t), group.member(0)]
+  // a store keeps the files after its checkpoint, and writes one when it is closed
+  for (const next of [group.member(1), leader]) await group.transfer(next)
+  await tool.ask(leader, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=0'))
+  await until(async () => {
+    await tool.ask(leader, RequestCode.DELETE_EXPIRED_COMMITLOG)
+    return (leader.broker?.store.log.minOffset ?? 0) >= 512 * 1024
+  }, 30_000)
+}
+
+describe('the members of a Raft group', () => {
+  it('are added, replaced and removed without a failed send', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const tool = new RaftTool(t)
+    const load = new RaftLoad(t, group, (body) => tool.send(group.member(0), body))
+    const votes = (count: number, name: string): Promise<void> =>
+      until(
+        () =>
+          group.status?.voterCount === count &&
+          group.status.members.some((each) => each.name === name && each.role === 'FOLLOWER'),
+      )
+    await load.progress()
+    await (await group.prepare(3)).start()
+    await votes(4, 'n3')
+    await group.member(1).crash()
+    await load.progress()
+    await (await group.prepare(1)).start()
+    await votes(4, 'n1')
+    await assert.rejects(group.change(REMOVE, 'n0'), /n0 is the leader/)
+    await assert.rejects(group.change(REMOVE, 'n9'), /no member n9, only n0, n1, n2, n3/)
+    const removed = group.member(2)
+    await group.change(REMOVE, 'n2', group.member(3))
+    assert.equal(group.status?.voterCount, 3)
+    await until(() => /was removed from the group/.test(removed.system?.refusal ?? ''))
+    await removed.stop()
+    await load.check()
+    // the two new stores are a majority
+    await tool.send(await group.crashLeader(), 'last')
+  })
+
+  it('keep one whose removal would leave no majority', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.member(2).crash()
+    await group.settled()
+    await assert.rejects(group.change(REMOVE, 'n1'), /only 1 of 2 voters would run/)
+    await group.change(REMOVE, 'n2')
+    assert.equal(group.status?.voterCount, 2)
+  })
+
+  it('let the log expire although a removed one still runs', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    await group.change(REMOVE, 'n2')
+    await fill(t, group.member(0), 3)
+    await expire(t, group)
+  })
+
+  it('do not elect one that lacks a message with the vote of an empty store', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [complete, emptied, behind] = [group.member(0), group.member(1), group.member(2)]
+    await group.topic()
+    await behind.crash()
+    await new RaftTool(t).send(complete, 'a')
+    await Promise.all([complete.crash(), emptied.crash()])
+    const empty = await group.prepare(1)
+    for (const member of [empty, behind]) await member.start()
+    // it logs this after several election timeouts
+    await until(() => empty.log.some((text) => text.includes('the group has no leader that it could copy')))
+    assert.equal(group.leader, undefined)
+    assert.match(behind.system?.refusal ?? '', /no majority: 1 of 3/)
+    assert.equal(await group.startAll(), complete)
+    await group.expectTexts(['a'])
+  })
+
+  it('catch up from a snapshot, with the topics that were deleted and created meanwhile', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [tool, leader, behind] = [new RaftTool(t), group.member(0), group.member(2)]
+    await group.topic()
+    for (const body of ['old 1', 'old 2']) await tool.send(leader, body)
+    await (await group.topic('gone')).producer().send({ topic: 'gone', body: 'x' })
+    await group.settled()
+    await behind.crash()
+    await tool.send(leader, 'old 3')
+    for (const name of ['orders', 'gone']) await group.cli.json('topic', 'delete', name, '--yes')
+    await group.topic()
+    const bodies = await fill(t, leader, 4)
+    await tool.commit(leader, 'g', 5)
+    await group.startAll()
+    assert.ok(behind.log.includes('copying the messages of the leader'))
+    await group.transfer(behind)
+    assert.equal(await tool.send(behind, 'last'), bodies.length)
+    await group.expectTexts([...bodies, 'last'])
+    assert.equal(behind.broker?.offsets.find('g', 'orders')?.get(0), 5)
+    await group.topic('gone')
+    await group.expectTexts([], 'gone')
+  })
+
+  it('begin again if their next messages have expired, with the same queue offsets', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [tool, leader, behind] = [new RaftTool(t), group.member(0), group.member(2)]
+    const client = await group.topic('quiet')
+    await client.producer().send({ topic: 'quiet', body: 'expires' })
+    await group.topic()
+    await group.settled()
+    await behind.crash()
+    await client.producer().send({ topic: 'quiet', body: 'expires too' })
+    const bodies = await fill(t, leader, 4)
+    await expire(t, group)
+    await tool.ask(leader, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=72'))
+    await group.startAll()
+    assert.match(behind.log.join('\n'), /copies all messages of the group again, because .* expired/)
+    assert.deepEqual(behind.texts(), leader.texts())
+    await group.transfer(behind)
+    assert.equal(await tool.send(behind, 'last'), bodies.length)
+    // all messages of this queue have expired
+    assert.equal((await client.producer().send({ topic: 'quiet', body: 'new' })).queueOffset, 2)
+    await group.expectTexts(['new'], 'quiet')
+  })
+})

@@ -1,0 +1,130 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { describe, it } from 'node:test'
+import { testPemPath } from '#ternmq/base/host/test-pem.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { FrameKind } from '#ternmq/replication/raft/links/frame-link.ts'
+import { RaftGroup } from './raft-group.ts'
+import { copyFolder, RaftMember } from './raft-member.ts'
+import { RaftTool } from './raft-tool.ts'
+import { until } from './test-system.ts'
+
+const MUTUAL_TLS = {
+  tlsServerMode: 'enforcing',
+  tlsServerCertPath: testPemPath('server.pem'),
+  tlsServerKeyPath: testPemPath('server.key'),
+  tlsServerNeedClientAuth: 'require',
+  tlsServerTrustCertPath: testPemPath('ca.pem'),
+  tlsEnable: 'true',
+  tlsClientTrustCertPath: testPemPath('ca.pem'),
+  tlsClientCertPath: testPemPath('client.pem'),
+  tlsClientKeyPath: testPemPath('client.key'),
+}
+
+function frameOf(kind: number, content: string): Buffer {
+  const head = Buffer.from([0, 0, 0, 0, kind])
+  head.writeInt32BE(Buffer.byteLength(content))
+  return Buffer.concat([head, Buffer.from(content)])
+}
+
+/** Waits for an error in the log of a member. */
+function logged(member: RaftMember, pattern: RegExp): Promise<void> {
+  return until(() => member.errors.some((text) => pattern.test(text)), 20_000)
+}
+
+describe('a Raft group gives nothing to', () => {
+  it('a member with another haSecret, with none, or with other shared settings', async (t) => {
+    const group = await RaftGroup.start(t, 2, { haSecret: 'of the cluster' })
+    await group.topic()
+    await new RaftTool(t).send(group.member(0), 'a')
+    for (const [name, value] of [
+      ['haSecret', 'of another cluster'],
+      ['haSecret', ''],
+      ['dLegerGroup', 'other'],
+      ['brokerName', 'other'],
+      ['brokerClusterName', 'other'],
+      ['mappedFileSizeCommitLog', '1048576'],
+    ] as const) {
+      const stranger = await group.prepare(2)
+      await stranger.start({ [name]: value })
+      await logged(stranger, new RegExp(`cannot work with another member: .*${name}`))
+      assert.equal(stranger.broker?.store.log.end, 0)
+      assert.deepEqual(
+        group.status?.members.map((each) => each.name),
+        ['n0', 'n1'],
+      )
+      await stranger.stop()
+    }
+    await (await group.prepare(2)).start()
+    await group.expectTexts(['a'])
+  })
+
+  it('a second running member of one name, also with a copy of its store', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const first = group.member(2)
+    const [own, raft] = [await group.freePort(), await group.freePort()]
+    const dLegerPeers = first.settings.dLegerPeers?.replace(`:${first.raftPort}`, `:${raft}`) ?? ''
+    const second = new RaftMember({ ...first.settings, dLegerPeers, listenPort: String(own) })
+    t.after(() => second.stop())
+    copyFolder(first.disk, '/store', second.disk)
+    await second.start()
+    await logged(second, /two running members are n2/)
+    await new RaftTool(t).send(group.member(0), 'a')
+    await group.expectTexts(['a'])
+    assert.deepEqual(second.texts(), [])
+    await second.stop()
+  })
+
+  it('a member whose certificate is not trusted, with mutual TLS', async (t) => {
+    const group = await RaftGroup.start(t, 2, MUTUAL_TLS)
+    const client = await group.topic()
+    const stranger = await group.prepare(2)
+    await stranger.start({
+      tlsClientCertPath: testPemPath('stranger.pem'),
+      tlsClientKeyPath: testPemPath('stranger.key'),
+    })
+    await client.producer().send({ topic: 'orders', body: 'a' })
+    // a new member logs this when it has called the others in vain for a while
+    await until(() => stranger.log.some((text) => text.startsWith('this member waits')))
+    assert.equal(stranger.broker?.store.log.end, 0)
+    await stranger.stop()
+    await (await group.prepare(2)).start()
+    await group.settled()
+    await client.admin.ask(group.follower.address, { code: RequestCode.GET_ALL_TOPIC_CONFIG })
+    await group.expectTexts(['a'])
+  })
+
+  it('garbage on its port, and goes on working', async (t) => {
+    const group = await RaftGroup.start(t, 3, { haSecret: 'of the cluster' })
+    await group.topic()
+    const term = group.status?.term
+    const hello = frameOf(FrameKind.HELLO, '{"nonce":"00"}')
+    const inputs = [
+      Buffer.from('GET / HTTP/1.1\r\n\r\n'),
+      Buffer.alloc(64, 0xff),
+      Buffer.alloc(64),
+      Buffer.from([0, 1, 0, 0, FrameKind.HELLO]),
+      ...['', '{', 'null', '[]', '{"nonce":7}', '['.repeat(4000)].map((text) =>
+        frameOf(FrameKind.HELLO, text),
+      ),
+      ...[2, 3, 4, 5, 6, 7, 8, 9, 200].map((kind) => frameOf(kind, '{"reason":"x"}')),
+      Buffer.concat([hello, hello]),
+      Buffer.concat([hello, frameOf(FrameKind.FETCH, '\0'.repeat(16))]),
+      ...['', 'x', 'é'.repeat(32), '0'.repeat(64)].map((proof) =>
+        Buffer.concat([hello, frameOf(FrameKind.PROOF, JSON.stringify({ proof }))]),
+      ),
+    ]
+    for (const { raftPort } of group.members)
+      for (const input of inputs) {
+        const socket = connect(raftPort, '127.0.0.1').on('error', () => undefined)
+        socket.resume().write(input)
+        await once(socket, 'close').catch(() => undefined)
+        assert.ok(socket.bytesRead < 400, 'at most a challenge and a refusal')
+      }
+    await new RaftTool(t).send(group.follower, 'a')
+    await group.expectTexts(['a'])
+    assert.equal(group.status?.term, term)
+  })
+})
