@@ -8,12 +8,13 @@ import { runServerBench } from './peer/server-bench.ts'
 import { serverOptions } from './peer/server-choice.ts'
 import type { ServerPlan } from './peer/server-plan.ts'
 import { runProgram } from './peer/server-processes.ts'
-import { buildGenerator, generate } from './raw/generator.ts'
+import { buildGenerator } from './raw/generator.ts'
 import {
   isReplicationResult,
   type ReplicationResult,
   replicationReport,
 } from './replication/replication-result.ts'
+import { synchronousSends } from './replication/synchronous-sends.ts'
 
 const help = `npm run bench -- replication [options]
   --runs 3                runs, each with new servers
@@ -39,7 +40,6 @@ const { values: options } = parseArgs({
   },
 })
 
-const PRODUCERS = 64
 const JVM_WARM_S = 20
 const seconds = Number(options.secs ?? (options.quick ? 2 : 8))
 
@@ -65,28 +65,13 @@ async function measureOnce(run: number, plan: ServerPlan): Promise<ReplicationRe
   // its first confirmed send shows that the slave copies
   const server = await MeasuredServer.start(plan)
   const brokers = plan.commands.filter(({ name }) => name !== 'namesrv')
-  const figures = await generate({
-    kind: 'json',
+  const figures = await synchronousSends({
     port: await server.brokerPort(),
-    topic: 'bench_replication',
-    queues: 4,
-    connections: PRODUCERS,
-    window: 1,
+    pids: brokers.flatMap(({ name }) => plan.processes.pids(name)),
     body: Number(options.body),
     warm: Number(options.warm ?? (server.label === 'rocketmq' ? JVM_WARM_S : 3)),
     seconds,
-    pids: brokers.flatMap(({ name }) => plan.processes.pids(name)).join(','),
   })
   await server.stop()
-  return {
-    record: 'replication',
-    label: server.label,
-    about: plan.about,
-    run,
-    cpuUsPerMessage: figures.serverCpuUsPerMessage,
-    messagesPerS: figures.messagesPerS,
-    p50Us: figures.latencyP50Us,
-    p99Us: figures.latencyP99Us,
-    refused: figures.refused,
-  }
+  return { record: 'replication', label: server.label, about: plan.about, run, ...figures }
 }

@@ -1,9 +1,11 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from './maven.ts'
 import { freePorts, type ServerPorts } from './ports.ts'
-import type { PlanOptions, ServerPlan } from './server-plan.ts'
+import { type Properties, writeProperties } from './properties.ts'
+import { groupCommands, raftMembers } from './raft-members.ts'
+import type { FlushDiskType, PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 
 const G1 = [
@@ -59,69 +61,112 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
   mavenPackage(JARS, 'lib')
   const ports = await freePorts()
   const processes = new ServerProcesses(options.storeParent, 'rocketmq')
-  writeConfiguration(processes.dir, ports, options)
+  writeNamesrv(processes.dir, ports.namesrvPort)
+  writeMaster(processes.dir, ports, options)
   const slavePorts = options.masterRole ? await freePorts() : undefined
   if (slavePorts) writeSlave(processes.dir, { ...slavePorts, namesrvPort: ports.namesrvPort }, options)
-  const java = (jvm: readonly string[], main: string, file: string) => [
-    ...['java', '-server', ...jvm],
-    ...['--add-opens', 'java.base/java.nio=ALL-UNNAMED', '--add-opens', 'java.base/sun.nio.ch=ALL-UNNAMED'],
-    `-Duser.home=${join(processes.dir, 'home')}`, // folder of logs and offsets
-    `-Drocketmq.home.dir=${join(processes.dir, 'home')}`,
-    `-Djava.io.tmpdir=${join(processes.dir, 'tmp')}`,
-    ...['-cp', join(benchDir, JARS, 'lib/*'), main, '-c', join(processes.dir, file)],
-  ]
-  const { namesrv, broker } = heaps[options.heap]
-  const names = {
-    name: 'namesrv',
-    argv: java(namesrv, 'org.apache.rocketmq.namesrv.NamesrvStartup', 'namesrv.conf'),
-    port: ports.namesrvPort,
-  }
-  const brokerOf = (name: string, file: string, port: number): ServerCommand => ({
-    name,
-    argv: java(broker, 'org.apache.rocketmq.broker.BrokerStartup', file),
-    port,
-  })
-  const master = brokerOf('broker', 'broker.conf', ports.listenPort)
+  const names = namesrvCommand(processes.dir, ports.namesrvPort, options.heap)
+  const master = brokerCommand(processes.dir, 'broker', ports.listenPort, options.heap)
   return {
     label: 'rocketmq',
-    about: `Apache RocketMQ 5.5.0, heap ${options.heap} (broker ${broker[1].slice(4)}), ${options.flushDiskType}`,
+    about: `${aboutOf(options.heap)}, ${options.flushDiskType}`,
     processes,
     namesrvPort: ports.namesrvPort,
     commands: slavePorts
-      ? [names, master, brokerOf('slave', 'slave.conf', slavePorts.listenPort)]
+      ? [names, master, brokerCommand(processes.dir, 'slave', slavePorts.listenPort, options.heap)]
       : [names, master],
   }
 }
 
-function writeConfiguration(dir: string, ports: ServerPorts, options: PlanOptions): void {
-  for (const folder of ['home/conf', 'tmp', 'store', 'namesrv'])
-    mkdirSync(join(dir, folder), { recursive: true })
-  const namesrv = {
-    listenPort: ports.namesrvPort,
+/** Options of `dledgerPlan`. */
+export interface DledgerOptions {
+  readonly label: string
+  readonly storeParent: string
+  readonly heap: Heap
+  /** Whether the leader sends several entries in one request. RocketMQ's default is false. */
+  readonly enableBatchPush: boolean
+}
+
+/** Apache RocketMQ with DLedger: a NameServer and a group of three brokers. */
+export async function dledgerPlan(options: DledgerOptions): Promise<ServerPlan> {
+  mavenPackage(JARS, 'lib')
+  const { label, heap, enableBatchPush } = options
+  const { namesrvPort } = await freePorts()
+  const processes = new ServerProcesses(options.storeParent, label)
+  const { dir } = processes
+  writeNamesrv(dir, namesrvPort)
+  const members = (await raftMembers()).map(({ name, ports, settings }) => {
+    mkdirSync(join(dir, name, 'store'), { recursive: true })
+    writeProperties(join(dir, `${name}.conf`), {
+      ...brokerSettings(join(dir, name), { ...ports, namesrvPort }, 'ASYNC_FLUSH'),
+      ...settings,
+      enableBatchPush,
+    })
+    return brokerCommand(dir, name, ports.listenPort, heap)
+  })
+  return {
+    label,
+    about: `${aboutOf(heap)}, DLedger, enableBatchPush=${enableBatchPush}`,
+    processes,
+    namesrvPort,
+    commands: groupCommands(namesrvCommand(dir, namesrvPort, heap), members),
+  }
+}
+
+function aboutOf(heap: Heap): string {
+  return `Apache RocketMQ 5.5.0, heap ${heap} (broker ${heaps[heap].broker[1].slice(4)})`
+}
+
+function namesrvCommand(dir: string, port: number, heap: Heap): ServerCommand {
+  const argv = java(dir, heaps[heap].namesrv, 'org.apache.rocketmq.namesrv.NamesrvStartup', 'namesrv.conf')
+  return { name: 'namesrv', argv, port }
+}
+
+/** @param name also names its file of settings */
+function brokerCommand(dir: string, name: string, port: number, heap: Heap): ServerCommand {
+  const argv = java(dir, heaps[heap].broker, 'org.apache.rocketmq.broker.BrokerStartup', `${name}.conf`)
+  return { name, argv, port }
+}
+
+function java(dir: string, jvm: readonly string[], main: string, file: string): string[] {
+  return [
+    ...['java', '-server', ...jvm],
+    ...['--add-opens', 'java.base/java.nio=ALL-UNNAMED', '--add-opens', 'java.base/sun.nio.ch=ALL-UNNAMED'],
+    `-Duser.home=${join(dir, 'home')}`, // folder of logs and offsets
+    `-Drocketmq.home.dir=${join(dir, 'home')}`,
+    `-Djava.io.tmpdir=${join(dir, 'tmp')}`,
+    ...['-cp', join(benchDir, JARS, 'lib/*'), main, '-c', join(dir, file)],
+  ]
+}
+
+/** Also creates the folders that all processes share. */
+function writeNamesrv(dir: string, port: number): void {
+  for (const folder of ['home/conf', 'tmp', 'namesrv']) mkdirSync(join(dir, folder), { recursive: true })
+  writeProperties(join(dir, 'namesrv.conf'), {
+    listenPort: port,
     bindAddress: '127.0.0.1',
     kvConfigPath: join(dir, 'namesrv/kvConfig.json'),
     configStorePath: join(dir, 'namesrv/namesrv.properties'),
-  }
+  })
+}
+
+function writeMaster(dir: string, ports: ServerPorts, options: PlanOptions): void {
+  mkdirSync(join(dir, 'store'))
   const role = options.masterRole ? { brokerRole: options.masterRole, inSyncReplicas: 2 } : {}
-  writeFileSync(join(dir, 'broker.conf'), properties({ ...brokerSettings(dir, ports, options), ...role }))
-  writeFileSync(join(dir, 'namesrv.conf'), properties(namesrv))
+  writeProperties(join(dir, 'broker.conf'), { ...brokerSettings(dir, ports, options.flushDiskType), ...role })
 }
 
 function writeSlave(dir: string, ports: ServerPorts, options: PlanOptions): void {
   const settings = {
-    ...brokerSettings(join(dir, 'slave'), ports, options),
+    ...brokerSettings(join(dir, 'slave'), ports, options.flushDiskType),
     brokerRole: 'SLAVE',
     brokerId: 1,
   }
   mkdirSync(join(dir, 'slave/store'), { recursive: true })
-  writeFileSync(join(dir, 'slave.conf'), properties(settings))
+  writeProperties(join(dir, 'slave.conf'), settings)
 }
 
-function brokerSettings(
-  dir: string,
-  ports: ServerPorts,
-  options: PlanOptions,
-): Readonly<Record<string, string | number | boolean>> {
+function brokerSettings(dir: string, ports: ServerPorts, flushDiskType: FlushDiskType): Properties {
   return {
     brokerClusterName: 'DefaultCluster',
     brokerName: 'broker-a',
@@ -134,14 +179,8 @@ function brokerSettings(
     storePathRootDir: join(dir, 'store'),
     storePathCommitLog: join(dir, 'store/commitlog'),
     autoCreateTopicEnable: true,
-    flushDiskType: options.flushDiskType,
+    flushDiskType,
     deleteWhen: '04',
     fileReservedTime: 48,
   }
-}
-
-function properties(values: Readonly<Record<string, string | number | boolean>>): string {
-  return Object.entries(values)
-    .map(([name, value]) => `${name}=${value}\n`)
-    .join('')
 }

@@ -16,6 +16,8 @@ export interface ServerBench<Result extends Recorded & { readonly label: string 
   readonly runs: number
   /** See `PlanOptions`. */
   readonly masterRole?: MasterRole
+  /** Returns the servers of one run. Default: those of `chosenPlans`. */
+  readonly plans?: () => Promise<readonly ServerPlan[]>
   readonly measure: (run: number, plan: ServerPlan) => Promise<Result>
   /** Progress text of a result. */
   readonly progress: (result: Result) => string
@@ -39,12 +41,13 @@ async function measured<Result extends Recorded & { readonly label: string }>({
   options,
   runs,
   masterRole,
+  plans = () => chosenPlans(options, masterRole),
   measure,
   progress,
 }: ServerBench<Result>): Promise<string> {
   const file = beginResults(name)
   for (let run = 1; run <= runs; run++) {
-    for (const plan of await chosenPlans(options, masterRole)) {
+    for (const plan of await plans()) {
       const result = await measure(run, plan)
       appendRecord(file, result)
       logProgress(`run ${run} ${result.label.padEnd(9)} ${progress(result)}`)

@@ -15,7 +15,7 @@ export interface ServerPlan {
   readonly namesrvPort: number
   /** Port of the metrics page. Undefined if the server has none. */
   readonly httpPort?: number
-  /** Processes in the order of their start. The last one is the broker, or the slave. */
+  /** Processes in the order of their start. The last one is the broker, the slave, or a member. */
   readonly commands: readonly [...ServerCommand[], ServerCommand]
 }
 

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
@@ -75,6 +76,19 @@ export class ServerProcesses {
   /** Resumes all processes. */
   thaw(): void {
     for (const pid of this.pids()) signalIfThere(pid, 'SIGCONT')
+  }
+
+  /**
+   * Sends SIGKILL to the process of one command before it returns, and waits for its end. `start`
+   * can run the command again.
+   * @throws Error if a process has ended before
+   */
+  async kill(name: string): Promise<void> {
+    this.check()
+    const killed = this.#children.filter(({ command }) => command.name === name)
+    this.#children = this.#children.filter(({ command }) => command.name !== name)
+    for (const { child } of killed) child.kill('SIGKILL')
+    await Promise.all(killed.map(({ child }) => once(child, 'exit')))
   }
 
   /** Waits until the port of a command accepts connections, trying every few milliseconds. */

@@ -1,15 +1,19 @@
 import { join } from 'node:path'
 import { projectDir } from '../measure/paths.ts'
 import { freePorts } from './ports.ts'
+import { writeProperties } from './properties.ts'
+import { groupCommands, raftMembers } from './raft-members.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
+
+const program = [process.execPath, join(projectDir, 'dist/program/main.js')]
 
 /**
  * Command that starts TernMQ. `--ternmq-command` replaces it, for example by an older build or
  * other flags, with the same placeholders in braces.
  */
 export const ternmqArgv: readonly string[] = [
-  ...[process.execPath, join(projectDir, 'dist/program/main.js'), 'start'],
+  ...[...program, 'start'],
   ...['--namesrv-port', '{namesrvPort}', '--listen-port', '{listenPort}', '--http-port', '{httpPort}'],
   ...['--store-path-root-dir', '{storeDir}', '--flush-disk-type', '{flushDiskType}'],
 ]
@@ -43,10 +47,45 @@ export async function ternmqPlan(
 async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand> {
   const { httpPort, listenPort } = await freePorts()
   const argv = [
-    ...[process.execPath, join(projectDir, 'dist/program/main.js'), 'broker'],
+    ...[...program, 'broker'],
     ...['--namesrv-addr', `127.0.0.1:${namesrvPort}`, '--listen-port', String(listenPort)],
     ...['--http-port', String(httpPort), '--store-path-root-dir', join(dir, 'slave')],
     ...['--broker-name', 'broker-a', '--broker-role', 'SLAVE', '--broker-id', '1'],
   ]
   return { name: 'slave', argv, port: listenPort }
+}
+
+/** Options of `ternmqGroupPlan`. */
+export interface TernmqGroupOptions {
+  readonly label: string
+  readonly storeParent: string
+  readonly raftAckFrom: 'DISK' | 'PAGE_CACHE'
+}
+
+/** TernMQ: a NameServer and a Raft group of three brokers, each in its own process. */
+export async function ternmqGroupPlan(options: TernmqGroupOptions): Promise<ServerPlan> {
+  const { label, raftAckFrom } = options
+  const { namesrvPort, httpPort } = await freePorts()
+  const processes = new ServerProcesses(options.storeParent, label)
+  const members = (await raftMembers()).map(({ name, ports, settings }) => {
+    const file = join(processes.dir, `${name}.conf`)
+    writeProperties(file, {
+      ...settings,
+      namesrvAddr: `127.0.0.1:${namesrvPort}`,
+      listenPort: ports.listenPort,
+      httpPort: ports.httpPort,
+      storePathRootDir: join(processes.dir, name),
+      raftAckFrom,
+      raftLingerMs: 0,
+    })
+    return { name, argv: [...program, 'broker', '-c', file], port: ports.listenPort }
+  })
+  const argv = [...program, 'namesrv', '--namesrv-port', String(namesrvPort), '--http-port', String(httpPort)]
+  return {
+    label,
+    about: `node dist/program/main.js broker, Raft group, raftAckFrom=${raftAckFrom}`,
+    processes,
+    namesrvPort,
+    commands: groupCommands({ name: 'namesrv', argv, port: namesrvPort }, members),
+  }
 }

@@ -1,0 +1,85 @@
+import { type Machine, machineLine } from '../measure/machine.ts'
+import type { Recorded } from '../measure/records.ts'
+import { table } from '../measure/report.ts'
+import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { isDledger } from '../raft/group-plans.ts'
+import { type Outage, PAUSE_MS, type Pause } from './leader-faults.ts'
+
+/** All faults of the leaders of one group. */
+export interface FailoverResult extends Recorded {
+  readonly record: 'failover'
+  readonly label: string
+  readonly about: string
+  readonly run: number
+  readonly kills: readonly Outage[]
+  readonly suspensions: readonly Outage[]
+  readonly pauses: readonly Pause[]
+}
+
+export function isFailoverResult(record: Recorded): record is FailoverResult {
+  return record.record === 'failover'
+}
+
+const P99_MS_MAX = 2000
+const faultNames = { kills: 'kill -9', suspensions: 'SIGSTOP', pauses: `pause of ${PAUSE_MS} ms` } as const
+
+/** Markdown report: one row per group and fault, over all runs, and TernMQ's goals. */
+export function failoverReport(machines: readonly Machine[], results: readonly FailoverResult[]): string {
+  const rows: string[][] = []
+  const goals: string[][] = []
+  for (const label of new Set(results.map((result) => result.label))) {
+    const runs = results.filter((result) => result.label === label)
+    for (const fault of ['kills', 'suspensions', 'pauses'] as const) {
+      const outages = runs.flatMap((run): readonly Outage[] => run[fault])
+      if (outages.length > 0) rows.push([label, faultNames[fault], ...outageCells(outages)])
+    }
+    if (!isDledger(label)) goals.push(...goalRows(runs).map((row) => [label, ...row]))
+  }
+  return [
+    ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
+    table(
+      ['server', 'fault of the leader', 'times', 'median ms', 'p99 ms', 'max ms', 'failed sends per fault'],
+      rows,
+    ),
+    ...(goals.length > 0 ? [table(['server', 'figure', 'measured', 'goal', 'met'], goals)] : []),
+  ].join('\n\n')
+}
+
+function outageCells(outages: readonly Outage[]): string[] {
+  const times = spreadOf(outages.map(({ ms }) => ms))
+  return [
+    String(outages.length),
+    ...[times?.median, p99Ms(outages), times?.max].map(whole),
+    formatSpread(spreadOf(outages.map(({ failedSends }) => failedSends)), 0),
+  ]
+}
+
+function goalRows(runs: readonly FailoverResult[]): string[][] {
+  const rows: string[][] = []
+  const met = (isMet: boolean) => (isMet ? 'yes' : 'no')
+  for (const fault of ['kills', 'suspensions'] as const) {
+    const ms = p99Ms(runs.flatMap((run) => run[fault]))
+    if (ms === undefined) continue
+    rows.push([
+      `p99 ms after ${faultNames[fault]}`,
+      whole(ms),
+      `at most ${whole(P99_MS_MAX)}`,
+      met(ms <= P99_MS_MAX),
+    ])
+  }
+  const pauses = runs.flatMap((run) => run.pauses)
+  const elections = pauses.reduce((sum, each) => sum + each.elections, 0)
+  if (pauses.length > 0)
+    rows.push([`elections in ${pauses.length} pauses`, String(elections), '0', met(elections === 0)])
+  return rows
+}
+
+/** By nearest rank: the maximum, if there are fewer than 100 outages. */
+function p99Ms(outages: readonly Outage[]): number | undefined {
+  const sorted = outages.map(({ ms }) => ms).sort((a, b) => a - b)
+  return sorted[Math.ceil(sorted.length * 0.99) - 1]
+}
+
+function whole(value: number | undefined): string {
+  return formatSpread(spreadOf([value]), 0)
+}

@@ -1,0 +1,59 @@
+import { type Machine, machineLine } from '../measure/machine.ts'
+import type { Recorded } from '../measure/records.ts'
+import { table } from '../measure/report.ts'
+import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { sendCells, sendHead } from '../replication/send-columns.ts'
+import type { SendFigures } from '../replication/synchronous-sends.ts'
+import { GROUPS, isDledger } from './group-plans.ts'
+
+/** Sends that wait until a majority of three brokers has the message. */
+export interface RaftResult extends Recorded, SendFigures {
+  readonly record: 'raft'
+  readonly label: string
+  readonly about: string
+  readonly run: number
+  /** Rate of `fdatasync` of the disk, just before. Only for a group that waits for the disk. */
+  readonly flushesPerS?: number
+  /** Whether another member was the leader after the load. */
+  readonly hasLeaderChanged: boolean
+}
+
+export function isRaftResult(record: Recorded): record is RaftResult {
+  return record.record === 'raft'
+}
+
+const goals: readonly [name: string, figure: keyof SendFigures, goal: string, (ratio: number) => boolean][] =
+  [
+    ['CPU per message', 'cpuUsPerMessage', 'at most 1/3', (ratio) => ratio <= 1 / 3],
+    ['messages per second', 'messagesPerS', 'at least 2', (ratio) => ratio >= 2],
+    ['p99', 'p99Us', 'below 1', (ratio) => ratio < 1],
+  ]
+
+/** Markdown report: one row per group, and the goals beside each group of RocketMQ. */
+export function raftReport(machines: readonly Machine[], results: readonly RaftResult[]): string {
+  const labels = [...new Set(results.map(({ label }) => label))]
+  const of = (label: string) => results.filter((result) => result.label === label)
+  const rows = labels.map((label) => [
+    label,
+    ...sendCells(of(label)),
+    formatSpread(spreadOf(of(label).map(({ flushesPerS }) => flushesPerS)), 0),
+  ])
+  const compared = labels.includes(GROUPS.pageCache) ? labels.filter(isDledger) : []
+  return [
+    ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
+    table(['server', ...sendHead('3 brokers'), 'fdatasync/s of the disk'], rows),
+    ...compared.map((label) => goalTable(of(GROUPS.pageCache), of(label), label)),
+    ...results
+      .filter(({ hasLeaderChanged }) => hasLeaderChanged)
+      .map(({ label, run }) => `The leader of ${label} changed during run ${run}. Repeat the measurement.`),
+  ].join('\n\n')
+}
+
+/** Each ratio compares two windows of one run. */
+function goalTable(ours: readonly RaftResult[], theirs: readonly RaftResult[], label: string): string {
+  const rows = goals.map(([name, figure, goal, isMet]) => {
+    const ratios = spreadOf(ours.map((our, index) => our[figure] / (theirs[index]?.[figure] ?? Number.NaN)))
+    return [name, formatSpread(ratios, 2), goal, ratios && isMet(ratios.median) ? 'yes' : 'no']
+  })
+  return table(['figure', `${GROUPS.pageCache} / ${label}`, 'goal', 'met'], rows)
+}
