@@ -1,6 +1,6 @@
 // Measures how long a Raft group of three accepts no message after a fault of its leader: from the
 // signal to the next acknowledged send of `ternmq/client`. Also counts the elections that short
-// pauses of the leader cause. Takes about 4.5 minutes.
+// pauses of the leader cause. Takes about 4 minutes.
 import { parseArgs } from 'node:util'
 import { type FailoverResult, failoverReport, isFailoverResult } from './failover/failover-result.ts'
 import { LeaderFaults, type Outage, PAUSE_MS } from './failover/leader-faults.ts'
@@ -15,7 +15,7 @@ import { MeasuredGroup } from './raft/measured-group.ts'
 
 const SERVERS = [GROUPS.disk, GROUPS.dledger].join(',')
 const TOPIC = 'bench_failover'
-const COUNTS = { kills: 100, suspensions: 12, pauses: 20, 'rocketmq-kills': 3 } as const
+const COUNTS = { kills: 50, suspensions: 10, pauses: 15, 'rocketmq-kills': 3 } as const
 const QUICK_COUNTS = { kills: 3, suspensions: 2, pauses: 2, 'rocketmq-kills': 1 } as const
 
 const help = `npm run bench -- failover [options]

@@ -1,6 +1,6 @@
 // Measures what a message costs that a majority of a Raft group of three must have before its send
 // is confirmed, with 64 synchronous producers. The CPU time is that of all three brokers. Three
-// groups x 3 runs x (start + warm-up + 8 s) take about 4.5 minutes.
+// groups x 3 runs x (start + warm-up + 8 s) take about 5 minutes.
 import { parseArgs } from 'node:util'
 import { flushesPerS } from './measure/flush-rate.ts'
 import { runServerBench } from './peer/server-bench.ts'
@@ -16,7 +16,11 @@ import { synchronousSends } from './replication/synchronous-sends.ts'
 const SERVERS = [GROUPS.pageCache, GROUPS.batchPush, GROUPS.disk].join(',')
 const WARM_S = 3
 /** Three JVMs compile their code on the same cores. */
-const JVM_WARM_S = 35
+const JVM_WARM_S = 30
+/** The end of the warm-up is measured too. It shows whether the cost still falls. */
+const WARM_END_S = 4
+/** Until the connections of the window are open. */
+const CONNECT_S = 0.5
 
 const help = `npm run bench -- raft [options]
   --runs 3                runs, each with new servers
@@ -70,15 +74,23 @@ async function measureOnce(run: number, plan: ServerPlan): Promise<RaftResult> {
   const disk = label === GROUPS.disk && { flushesPerS: flushesPerS(plan.processes.dir) }
   const group = await MeasuredGroup.start(plan)
   const leader = await group.whole()
-  const figures = await synchronousSends({
-    port: leader.port,
-    pids: group.pids(),
-    body: Number(options.body),
-    warm: isDledger(label) ? jvmWarmS : Number(options.warm),
-    seconds: Number(options.secs ?? (options.quick ? 2 : 8)),
-  })
+  const load = { port: leader.port, pids: group.pids(), body: Number(options.body) }
+  const warmS = isDledger(label) ? jvmWarmS : Number(options.warm)
+  const lastS = Math.min(warmS / 2, WARM_END_S)
+  const warmEnd = await synchronousSends({ ...load, warm: warmS - lastS, seconds: lastS })
+  const seconds = Number(options.secs ?? (options.quick ? 2 : 8))
+  const figures = await synchronousSends({ ...load, warm: CONNECT_S, seconds })
   // also shows that all three members have copied the messages
   const hasLeaderChanged = (await group.whole()) !== leader
   await group.stop()
-  return { record: 'raft', label, about, run, ...figures, ...disk, hasLeaderChanged }
+  return {
+    record: 'raft',
+    label,
+    about,
+    run,
+    ...figures,
+    ...disk,
+    hasLeaderChanged,
+    warmCpuUsPerMessage: warmEnd.cpuUsPerMessage,
+  }
 }

@@ -14,6 +14,8 @@ export interface RaftResult extends Recorded, SendFigures {
   readonly run: number
   /** Rate of `fdatasync` of the disk, just before. Only for a group that waits for the disk. */
   readonly flushesPerS?: number
+  /** CPU time per message at the end of the warm-up. */
+  readonly warmCpuUsPerMessage: number
   /** Whether another member was the leader after the load. */
   readonly hasLeaderChanged: boolean
 }
@@ -21,6 +23,9 @@ export interface RaftResult extends Recorded, SendFigures {
 export function isRaftResult(record: Recorded): record is RaftResult {
   return record.record === 'raft'
 }
+
+/** A JVM whose cost falls below this share of that at the end of its warm-up still compiles. */
+const WARM_SHARE_MIN = 0.85
 
 const goals: readonly [name: string, figure: keyof SendFigures, goal: string, (ratio: number) => boolean][] =
   [
@@ -43,9 +48,7 @@ export function raftReport(machines: readonly Machine[], results: readonly RaftR
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     table(['server', ...sendHead('3 brokers'), 'fdatasync/s of the disk'], rows),
     ...compared.map((label) => goalTable(of(GROUPS.pageCache), of(label), label)),
-    ...results
-      .filter(({ hasLeaderChanged }) => hasLeaderChanged)
-      .map(({ label, run }) => `The leader of ${label} changed during run ${run}. Repeat the measurement.`),
+    ...results.flatMap(warnings),
   ].join('\n\n')
 }
 
@@ -56,4 +59,17 @@ function goalTable(ours: readonly RaftResult[], theirs: readonly RaftResult[], l
     return [name, formatSpread(ratios, 2), goal, ratios && isMet(ratios.median) ? 'yes' : 'no']
   })
   return table(['figure', `${GROUPS.pageCache} / ${label}`, 'goal', 'met'], rows)
+}
+
+/** Reasons not to trust a result. */
+function warnings(result: RaftResult): string[] {
+  const { label, run, cpuUsPerMessage, warmCpuUsPerMessage } = result
+  const isCold = isDledger(label) && cpuUsPerMessage < warmCpuUsPerMessage * WARM_SHARE_MIN
+  return [
+    ...(result.hasLeaderChanged ? ['the leader changed. Repeat the measurement'] : []),
+    ...(result.refused > 0 ? ['sends were refused. Repeat the measurement'] : []),
+    ...(isCold
+      ? [`the cost still fell, from ${warmCpuUsPerMessage.toFixed(0)} us/msg. Raise \`--jvm-warm\``]
+      : []),
+  ].map((warning) => `Run ${run} of ${label}: ${warning}.`)
 }
