@@ -52,7 +52,7 @@ export function raftReport(machines: readonly Machine[], results: readonly RaftR
   ].join('\n\n')
 }
 
-/** Each ratio compares two windows of one run. */
+/** Each ratio compares the two windows with the same number of run. */
 function goalTable(ours: readonly RaftResult[], theirs: readonly RaftResult[], label: string): string {
   const rows = goals.map(([name, figure, goal, isMet]) => {
     const ratios = spreadOf(ours.map((our, index) => our[figure] / (theirs[index]?.[figure] ?? Number.NaN)))
