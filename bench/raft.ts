@@ -13,7 +13,7 @@ import { isRaftResult, type RaftResult, raftReport } from './raft/raft-result.ts
 import { buildGenerator } from './raw/generator.ts'
 import { type SendFigures, synchronousSends } from './replication/synchronous-sends.ts'
 
-const SERVERS = [GROUPS.pageCache, GROUPS.batchPush, GROUPS.disk].join(',')
+const SERVERS = [GROUPS.pageCache, GROUPS.dledger, GROUPS.disk].join(',')
 const WARM_S = 3
 /** Three JVMs compile their code on the same cores. That takes so long that one group serves all runs. */
 const JVM_WARM_S = 150
