@@ -136,6 +136,6 @@ describe('the members of a Raft group', () => {
     assert.equal(await tool.send(behind, 'last'), bodies.length)
     // all messages of this queue have expired
     assert.equal((await client.producer().send({ topic: 'quiet', body: 'new' })).queueOffset, 2)
-    await group.expectTexts(['new'], 'quiet')
+    assert.deepEqual(behind.texts('quiet'), ['new'])
   })
 })

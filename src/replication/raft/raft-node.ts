@@ -57,6 +57,8 @@ export interface NodeParts {
   readonly tables: RaftTables
   /** Whether entries are confirmed before they are synced. */
   readonly isLazy: boolean
+  /** See `RaftLogParts`. */
+  readonly bootId: string
   /** `host:port` of this member for the others. */
   readonly address: string
   readonly peers: ReadonlyMap<string, Peer>

@@ -189,7 +189,9 @@ export class GroupView {
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
     const seat = seats.find(({ node }) => node === report.node)
     if (!seat) return 'JOINING'
-    return seat.isVoter ? 'FOLLOWER' : 'LEARNER'
+    // it stands for no election before it knows that itself
+    const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
+    return seat.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
   }
 
   #problemOf(report: MemberReport | undefined, peer: Peer | undefined): string {

@@ -33,6 +33,8 @@ export interface MemberParts extends SharedParts {
   /** Address for clients. */
   readonly advertised: Endpoint
   readonly folder: RaftFolder
+  /** See `RaftLogParts`. */
+  readonly bootId: string
   readonly port: MemberPort
   readonly peers: ReadonlyMap<string, Peer>
   readonly replication: Replication
@@ -234,7 +236,10 @@ export class MemberBroker {
       peers,
       events,
     }
-    this.node = new RaftNode({ ...parts, isLazy: raftAckFrom === 'PAGE_CACHE' }, journaled)
+    this.node = new RaftNode(
+      { ...parts, bootId: this.#parts.bootId, isLazy: raftAckFrom === 'PAGE_CACHE' },
+      journaled,
+    )
   }
 
   #drawNode(): number {

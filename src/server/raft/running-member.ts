@@ -50,6 +50,8 @@ export class RunningMember {
   endpoint: Endpoint | undefined
   readonly #parts: Parts
   readonly #folder: RaftFolder
+  /** Without that of the machine, each new process may follow a power loss. */
+  readonly #bootId: string
   readonly #mesh: Mesh
   readonly #port: MemberPort
   readonly #view: GroupView
@@ -78,6 +80,7 @@ export class RunningMember {
     const { budget, config, host, turn } = parts
     this.#parts = parts
     this.#folder = new RaftFolder(host.disk, config.values.storePathRootDir)
+    this.#bootId = host.bootId ?? host.random.bytes(8).toString('hex')
     this.#port = new MemberPort({ host, turn, budget, problem: () => this.#view.leaderProblem })
     this.#mesh = meshOf(parts, {
       report: () => this.#report,
@@ -382,6 +385,7 @@ export class RunningMember {
       ...this.#parts,
       advertised: this.#advertised,
       folder: this.#folder,
+      bootId: this.#bootId,
       port: this.#port,
       peers: this.#mesh.peers,
       replication: this.#replication(),

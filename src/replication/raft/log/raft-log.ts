@@ -23,6 +23,8 @@ export interface RaftLogParts {
   readonly follower: LogFollower
   /** Whether entries are confirmed before they are synced. */
   readonly isLazy: boolean
+  /** Changes when the page cache may have been lost. */
+  readonly bootId: string
 }
 
 /**
@@ -49,7 +51,7 @@ export class RaftLog {
 
   /** Continues with the entries whose ranges the commit log has, and makes them durable. */
   constructor(parts: RaftLogParts, journaled: Journaled) {
-    const { folder, host, isLazy, store } = parts
+    const { bootId, folder, host, isLazy, store } = parts
     const { snapshot, state } = journaled
     this.#parts = parts
     this.#journal = new Journal(host.disk, folder)
@@ -61,10 +63,10 @@ export class RaftLog {
       if (entry.logEnd > store.confirmedEnd && !this.hasRange(entry)) break
       this.#entries.push(entry)
     }
-    const hasRebooted = state.unsyncedBoot !== undefined && state.unsyncedBoot !== host.bootId
+    const hasRebooted = state.unsyncedBoot !== undefined && state.unsyncedBoot !== bootId
     const isInDoubt =
       state.isInDoubt || journaled.hasLost || hasRebooted || this.last.index < journaled.durable
-    this.state = { ...state, isInDoubt, unsyncedBoot: isLazy ? (host.bootId ?? '') : undefined }
+    this.state = { ...state, isInDoubt, unsyncedBoot: isLazy ? bootId : undefined }
     this.#durable = this.last.index
   }
 
