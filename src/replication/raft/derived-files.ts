@@ -19,6 +19,8 @@ const PART_BYTES = 256 * 1024
 /** Time between two rounds, and for a response. */
 const ROUND_TICKS = ticksOf(5000)
 
+type Member = Pick<Peer, 'report' | 'send'>
+
 interface Listed {
   readonly path: string
   readonly bytes: number
@@ -32,7 +34,7 @@ interface Listed {
  * reading hours of its log before it can serve.
  */
 export class DerivedFiles {
-  readonly #host: Host
+  readonly #host: Pick<Host, 'disk' | 'log'>
   readonly #rootDir: string
   /** The leader whose files this store has, and their sizes. Another one has other files of the same names. */
   #term = 0
@@ -43,13 +45,13 @@ export class DerivedFiles {
   #number = 0
   #onResponse: ((content: Buffer | undefined) => void) | undefined
 
-  constructor(host: Host, rootDir: string) {
+  constructor(host: Pick<Host, 'disk' | 'log'>, rootDir: string) {
     this.#host = host
     this.#rootDir = rootDir
   }
 
   /** @param leader undefined unless another member serves */
-  tick(leader: Peer | undefined): void {
+  tick(leader: Member | undefined): void {
     if (++this.#ticks < ROUND_TICKS || this.#isStopped) return
     this.#ticks = 0
     if (this.#isCopying) this.#onResponse?.(undefined)
@@ -66,7 +68,7 @@ export class DerivedFiles {
    * Handles READ_FILE at the leader.
    * @throws MqError badFrame
    */
-  respond(peer: Peer, request: Buffer): void {
+  respond(peer: Member, request: Buffer): void {
     const [number, from, name] = decodeOffsets(request)
     this.#read(name.toString(), from).then(
       (bytes) => peer.send(FrameKind.FILE, [encodeOffsets(number, 1), bytes]),
@@ -111,7 +113,7 @@ export class DerivedFiles {
     }
   }
 
-  async #round(leader: Peer): Promise<void> {
+  async #round(leader: Member): Promise<void> {
     const term = leader.report?.term ?? 0
     this.#isCopying = true
     try {
@@ -138,7 +140,7 @@ export class DerivedFiles {
     }
   }
 
-  async #download(leader: Peer, { bytes, path, text }: Listed): Promise<void> {
+  async #download(leader: Member, { bytes, path, text }: Listed): Promise<void> {
     const { disk } = this.#host
     if (this.#isStopped) return
     disk.mkdirSync(this.#full(folderOf(path)))
@@ -182,7 +184,7 @@ export class DerivedFiles {
       disk.unlinkSync(this.#full(`${folder}/${name}`))
   }
 
-  #ask(leader: Peer, path: string, from: number): Promise<Buffer> {
+  #ask(leader: Member, path: string, from: number): Promise<Buffer> {
     this.#ticks = 0
     return new Promise((resolve, reject) => {
       this.#onResponse = (content) => {

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/host.ts'
+import type { Ending } from './ending.ts'
 import type { LogPosition } from './engine/engine.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf } from './log/entry.ts'
@@ -19,8 +20,7 @@ interface Parts {
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]
   readonly isFit: () => boolean
-  /** Called when the stored term or vote has changed, so that the engine must start again. */
-  readonly outdated: () => void
+  readonly end: (ending: Ending) => void
 }
 
 /**
@@ -84,6 +84,7 @@ export class Elections {
     const term = Math.max(state.term, ...reports.map((each) => each.term))
     log.change({ floor, isInDoubt: false, term, vote: state.node })
     logger.info({ ...floor }, 'this member knows how much it may have lost, and votes again')
-    this.#parts.outdated()
+    // the engine must start again with that term and vote
+    this.#parts.end({ kind: 'outdated' })
   }
 }

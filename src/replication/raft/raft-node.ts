@@ -4,41 +4,29 @@ import type { Turn } from '../../base/turn.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { Elections } from './elections.ts'
+import type { Ending } from './ending.ts'
 import type { Engine, EngineMessage, Ready } from './engine/engine.ts'
+import { Inbox } from './inbox.ts'
 import { Leadership } from './leader/leadership.ts'
 import { Proposals } from './leader/proposals.ts'
-import { decodeEnvelope, type Envelope } from './links/envelope.ts'
+import { decodeEnvelope } from './links/envelope.ts'
 import { FrameKind } from './links/frame-link.ts'
 import type { NodeReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
-import { LINES, laterOf, type RaftEntry } from './log/entry.ts'
+import { LINES, type RaftEntry } from './log/entry.ts'
 import type { Journaled } from './log/journal-format.ts'
 import { Persistence } from './log/persistence.ts'
 import type { RaftFolder } from './log/raft-folder.ts'
 import { type LogBytes, RaftLog } from './log/raft-log.ts'
 import type { Roster } from './log/roster.ts'
-import { decodeSnapshot } from './log/snapshot.ts'
 import { Outbox } from './outbox.ts'
 import type { RaftTables } from './raft-tables.ts'
-import { type Offer, SnapshotCopy } from './snapshot-copy.ts'
 import { Snapshots } from './snapshots.ts'
 import { startEngine } from './start-engine.ts'
 import { StateMachine } from './state-machine.ts'
 
 /** A member whose sync takes longer is no good leader. */
 const STALLED_MS = 3000
-
-/** A follower takes no more entries while this much is not synced. */
-const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
-
-/** Why a node has ended. Its store must be closed, and opened again for the next node. */
-export type Ending =
-  /** It was the leader, so its broker may be ahead of the group. Or its engine no longer matches its log. */
-  | { readonly kind: 'outdated' }
-  /** The leader no longer has the messages that follow those here. */
-  | { readonly kind: 'tooFarBehind' }
-  /** MqError storeUnreadable means that the commit log is damaged. */
-  | { readonly kind: 'failed'; readonly error: unknown }
 
 export interface NodeEvents {
   /** Called when this member is the leader and has applied all earlier entries. Its broker begins to work. */
@@ -83,16 +71,16 @@ export class RaftNode {
   readonly #outbox: Outbox
   readonly #snapshots: Snapshots
   readonly #elections: Elections
+  readonly #inbox: Inbox
   /** Undefined until this member serves. */
   #proposals: Proposals | undefined
-  #copy: SnapshotCopy | undefined
   #leader = 0
   #leaderName: string | undefined
   /** Number of the last ready, and of the last one that the engine knows to be persisted. */
   #number = 0
   #persisted = 0
   /** Messages that wait until their ready is persisted. */
-  #promises: { readonly number: number; readonly message: EngineMessage }[] = []
+  readonly #promises: { readonly number: number; readonly message: EngineMessage }[] = []
   #isScheduled = false
   #hasEnded = false
 
@@ -111,36 +99,29 @@ export class RaftNode {
       log.close()
       throw error
     }
-    const engine = this.#engine
-    const { failed } = this
-    const roster = (): Roster => this.roster
-    const persisted = (number: number): void => this.#run(() => this.#onPersisted(number))
-    this.#persistence = new Persistence({ clock: host.clock, log, store, isLazy, persisted, failed })
-    const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
-    this.#outbox = new Outbox({
-      engine,
-      log,
-      store,
-      follower,
-      peerOf: (node) => this.#peerOf(node),
-      unreadable,
-    })
-    this.#snapshots = new Snapshots({
-      engine,
-      log,
-      store,
-      tables,
-      roster,
-      later: (step) => this.#run(step),
-      failed,
-    })
-    this.#elections = new Elections({
+    const run = (step: () => void): void => this.#run(step)
+    const end = (ending: Ending): void => this.end(ending)
+    const shared = {
+      engine: this.#engine,
       log,
       logger: host.log,
-      roster,
-      peers: this.#peers,
-      isFit: () => this.isFit,
-      outdated: () => this.end({ kind: 'outdated' }),
+      store,
+      follower,
+      run,
+      end,
+      failed: this.failed,
+    }
+    const roster = (): Roster => this.roster
+    const persisted = (number: number): void => run(() => this.#onPersisted(number))
+    const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
+    this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted })
+    this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
+    this.#snapshots = new Snapshots({ ...shared, tables, roster })
+    this.#elections = new Elections({ ...shared, roster, peers: this.#peers, isFit: () => this.isFit })
+    this.#inbox = new Inbox({
+      ...{ ...shared, machine: this.#machine, elections: this.#elections },
+      isServing: () => this.#proposals !== undefined,
+      drain: (received) => this.#drain(received),
     })
   }
 
@@ -175,7 +156,7 @@ export class RaftNode {
       isAccepting: isServing && store.refusal === undefined,
       isFit: this.isFit && this.#elections.mayStand,
       isFull: follower.refusal !== undefined,
-      isCopying: this.#copy !== undefined,
+      isCopying: this.#inbox.copy !== undefined,
     }
   }
 
@@ -191,7 +172,7 @@ export class RaftNode {
       if (this.#hasEnded) return
       for (let done = 0; done < ticks; done++) this.#engine.tick()
       this.#drain()
-      this.#copy?.tick()
+      this.#inbox.copy?.tick()
       this.leadership?.tick()
       this.#parts.follower.refuseForGroup(this.leadership?.refusal)
       this.#snapshots.tick()
@@ -210,13 +191,13 @@ export class RaftNode {
     if (this.#hasEnded || !this.#isOfGroup(peer)) return
     if (kind === FrameKind.MESSAGE) {
       const envelope = decodeEnvelope(content)
-      this.#run(() => this.#receive(peer, envelope))
+      this.#run(() => this.#inbox.receive(peer, envelope))
     } else if (kind === FrameKind.FETCH && this.leadership)
       this.#outbox.respondToFetch(peer, content).catch(this.#fetchFailed)
     else if (kind === FrameKind.LIST_EXPIRED && this.leadership)
       this.#outbox.respondWithExpired(peer).catch(this.#fetchFailed)
-    else if (kind === FrameKind.LOG) this.#run(() => this.#copy?.take(content))
-    else if (kind === FrameKind.EXPIRED) this.#copy?.takeExpired(Buffer.from(content))
+    else if (kind === FrameKind.LOG) this.#run(() => this.#inbox.copy?.take(content))
+    else if (kind === FrameKind.EXPIRED) this.#inbox.copy?.takeExpired(Buffer.from(content))
   }
 
   /** See `Proposals.whenCommitted`. It never calls back if this member loses the leadership before. */
@@ -233,7 +214,7 @@ export class RaftNode {
   /** Called when the store has written its own or copied messages up to an offset. */
   stored(position: number): void {
     if (this.#hasEnded) return
-    if (this.#copy) this.#parts.store.confirm(position)
+    if (this.#inbox.copy) this.#parts.store.confirm(position)
     else if (this.#proposals) this.#schedule()
   }
 
@@ -277,66 +258,6 @@ export class RaftNode {
     }
   }
 
-  #receive(peer: Peer, envelope: Envelope): void {
-    const { beside, bytes, kind, logFrom } = envelope
-    const node = peer.report?.node ?? 0
-    if (!this.#admits(peer, envelope)) return
-    if (kind === 'snapshot' && this.#beginsCopy(peer, envelope)) return
-    this.#engine.step(node, bytes)
-    if (kind === 'append' || kind === 'snapshot') this.#drain({ from: logFrom, bytes: beside })
-  }
-
-  /** Raft allows to lose any message. */
-  #admits({ report }: Peer, { beside, kind, position, term }: Envelope): boolean {
-    const { follower, store } = this.#parts
-    if (kind === 'vote') return this.#elections.mayVoteFor(position)
-    if (kind === 'timeoutNow') return this.#elections.mayStand
-    if (kind === 'other') return true
-    // the next heartbeat ends this leader, whose commit log has more than its entries
-    if (this.#proposals) return false
-    if (kind === 'snapshot') return true
-    if (this.#copy && (term > this.#copy.offer.term || report?.isLeader !== true))
-      this.end({ kind: 'outdated' })
-    if (this.#copy) return false
-    // what the leader has accepted must be committed, or it could not even serve consumers
-    const isFull = follower.refusal !== undefined && report?.isAccepting === true
-    return beside.length === 0 || !(isFull || store.log.undurableBytes > UNDURABLE_BYTES_MAX)
-  }
-
-  /** @returns false if the engine can handle the snapshot without its messages */
-  #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
-    const { host, store } = this.#parts
-    const log = this.#log
-    if (term < log.state.term) return true
-    if (!this.#copy && (position.index <= log.applied || log.endAt(position.index)?.term === position.term))
-      return false
-    const snapshot = decodeSnapshot(beside)
-    const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
-    log.change({ floor: laterOf(log.state.floor, position) })
-    if (!this.#copy) log.cutAfter(log.applied)
-    this.#machine.takeTables(snapshot)
-    const complete = (done: Offer): void => this.#run(() => this.#copied(done))
-    const tooFarBehind = (): void => this.end({ kind: 'tooFarBehind' })
-    this.#copy ??= new SnapshotCopy(
-      { store, isFirst: log.snapshot.index === 0, complete, tooFarBehind, failed: this.failed },
-      offer,
-    )
-    this.#copy.offer = offer
-    host.log.info(
-      { leader: peer.name, bytes: Math.max(snapshot.logEnd - store.log.end, 0) },
-      'copying the messages of the leader',
-    )
-    this.#copy.continue()
-    return true
-  }
-
-  #copied({ message, node, snapshot }: Offer): void {
-    this.#engine.step(node, message)
-    this.#drain({ from: 0, bytes: Buffer.alloc(0) })
-    // the engine still has the entries that were removed for the copy
-    if (this.#log.snapshot !== snapshot) this.end({ kind: 'outdated' })
-  }
-
   /**
    * Does what the engine wants.
    * @param received set after a message with entries or a snapshot. The responses to it are promises
@@ -348,7 +269,7 @@ export class RaftNode {
       const isChanged = this.#store(ready, received)
       for (const message of ready.messages) this.#outbox.send(message)
       for (const message of ready.persistedMessages) this.#sendPersisted(message, received !== undefined)
-      if (!this.#copy) this.#apply(ready.applicable)
+      if (!this.#inbox.copy) this.#apply(ready.applicable)
       this.#takeRole(ready, isChanged)
     }
   }
@@ -359,7 +280,10 @@ export class RaftNode {
     const isNewTerm = term !== log.state.term
     const isIdle = this.#persisted === this.#number && entries.length === 0 && !snapshot
     if (isNewTerm || vote !== log.state.vote) log.change({ term, vote })
-    if (snapshot) this.#install()
+    if (snapshot) {
+      this.#inbox.install()
+      this.#snapshots.offer()
+    }
     log.append(entries, received)
     this.#number = number
     if (isIdle) {
@@ -369,19 +293,13 @@ export class RaftNode {
     return isNewTerm
   }
 
-  #install(): void {
-    const snapshot = this.#copy?.offer.snapshot
-    if (!snapshot) throw new MqError('internal', 'the engine has taken a snapshot whose messages are missing')
-    this.#copy = undefined
-    this.#log.replaceBy(snapshot)
-    this.#machine.roster = snapshot.roster
-    this.#snapshots.offer()
-  }
-
-  /** Heartbeats and votes promise nothing but the term and vote, which are durable. They do not wait for a slow disk. */
+  /**
+   * Responses to heartbeats and votes promise only the term and the vote, which are durable. They do not wait
+   * for a slow disk.
+   */
   #sendPersisted(message: EngineMessage, isPromise: boolean): void {
     const isRequest = message.kind === 'vote'
-    if (isRequest && (this.#copy || !this.#elections.mayStand)) return
+    if (isRequest && (this.#inbox.copy || !this.#elections.mayStand)) return
     if ((isPromise || isRequest) && this.#persisted < this.#number)
       this.#promises.push({ number: this.#number, message })
     else this.#outbox.send(message)
@@ -468,7 +386,7 @@ export class RaftNode {
 
   readonly #flush = (): void => {
     const proposals = this.#proposals
-    if (this.#snapshots.isDue && !this.#copy)
+    if (this.#snapshots.isDue && !this.#inbox.copy)
       this.#snapshots.take((callback) => (proposals ? proposals.whenCommitted(callback) : callback()))
     proposals?.flush()
     this.#isScheduled = false

@@ -19,7 +19,7 @@ interface Parts {
   readonly tables: RaftTables
   readonly roster: () => Roster
   /** Runs a step that follows a wait, unless the node has ended. */
-  readonly later: (step: () => void) => void
+  readonly run: (step: () => void) => void
   readonly failed: (error: unknown) => void
 }
 
@@ -75,7 +75,7 @@ export class Snapshots {
    *   now. Those of a leader are ahead of it
    */
   take(whenApplied: (callback: () => void) => void): void {
-    const { failed, later, log, roster, store, tables } = this.#parts
+    const { failed, run, log, roster, store, tables } = this.#parts
     const contents = encodeChanges(tables.contents())
     this.#isTaking = true
     whenApplied(() => {
@@ -85,7 +85,7 @@ export class Snapshots {
       this.#bytes = 0
       this.#ticks = 0
       const synced = store.log.durableEnd >= logEnd ? Promise.resolve() : store.log.datasync()
-      synced.then(() => later(() => this.#save(snapshot)), failed)
+      synced.then(() => run(() => this.#save(snapshot)), failed)
     })
   }
 

@@ -4,7 +4,7 @@ import { realHost } from '../../base/host/real/real-host.ts'
 import type { Host, Logger } from '../../base/host.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
-import { type HttpServer, type Serving, startHttp } from '../http/http.ts'
+import { type HttpServer, loadHttpPackages, type Serving, startHttp } from '../http/http.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
 import type { Supervisor } from '../system/supervisor.ts'
 import { BROKER_QUESTION, BROKER_STARTED, type BrokerState, STARTING } from '../system/supervisor-messages.ts'
@@ -124,6 +124,7 @@ async function startParts(all: Starting): Promise<void> {
       },
     }
     running.http = await startHttp(serving, at)
+    if (config.values.enableDLegerCommitLog) await loadHttpPackages()
   }
   await system.start()
   const plans = layout ? await startBrokers(all, system, layout) : []

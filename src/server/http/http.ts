@@ -50,6 +50,14 @@ export async function startHttp(serving: Serving, at: Endpoint): Promise<HttpSer
   return { endpoint: { host: at.host, port }, close }
 }
 
+/**
+ * Loads the packages for the responses now. At a first request, that would block a member of a Raft group for
+ * long enough to start an election.
+ */
+export async function loadHttpPackages(): Promise<void> {
+  await Promise.all([import('fastify'), import('prom-client')])
+}
+
 function listen(server: Server, { host, port }: Endpoint): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject)

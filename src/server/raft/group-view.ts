@@ -61,11 +61,11 @@ export class GroupView {
     return true
   }
 
-  /** The members to connect to: those of the settings, and those that the group has added. */
+  /** The members to connect to: those of the settings, and others that the group has added. */
   get addresses(): ReadonlyMap<string, string> {
     const { config, member } = this.#parts
     const seats = member()?.node?.roster.seats ?? []
-    return new Map([...raftPeersOf(config), ...seats.map(({ address, name }) => [name, address] as const)])
+    return new Map([...seats.map(({ address, name }) => [name, address] as const), ...raftPeersOf(config)])
   }
 
   /** Offset from which on the members that copy the log still need it. */
@@ -171,7 +171,7 @@ export class GroupView {
       ...NO_REPLICA,
       name,
       role,
-      raftAddress: this.addresses.get(name) ?? peer?.address ?? '',
+      raftAddress: peer?.address ?? this.addresses.get(name) ?? '',
       address: known?.address ?? '',
       brokerId: role === 'LEADER' ? MASTER_ID : followerIdOf(name),
       processId: report?.processId ?? 0,

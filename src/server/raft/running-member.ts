@@ -7,19 +7,19 @@ import { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
 import { memberHandlers } from '../../gateways/rocketmq/member/member-requests.ts'
 import type { RemoteLeader } from '../../gateways/rocketmq/member/relay.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
-import { firstStep } from '../../replication/raft/founding.ts'
+import type { Ending } from '../../replication/raft/ending.ts'
 import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
 import type { Mesh } from '../../replication/raft/links/mesh.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
-import type { Ending, RaftNode } from '../../replication/raft/raft-node.ts'
-import { TICK_MS, ticksOf } from '../../replication/raft/timing.ts'
-import { LogCut } from '../../store/copy/log-cut.ts'
+import type { RaftNode } from '../../replication/raft/raft-node.ts'
+import { TICK_MS } from '../../replication/raft/timing.ts'
 import { advertisedHost, endpointText } from '../config/addresses.ts'
 import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
 import { freePort, listenFor } from '../system/listening.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
+import { Entrance } from './entrance.ts'
 import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
 import { MemberBroker } from './member-broker.ts'
@@ -30,11 +30,6 @@ import { waitUntil } from './wait-until.ts'
 
 /** Pause before the broker starts again after an error. */
 const RETRY_MS = 1000
-
-const WAIT_MS_QUIET = 3000
-
-/** Time before a member begins a group of its own. */
-const ALONE_MS = 500
 
 interface Parts extends SharedParts {
   readonly host: Host
@@ -55,6 +50,7 @@ export class RunningMember {
   readonly #mesh: Mesh
   readonly #port: MemberPort
   readonly #view: GroupView
+  readonly #entrance: Entrance
   readonly #handOver: HandOver
   readonly #registration: MemberRegistration
   /** Undefined while the broker starts again. */
@@ -63,15 +59,13 @@ export class RunningMember {
   /** The leader as `#port` knows it. */
   #remote: (RemoteLeader & { readonly peer: Peer; readonly term: number }) | undefined
   #restarting: Promise<void> | undefined
-  /** Why the broker does not run, or why its store is in no group yet. */
+  /** Why the broker does not run. */
   #trouble = ''
   /** When this member was the leader for the last time. */
   #ledMs = Number.NEGATIVE_INFINITY
-  #aloneTicks = 0
   #damagedAt = -1
   /** Damaged messages for which some member has given up its store. */
   readonly #damages = new Set<number>()
-  #wait = { problem: '', ticks: 0 }
   #timer: Timer | undefined
   #isLeaving = false
   #isClosed = false
@@ -97,6 +91,7 @@ export class RunningMember {
       report: () => this.#report,
     })
     this.#handOver = new HandOver({ ...common, host, port: this.#port, began: () => this.#changed() })
+    this.#entrance = new Entrance({ ...common, host, folder: this.#folder })
     this.#registration = new MemberRegistration(host)
   }
 
@@ -174,7 +169,10 @@ export class RunningMember {
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       processId,
-      problem: this.#trouble || memberProblem(member, { isRemoved, raftDir: this.#folder.dir }),
+      problem:
+        this.#trouble ||
+        this.#entrance.problem ||
+        memberProblem(member, { isRemoved, raftDir: this.#folder.dir }),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       hasTables: member?.broker.topics.isFound ?? false,
@@ -203,7 +201,7 @@ export class RunningMember {
     this.#timer = tickClock.after(TICK_MS, this.#tick)
     this.#mesh.tick(this.#view.addresses)
     const member = this.#member
-    if (member && !member.node) this.#enter(member)
+    if (member && !member.node && !this.#isLeaving) this.#enter(member)
     member?.tick(this.#view.leader)
     if (this.#port.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
     this.#port.tick()
@@ -212,44 +210,18 @@ export class RunningMember {
 
   /** Lets a store that is in no group become part of one, as soon as it can. */
   #enter(member: MemberBroker): void {
-    const { config, host } = this.#parts
-    if (this.#isLeaving) return
     if (member.damage !== undefined) {
-      if (this.#view.leader) this.#restart(member, () => this.#beginAgain(true), 0)
-      return
-    }
-    const others = [...this.#mesh.peers.values()].flatMap(({ name, report }) =>
-      report ? [[name, report] as const] : [],
-    )
-    const step = firstStep(config.values.dLegerSelfId, this.#report, new Map(others))
-    // members that its dLegerPeers lacks may have a group, and call it
-    if (step.kind === 'found' && this.#report.peers.length === 1 && ++this.#aloneTicks < ticksOf(ALONE_MS))
-      return
-    this.#trouble = step.kind === 'wait' ? step.problem : ''
-    if (step.kind === 'wait') {
-      this.#logWait(step.problem)
+      if (this.#view.leader) this.#restart(member, () => this.#entrance.empty(true), 0)
       return
     }
     try {
-      if (step.kind === 'found') member.found()
-      else member.join(step.groupId)
+      if (!this.#entrance.tick(member, this.#report)) return
     } catch (error) {
       this.#ended({ kind: 'failed', error })
       return
     }
-    host.log.info(
-      { group: config.values.dLegerGroup },
-      step.kind === 'found' ? 'this member has begun a new group' : 'this member joins the group',
-    )
     this.#changed()
     member.node?.start()
-  }
-
-  /** Logs a reason that has lasted for a while: the others need a moment to start and to connect. */
-  #logWait(problem: string): void {
-    if (problem !== this.#wait.problem) this.#wait = { problem, ticks: 0 }
-    if (++this.#wait.ticks === ticksOf(WAIT_MS_QUIET))
-      this.#parts.host.log.warn({}, `this member waits: ${problem}`)
   }
 
   /**
@@ -319,7 +291,7 @@ export class RunningMember {
     const member = this.#member
     if (!member) return
     if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
-    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#beginAgain(false), 0)
+    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#entrance.empty(false), 0)
     else {
       const { error } = ending
       const isDamage = error instanceof MqError && error.kind === 'storeUnreadable'
@@ -366,18 +338,6 @@ export class RunningMember {
         this.#trouble = trouble
       }
     }
-  }
-
-  /** Empties the store, so that it joins the group as a new one. */
-  #beginAgain(isDamaged: boolean): void {
-    const { config, host } = this.#parts
-    const rootDir = config.values.storePathRootDir
-    new LogCut(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
-    this.#folder.clear()
-    const why = isDamaged
-      ? `its store is damaged. The old log is kept in ${rootDir}/ternmq/cut: delete it when this member is in sync`
-      : 'the messages after its own have expired at the leader'
-    host.log.warn({}, `this member copies all messages of the group again, because ${why}`)
   }
 
   #open(): Promise<MemberBroker> {

@@ -228,8 +228,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
     file: 'replication/raft/raft-node.js',
-    find: 'if (this.#copy)\n            this.#parts.store.confirm(position);',
-    replace: 'this.#parts.store.confirm(position);\n        if (this.#copy) return;',
+    find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
+    replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
   },
   {
     name: 'responses about tables do not wait for the commit',

@@ -1,0 +1,115 @@
+import { MqError } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import type { LogFollower } from '../../store/copy/log-follower.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { Elections } from './elections.ts'
+import type { Ending } from './ending.ts'
+import type { Engine } from './engine/engine.ts'
+import type { Envelope } from './links/envelope.ts'
+import type { Peer } from './links/peer.ts'
+import { laterOf } from './log/entry.ts'
+import type { LogBytes, RaftLog } from './log/raft-log.ts'
+import { decodeSnapshot } from './log/snapshot.ts'
+import { type Offer, SnapshotCopy } from './snapshot-copy.ts'
+import type { StateMachine } from './state-machine.ts'
+
+/** A follower takes no more entries while this much is not synced. */
+const UNDURABLE_BYTES_MAX = 256 * 1024 * 1024
+
+interface Parts {
+  readonly engine: Engine
+  readonly log: RaftLog
+  readonly logger: Logger
+  readonly store: MessageStore
+  readonly follower: LogFollower
+  readonly machine: StateMachine
+  readonly elections: Elections
+  readonly isServing: () => boolean
+  /** Does what the engine wants after a message with entries or a snapshot. */
+  readonly drain: (received: LogBytes) => void
+  /** Runs a step that follows a wait, unless the node has ended. */
+  readonly run: (step: () => void) => void
+  readonly end: (ending: Ending) => void
+}
+
+/** Passes the messages of other members to the engine. It gets a snapshot only when its messages are here. */
+export class Inbox {
+  /** Set while these messages are copied. */
+  copy: SnapshotCopy | undefined
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  receive(peer: Peer, envelope: Envelope): void {
+    const { drain, engine } = this.#parts
+    const { beside, bytes, kind, logFrom } = envelope
+    const node = peer.report?.node ?? 0
+    if (!this.#admits(peer, envelope)) return
+    if (kind === 'snapshot' && this.#beginsCopy(peer, envelope)) return
+    engine.step(node, bytes)
+    if (kind === 'append' || kind === 'snapshot') drain({ from: logFrom, bytes: beside })
+  }
+
+  /** Called when the engine has taken a snapshot. It replaces the log. */
+  install(): void {
+    const { log, machine } = this.#parts
+    const snapshot = this.copy?.offer.snapshot
+    if (!snapshot) throw new MqError('internal', 'the engine has taken a snapshot whose messages are missing')
+    this.copy = undefined
+    log.replaceBy(snapshot)
+    machine.roster = snapshot.roster
+  }
+
+  /** Raft allows to lose any message. */
+  #admits({ report }: Peer, { beside, kind, position, term }: Envelope): boolean {
+    const { elections, end, follower, isServing, store } = this.#parts
+    if (kind === 'vote') return elections.mayVoteFor(position)
+    if (kind === 'timeoutNow') return elections.mayStand
+    if (kind === 'other') return true
+    // the next heartbeat ends this leader, whose commit log has more than its entries
+    if (isServing()) return false
+    if (kind === 'snapshot') return true
+    if (this.copy && (term > this.copy.offer.term || report?.isLeader !== true)) end({ kind: 'outdated' })
+    if (this.copy) return false
+    // what the leader has accepted must be committed, or it could not even serve consumers
+    const isFull = follower.refusal !== undefined && report?.isAccepting === true
+    return beside.length === 0 || !(isFull || store.log.undurableBytes > UNDURABLE_BYTES_MAX)
+  }
+
+  /** @returns false if the engine can handle the snapshot without its messages */
+  #beginsCopy(peer: Peer, { beside, bytes, position, term }: Envelope): boolean {
+    const { end, log, logger, machine, run, store } = this.#parts
+    if (term < log.state.term) return true
+    if (!this.copy && (position.index <= log.applied || log.endAt(position.index)?.term === position.term))
+      return false
+    const snapshot = decodeSnapshot(beside)
+    const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
+    log.change({ floor: laterOf(log.state.floor, position) })
+    if (!this.copy) log.cutAfter(log.applied)
+    machine.takeTables(snapshot)
+    const complete = (done: Offer): void => run(() => this.#copied(done))
+    const tooFarBehind = (): void => end({ kind: 'tooFarBehind' })
+    const failed = (error: unknown): void => end({ kind: 'failed', error })
+    this.copy ??= new SnapshotCopy(
+      { store, isFirst: log.snapshot.index === 0, complete, tooFarBehind, failed },
+      offer,
+    )
+    this.copy.offer = offer
+    logger.info(
+      { leader: peer.name, bytes: Math.max(snapshot.logEnd - store.log.end, 0) },
+      'copying the messages of the leader',
+    )
+    this.copy.continue()
+    return true
+  }
+
+  #copied({ message, node, snapshot }: Offer): void {
+    const { drain, end, engine, log } = this.#parts
+    engine.step(node, message)
+    drain({ from: 0, bytes: Buffer.alloc(0) })
+    // the engine still has the entries that were removed for the copy
+    if (log.snapshot !== snapshot) end({ kind: 'outdated' })
+  }
+}
