@@ -17,7 +17,7 @@ import { TICK_MS } from '../../replication/raft/timing.ts'
 import { advertisedHost, endpointText } from '../config/addresses.ts'
 import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
-import { freePort, listenFor } from '../system/listening.ts'
+import { listenFor, portOrAny } from '../system/listening.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import { Entrance } from './entrance.ts'
 import { GroupView } from './group-view.ts'
@@ -115,7 +115,7 @@ export class RunningMember {
     const { bindAddress, listenPort } = config.values
     this.#advertised = {
       host: advertisedHost(config.values),
-      port: await freePort(host.net, bindAddress, listenPort),
+      port: await portOrAny(host.net, bindAddress, listenPort),
     }
     const member = await this.#open()
     this.#member = member

@@ -53,7 +53,7 @@ export async function listenFor<Result>(
 }
 
 /** Returns `port`, or a free one if it is 0. Message ids contain the port, so it must be known before the store opens. */
-export async function freePort(net: Net, host: string, port: number): Promise<number> {
+export async function portOrAny(net: Net, host: string, port: number): Promise<number> {
   if (port !== 0) return port
   const probe = await net.listen({ host, port: 0 }, (connection) => connection.destroy())
   await probe.close()

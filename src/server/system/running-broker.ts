@@ -23,7 +23,7 @@ import type { Restart } from '../replication/role-parts.ts'
 import { SlaveReplication } from '../replication/slave-replication.ts'
 import { StandbyReplication } from '../replication/standby-replication.ts'
 import { type Gateway, type GatewayKind, type GatewayParts, openPort, type SharedParts } from './gateway.ts'
-import { freePort } from './listening.ts'
+import { portOrAny } from './listening.ts'
 import { rocketmqGateway } from './rocketmq-gateways.ts'
 
 interface Parts extends SharedParts {
@@ -93,7 +93,7 @@ export class RunningBroker {
     const { auth, config, host, processId, turn } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
-    const port = this.#parts.port ?? (await freePort(host.net, values.bindAddress, values.listenPort))
+    const port = this.#parts.port ?? (await portOrAny(host.net, values.bindAddress, values.listenPort))
     const advertised = { host: advertisedHost(values), port }
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId })
