@@ -1,4 +1,4 @@
-// `npm run test:faults -- simulation`: simulates a store, and a broker with its clients, on
+// `npm run test:faults -- simulation`: simulates a store, and brokers with their clients, on
 // simulated clocks, disks and networks. Each schedule is derived from a seed. Then it plants bugs,
 // each of which the simulation must find. The last line is `N passed, N failed`.
 import { availableParallelism } from 'node:os'

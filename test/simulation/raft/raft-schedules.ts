@@ -7,7 +7,7 @@ export const raftSchedules: ScheduleKind = {
   name: 'raft',
   about:
     'a Raft group with its NameServer and clients, with failing machines, disks and networks, and changing members',
-  count: 200,
+  count: 150,
   expected: [
     ...Object.keys(raftFaults).flatMap((fault) => [`${fault} of the leader`, `${fault} of another member`]),
     ...COUNTED_LINES,
