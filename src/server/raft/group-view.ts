@@ -89,6 +89,8 @@ export class GroupView {
     const own = this.#parts.report()
     const group = `group ${this.#parts.config.dLegerGroup}`
     if (own.standing === 'new') return `${group} has no leader yet: ${own.problem}`
+    if (own.standing === 'damaged')
+      return `${group} has no leader, and this member cannot help: ${own.problem}`
     if (own.roster.votersAwaited > 0)
       return `${group} is new, and accepts messages when a majority has copied its first store`
     const { reachableCount, voterCount } = this.#counts(own, own.roster)

@@ -17,6 +17,7 @@ const groupFaults = {
   pairCut: 2,
   reset: 1,
   lostDisk: 1.5,
+  lostWitness: 2,
   damagedLog: 1,
   damagedJournal: 1,
   addMember: 0.7,
@@ -35,6 +36,8 @@ interface Parts {
   readonly commands: Command[]
   /** Whether members confirm from the page cache. */
   readonly isLazy: boolean
+  /** Whether all of them may lose power all the same. The group must continue then, but with fewer messages. */
+  readonly mayLose: boolean
   readonly failed: (error: unknown) => void
 }
 
@@ -42,6 +45,9 @@ interface Parts {
 export class RaftFaults {
   /** Machines whose disks have changed committed bytes. */
   readonly damaged = new Set<ServerMachine>()
+  /** Whether acknowledged messages may be lost. */
+  hasLost = false
+  #isLossAhead = false
   readonly #parts: Parts
   readonly #slowed = new WeakSet<object>()
   readonly #ends: (() => void)[] = []
@@ -54,9 +60,11 @@ export class RaftFaults {
   begin(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, isLazy, world } = this.#parts
     const isLoss =
-      ['lostDisk', 'damagedLog', 'damagedJournal'].includes(fault) || (isLazy && fault === 'powerLoss')
-    if ((isLoss && (!group.isWhole || this.#hasHiddenDamage)) || (isLazy && fault === 'blackout'))
-      return false
+      ['lostDisk', 'lostWitness', 'damagedLog', 'damagedJournal'].includes(fault) ||
+      (isLazy && fault === 'powerLoss')
+    if (isLoss && (!group.isWhole || this.#isWeakened)) return false
+    if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
+    this.hasLost ||= isLazy && fault === 'blackout'
     if (fault in machineFaults) this.#ends.push(beginFault(fault as MachineFault, machine, world.random))
     else if (['isolation', 'oneWayCut', 'pairCut', 'reset'].includes(fault)) this.#cut(fault, machine)
     else if (['addMember', 'removeMember', 'transfer'].includes(fault)) return this.#change(fault, machine)
@@ -76,7 +84,7 @@ export class RaftFaults {
   }
 
   endAll(): void {
-    for (const end of this.#ends.splice(0)) end()
+    if (!this.#isLossAhead) for (const end of this.#ends.splice(0)) end()
   }
 
   /** Kills the process, in some cases with a power loss. */
@@ -86,8 +94,8 @@ export class RaftFaults {
   }
 
   /** A member notices a damaged message only when it reads it. */
-  get #hasHiddenDamage(): boolean {
-    return this.damaged.size > 0
+  get #isWeakened(): boolean {
+    return this.damaged.size > 0 || this.#isLossAhead
   }
 
   #hit(fault: RaftFault, machine: ServerMachine): boolean {
@@ -98,13 +106,38 @@ export class RaftFaults {
     else if (fault === 'powerLoss') machine.crash(powerLoss())
     else if (fault === 'blackout') for (const each of group.machines) each.crash(powerLoss())
     else if (fault === 'restart') machine.restart().catch(failed)
-    else if (fault === 'outage') {
-      machine.retire()
-      const { process } = machine
-      this.#ends.push(() => process.run(() => machine.start()))
-    } else if (fault === 'lostDisk') machine.loseDisk()
+    else if (fault === 'outage') this.#keepDown(machine)
+    else if (fault === 'lostWitness') this.#loseWitness()
+    else if (fault === 'lostDisk') machine.loseDisk()
     else return this.#damage(fault, machine)
     return true
+  }
+
+  #keepDown(machine: ServerMachine): void {
+    machine.retire()
+    const { process } = machine
+    this.#ends.push(() => process.run(() => machine.start()))
+  }
+
+  /**
+   * One follower misses some entries. Then another one loses them, and the leader goes down. These two must
+   * not elect each other.
+   */
+  #loseWitness(): void {
+    const { group, isLazy, world } = this.#parts
+    const [leader] = group.leaders as [ServerMachine]
+    const [behind, witness] = group.voters.filter((each) => each !== leader) as [ServerMachine, ServerMachine]
+    world.network.partition(leader.address, behind.address)
+    this.#isLossAhead = true
+    const lose = (): void => {
+      if (!this.#isLossAhead) return
+      this.#isLossAhead = false
+      if (isLazy) witness.crash('lost')
+      else witness.loseDisk()
+      this.#keepDown(leader)
+      world.network.heal(leader.address, behind.address)
+    }
+    world.clock.after(400, lose)
   }
 
   /** Changes a byte, and kills the process so that it is read from the disk. */

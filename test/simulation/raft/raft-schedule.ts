@@ -115,7 +115,14 @@ export class RaftSchedule {
     const failed = (error: unknown): void => {
       stage.failure ??= error
     }
-    this.#faults = new RaftFaults({ world, group, commands, isLazy: this.#isLazy, failed })
+    this.#faults = new RaftFaults({
+      world,
+      group,
+      commands,
+      isLazy: this.#isLazy,
+      mayLose: !this.#hasConsumers,
+      failed,
+    })
     this.#clients = this.#programs(commands).map(
       (program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }),
     )
@@ -182,7 +189,8 @@ export class RaftSchedule {
         if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
         this.#faults.addLatency(machine)
         const broker = group.brokerOf(machine)
-        if (broker) this.#ledger.compare(group.nameOf(machine), broker, this.#faults.damaged.has(machine))
+        if (broker && !this.#faults.hasLost)
+          this.#ledger.compare(group.nameOf(machine), broker, this.#faults.damaged.has(machine))
         this.#notes.trail.count(machine.disk.opCount)
       }
       this.#checkLeaders()
@@ -212,6 +220,8 @@ export class RaftSchedule {
   async #finish(): Promise<void> {
     const group = this.#group
     const stage = this.#stage
+    // the last fault may have a second step
+    await this.#advance(500)
     this.#world.log.info({}, 'ALL FAULTS END')
     this.#faults.endAll()
     this.#world.network.healAll()
@@ -239,8 +249,10 @@ export class RaftSchedule {
       () => `all members are the same: ${differenceOf(sound())}`,
       30_000,
     )
-    this.#ledger.checkAcknowledged(sound()[0] as Broker, stage.ledger.sent)
-    stage.histories.check()
+    if (!this.#faults.hasLost) {
+      this.#ledger.checkAcknowledged(sound()[0] as Broker, stage.ledger.sent)
+      stage.histories.check()
+    }
     this.#notes.tally.add('leaders', this.#ledger.leaderCount)
     const stops = [...group.machines, this.#namesrv].map(({ system }) => system?.close())
     await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
