@@ -3,6 +3,7 @@
 //	interop [CHECK...]             checks of a broker with default settings. Default: all
 //	interop features [CHECK...]    checks of delays, retries, transactions and filters
 //	interop worker TOPIC GROUP     a consumer that will be killed
+//	interop driven TOPIC GROUP quick|default    a producer and a consumer for the fault tests of Raft groups
 package main
 
 import (
@@ -14,6 +15,10 @@ func main() {
 	args := os.Args[1:]
 	if len(args) == 3 && args[0] == "worker" {
 		runWorker(args[1], args[2])
+		return
+	}
+	if len(args) == 4 && args[0] == "driven" {
+		runDriven(args[1], args[2], args[3] == "quick")
 		return
 	}
 	checks := slices.Concat(

@@ -40,15 +40,20 @@ async function version(tool, args) {
 export async function buildAll(logDir) {
   const installed = installAliOns(logDir)
   await buildJava(logDir)
+  await buildGo(logDir)
+  await installed
+}
+
+/** Builds a Go module. Default: the program with the official client. */
+export async function buildGo(logDir, dir = goDir, program = goProgram) {
   await runToEnd({
     name: 'go build',
     command: 'go',
-    args: ['build', '-o', goProgram, '.'],
-    cwd: goDir,
+    args: ['build', '-o', program, '.'],
+    cwd: dir,
     logFile: join(logDir, 'go-build.log'),
     limitMs: BUILD_MS_MAX,
   })
-  await installed
 }
 
 /** @param logDir folder for npm's output */

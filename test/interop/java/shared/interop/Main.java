@@ -22,6 +22,7 @@ import java.util.Set;
  *   requester TOPIC             a producer that sends requests
  *   compression FROM TO COUNT   sends messages back with the same compression (5.x)
  *   traffic                     messages through a master and its slave, one command per input line (5.x)
+ *   driven TOPIC GROUP MODE     a producer and a consumer for the fault tests of Raft groups (5.x)
  * </pre>
  */
 public final class Main {

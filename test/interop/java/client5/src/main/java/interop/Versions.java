@@ -43,6 +43,8 @@ final class Versions {
                     CompressionPeer.run(
                             arguments.get(0), arguments.get(1), Integer.parseInt(arguments.get(2)));
             case "traffic" -> Traffic.run();
+            case "driven" ->
+                    Driven.run(arguments.get(0), arguments.get(1), arguments.get(2).equals("quick"));
             default -> throw new IllegalArgumentException("unknown program: " + program);
         }
     }
