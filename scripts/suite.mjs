@@ -10,6 +10,7 @@ const suites = {
     '': 'dist/test/faults/run.js',
     simulation: 'dist/test/simulation/run.js',
     engine: 'dist/test/engine/run.js',
+    cluster: 'dist/test/faults/cluster/run.js',
   },
 }
 

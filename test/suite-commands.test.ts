@@ -16,6 +16,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
     { command: ['scripts/suite.mjs', 'faults'], names: ['simulation', 'full-disk'] },
     { command: ['scripts/suite.mjs', 'faults', 'engine'], names: ['--seeds', 'etcd'] },
+    { command: ['scripts/suite.mjs', 'faults', 'cluster'], names: ['--changes', '--short'] },
     { command: ['scripts/bench.mjs'], names: ['--scenarios', 'gate'] },
     { command: ['scripts/bench.mjs', 'gate'], names: ['--write'] },
   ]
@@ -38,6 +39,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'faults', '--only', 'no-such-name'], known: 'full-disk' },
     { command: ['scripts/suite.mjs', 'faults', 'simulation', '--only', 'no-such-name'], known: 'planted' },
     { command: ['scripts/suite.mjs', 'faults', 'engine', '--only', 'no-such-name'], known: 'etcd' },
+    { command: ['scripts/suite.mjs', 'faults', 'cluster', '--only', 'no-such-name'], known: 'two-groups' },
     { command: ['scripts/bench.mjs', '--scenarios', 'no-such-name'], known: 'pull-raw' },
   ]
   for (const { command, known } of refusals) {

@@ -25,6 +25,10 @@ export interface BrokerProcessOptions {
   readonly place?: Elsewhere | undefined
   /** Runs the broker in a container with this volume. */
   readonly volume?: Volume
+  /** Command that runs the broker in another network. */
+  readonly prefix?: readonly [string, ...string[]] | undefined
+  /** Additional arguments. */
+  readonly args?: readonly string[]
   /** File for everything that the process prints. */
   readonly logPath: string
 }
@@ -79,7 +83,7 @@ export class BrokerProcess {
       String(value),
     ])
     const log = openSync(logPath, 'w')
-    const command = [process.execPath, MAIN, verb, ...given] as const
+    const command = [process.execPath, MAIN, verb, ...given, ...(options.args ?? [])] as const
     const [program, ...rest] = placed(options, command)
     const child = spawn(program, rest, { stdio: ['ignore', log, log] })
     closeSync(log)
@@ -169,9 +173,10 @@ export class BrokerProcess {
 
 /** Returns the command that starts the server at the requested place. */
 function placed(
-  { logPath, place, volume }: BrokerProcessOptions,
+  { logPath, place, prefix, volume }: BrokerProcessOptions,
   command: readonly [string, ...string[]],
 ): readonly [string, ...string[]] {
+  if (prefix) return [...prefix, ...command]
   if (volume) return commandWithVolume(volume, command)
   return place ? commandElsewhere(place, `${logPath}.kernel`, command) : command
 }

@@ -16,6 +16,7 @@ ${suites.map(({ name, about, needs }) => `  ${name.padEnd(10)} ${about}; require
 
 npm run test:faults -- simulation runs a store, and a cluster with clients, on simulated machines.
 npm run test:faults -- engine compares the Raft engine with a new build of it, and with etcd's.
+npm run test:faults -- cluster causes faults in Raft groups, under the load of official clients.
 
 Exit code: 0 all passed, 1 some failed, 2 some were skipped.
 `

@@ -12,6 +12,8 @@ const packages = {
   fallocate: 'util-linux',
   perl: 'perl-base',
   unshare: 'util-linux',
+  nsenter: 'util-linux',
+  ip: 'iproute2',
 } as const
 
 export type Tool = keyof typeof packages

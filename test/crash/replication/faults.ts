@@ -94,7 +94,7 @@ function isFull({ responseCode }: ClientError): boolean {
   return responseCode === ResponseCode.SERVICE_NOT_AVAILABLE
 }
 
-function shuffled(faults: readonly Fault[], random: Random): Fault[] {
+export function shuffled<Each>(faults: readonly Each[], random: Random): Each[] {
   const left = [...faults]
   return faults.flatMap(() => left.splice(below(random, left.length), 1))
 }

@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { BrokerProcess } from '../../faults/broker-process.ts'
+import type { BrokerProcess, BrokerProcessOptions } from '../../faults/broker-process.ts'
 import { smallFiles } from '../../faults/fault-store.ts'
 import type { Lab } from '../../faults/lab.ts'
 import { SmallDisk } from '../../faults/small-disk.ts'
@@ -20,22 +20,26 @@ const common = {
 }
 
 type Settings = Readonly<Record<string, string>>
+type Launch = Pick<BrokerProcessOptions, 'args' | 'prefix'>
 
 /** The place of one broker: its disk, its ports and its process. */
 export class Site {
   /** Undefined if this machine does not allow to mount one. */
   readonly disk: SmallDisk | undefined
   readonly ports: Ports
+  /** Directory of the store. */
+  readonly dir: string
   readonly #lab: Lab
-  readonly #dir: string
+  readonly #launch: Launch
   #role: Settings = {}
   #broker: BrokerProcess | undefined
 
-  constructor(lab: Lab, ports: Ports, hasDisk: boolean) {
+  constructor(lab: Lab, ports: Ports, hasDisk: boolean, launch: Launch = {}) {
+    this.#launch = launch
     this.#lab = lab
     this.ports = ports
     this.disk = hasDisk ? SmallDisk.make(lab, DISK_BYTES) : undefined
-    this.#dir = join(this.disk?.dir ?? lab.newDir('site'), 'store')
+    this.dir = join(this.disk?.dir ?? lab.newDir('site'), 'store')
   }
 
   /** The port at which a master accepts slaves. */
@@ -53,8 +57,9 @@ export class Site {
     this.#role = role
     const namesrvAddr = `127.0.0.1:${this.ports.namesrv}`
     this.#broker = await this.#lab.broker({
+      ...this.#launch,
       command: 'broker',
-      dir: this.#dir,
+      dir: this.dir,
       ports: this.ports,
       settings: { ...common, namesrvAddr, ...role },
     })
@@ -62,6 +67,6 @@ export class Site {
 
   /** Deletes the store of a broker that was killed. */
   erase(): void {
-    rmSync(this.#dir, { recursive: true })
+    rmSync(this.dir, { recursive: true })
   }
 }

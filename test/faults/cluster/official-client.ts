@@ -1,0 +1,139 @@
+// The programs (Driven.java and driven.go in test/interop) read lines with words separated by tabs:
+//
+//     NUMBER BODY BROKER_NAME QUEUE_ID      sends a message. With a queue id of -1, the client chooses
+//
+// They print:
+//
+//     @ready
+//     @sent NUMBER QUEUE_ID OFFSET OFFSET_MESSAGE_ID
+//     @failed NUMBER REASON
+//     @got NUMBER QUEUE_ID OFFSET           the consumer has received a message
+import { join } from 'node:path'
+import { waitFor } from '../../crash/replication/wait-for.ts'
+import type { Lab } from '../lab.ts'
+import { interop, type Program } from './interop.ts'
+import { PATIENCE_MS } from './patience.ts'
+
+export type Language = 'java' | 'go'
+
+export interface ClientOptions {
+  readonly language: Language
+  readonly namesrv: string
+  readonly topic: string
+  /**
+   * Settings of the producer. `quick`: one try of at most 1 s; Java reads its routes four times a second. Go has
+   * no such setting, so most of its requests go through a follower.
+   */
+  readonly mode: 'quick' | 'default'
+}
+
+/** A message at its place in a queue. */
+export interface Placed {
+  readonly sequence: number
+  readonly queueId: number
+  readonly queueOffset: number
+}
+
+export type Outcome = (Placed & { readonly offsetMessageId: string }) | { readonly failure: string }
+
+/** A process with a producer and a consumer of an official client. Java's consumer is an ordered one. */
+export class OfficialClient {
+  readonly language: Language
+  /** What the consumer has received, in that order. */
+  readonly received: Placed[] = []
+  readonly #program: Program
+  readonly #waiting = new Map<number, (outcome: Outcome) => void>()
+  #isReady = false
+
+  private constructor(lab: Lab, { language, mode, namesrv, topic }: ClientOptions) {
+    this.language = language
+    const dir = lab.newDir(language)
+    const args = [topic, this.group, mode]
+    const command =
+      language === 'go'
+        ? { command: interop.goProgram, args: ['driven', ...args], env: { NAMESRV_ADDR: namesrv }, cwd: dir }
+        : interop.javaProgram({
+            module: 'client5',
+            serialization: 'JSON',
+            program: 'driven',
+            dir,
+            target: { namesrv, traits: {} },
+            properties: ['-Drocketmq.client.rebalance.lockInterval=2000'],
+            checks: args,
+          })
+    const logFile = join(dir, 'client.log')
+    this.#program = new interop.Child({
+      ...command,
+      name: language,
+      logFile,
+      onLine: (line) => this.#take(line),
+    })
+    void this.#program.ended.then((how) => {
+      for (const resolve of this.#waiting.values()) resolve({ failure: `the program ended with ${how}` })
+    })
+    lab.cleanup.add(() => this.stop())
+  }
+
+  static async start(lab: Lab, options: ClientOptions): Promise<OfficialClient> {
+    const client = new OfficialClient(lab, options)
+    await waitFor(
+      () => client.#isReady || client.#program.hasEnded,
+      `the ${options.language} client`,
+      PATIENCE_MS,
+    )
+    client.assertRunning()
+    return client
+  }
+
+  /** Group of the consumer. */
+  get group(): string {
+    return `${this.language}-readers`
+  }
+
+  /** @param queue default: the client chooses */
+  send(
+    { body, sequence }: { sequence: number; body: Buffer },
+    queue = { brokerName: '-', queueId: -1 },
+  ): Promise<Outcome> {
+    if (this.#program.hasEnded) return Promise.resolve({ failure: 'the program has ended' })
+    this.#program.write([sequence, body.toString('latin1'), queue.brokerName, queue.queueId].join('\t'))
+    return new Promise((resolve) => this.#waiting.set(sequence, resolve))
+  }
+
+  assertRunning(): void {
+    if (this.#program.hasEnded) throw new Error(`the ${this.language} client has ended`)
+  }
+
+  /** Waits until the consumer has received these messages. */
+  async untilReceived(sequences: Iterable<number>): Promise<void> {
+    const missing = new Set(sequences)
+    let takenCount = 0
+    const hasAll = (): boolean => {
+      this.assertRunning()
+      for (const { sequence } of this.received.slice(takenCount)) missing.delete(sequence)
+      takenCount = this.received.length
+      return missing.size === 0
+    }
+    await waitFor(hasAll, `the ${this.language} consumer`, PATIENCE_MS).catch((error: Error) => {
+      throw new Error(`${error.message}: it lacks ${missing.size} acknowledged messages`, { cause: error })
+    })
+  }
+
+  stop(): Promise<void> {
+    return this.#program.stop('SIGKILL')
+  }
+
+  #take(line: string): void {
+    const [word, number, ...rest] = line.split(' ')
+    const sequence = Number(number)
+    const placed = { sequence, queueId: Number(rest[0]), queueOffset: Number(rest[1]) }
+    if (word === '@ready') this.#isReady = true
+    else if (word === '@got') this.received.push(placed)
+    else if (word === '@sent' || word === '@failed') {
+      const outcome =
+        word === '@sent' ? { ...placed, offsetMessageId: rest[2] ?? '' } : { failure: rest.join(' ') }
+      this.#waiting.get(sequence)?.(outcome)
+      this.#waiting.delete(sequence)
+    }
+  }
+}
