@@ -44,11 +44,13 @@ export class OffsetWatch {
 
   /** @returns the offset that the group has now, as far as it is known */
   #take(reader: string, last: number, response: RemotingCommand | undefined): number {
-    if (response?.code !== ResponseCode.SUCCESS && response?.code !== ResponseCode.QUERY_NOT_FOUND) return last
+    if (response?.code !== ResponseCode.SUCCESS && response?.code !== ResponseCode.QUERY_NOT_FOUND)
+      return last
     const offset = Number(response.extFields.offset ?? -1)
     this.#readCount++
     if (offset > last) this.#forwardCount++
-    if (offset < last) this.#stepsBack.push(`${reader} from ${last} to ${offset} at ${new Date().toISOString()}`)
+    if (offset < last)
+      this.#stepsBack.push(`${reader} from ${last} to ${offset} at ${new Date().toISOString()}`)
     return offset
   }
 }

@@ -31,5 +31,7 @@ export function countsOf(operations: readonly Operation[]): Map<string, number> 
 export function missingKinds(operations: readonly Operation[]): string[] {
   const counts = countsOf(operations)
   const registers = ['offset write', 'offset read', 'topic write', 'topic read']
-  return ['queue read', ...registers, 'lock lock', 'lock denied', 'lock unlock'].filter((name) => !counts.has(name))
+  return ['queue read', ...registers, 'lock lock', 'lock denied', 'lock unlock'].filter(
+    (name) => !counts.has(name),
+  )
 }

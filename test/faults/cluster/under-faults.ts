@@ -3,10 +3,8 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { shuffled } from '../../crash/replication/faults.ts'
-import type { Lab } from '../lab.ts'
 import { waitFor } from '../../crash/replication/wait-for.ts'
-import { PATIENCE_MS } from './patience.ts'
-import { missingKinds } from './operations.ts'
+import type { Lab } from '../lab.ts'
 import { assertLinearizable } from './checker.ts'
 import { faults, type Scene } from './faults.ts'
 import { Group } from './group.ts'
@@ -15,6 +13,8 @@ import { createTopic, startNameServer, untilRegistered } from './nameserver.ts'
 import { HUB } from './network.ts'
 import { OfficialClient } from './official-client.ts'
 import { OffsetWatch } from './offset-watch.ts'
+import { missingKinds } from './operations.ts'
+import { PATIENCE_MS } from './patience.ts'
 import { CHANGED, createProbesGroup, LOCKED, Probes } from './probes.ts'
 import { Requests } from './requests.ts'
 import type { Plan } from './scenario.ts'
@@ -55,7 +55,11 @@ export async function underFaults(lab: Lab, plan: Plan): Promise<void> {
   await lab.check('the group continues after each fault', () => causeFaults(scene, audit, plan))
   network.repair()
   // a short run on a slow machine may not have seen all that the checks need
-  await waitFor(() => offsets.hasMoved && missingKinds(probes.operations).length === 0, 'results of each kind', PATIENCE_MS)
+  await waitFor(
+    () => offsets.hasMoved && missingKinds(probes.operations).length === 0,
+    'results of each kind',
+    PATIENCE_MS,
+  )
   await loops.stop()
   await untilRegistered(namesrv, [group])
 
