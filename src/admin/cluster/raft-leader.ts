@@ -1,4 +1,4 @@
-import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+import { IF_MAJORITY_LOST, type RaftStatus } from '../../protocol/body/replication-status.ts'
 
 /** Whether a group accepts messages. */
 export function hasLeader(group: RaftStatus): boolean {
@@ -16,6 +16,8 @@ export function withoutLeader(group: RaftStatus): string {
 /** What to do about a group without a leader. */
 export function adviceForLeader(group: RaftStatus): string {
   const down = group.members.filter(({ role }) => role === 'DOWN')
+  if (down.length === 0 && group.term > 0 && lacksMajority(group))
+    return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
   if (down.length === 0 || !lacksMajority(group))
     return 'wait some seconds for the election. If no leader is elected, check the logs of the members'
   const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')

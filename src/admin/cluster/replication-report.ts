@@ -60,7 +60,11 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   const settings = parseJavaProperties(
     (await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString(),
   )
-  const body = await bodyIfSupported(cluster, broker, RequestCode.GET_BROKER_HA_STATUS)
+  // with DLedger, this request fails
+  const hasLedger = settings.get('enableDLegerCommitLog') === 'true'
+  const body = hasLedger
+    ? undefined
+    : await bodyIfSupported(cluster, broker, RequestCode.GET_BROKER_HA_STATUS)
   const info = JsonFields.ofBody(body ?? Buffer.from('{"haClientRuntimeInfo":{}}'), 'replication')
   const ofSlave = info.object('haClientRuntimeInfo')
   const isMaster = info.flag('master', settings.get('brokerRole') !== 'SLAVE')
@@ -92,7 +96,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
       bytesPerSecond: slave.integer('transferredByteInSecond', 0),
     })),
     // a SYNC_MASTER of RocketMQ 4 always waits for one slave
-    copiesNeeded: isSync ? Number(settings.get('inSyncReplicas') ?? (body ? 1 : 2)) : 1,
+    copiesNeeded: isSync && !hasLedger ? Number(settings.get('inSyncReplicas') ?? (body ? 1 : 2)) : 1,
     hasLogEndOnly: body === undefined,
   }
 }

@@ -19,7 +19,8 @@ const remove = verb('broker', 'remove-member', {
   positional: ['member'],
   destroys: ({ member }) => member,
   isLossless: true,
-  effect: ({ member }) => `${member} will be removed from its Raft group, and gets no more messages.`,
+  effect: ({ member }) =>
+    `This removes the member ${member} from its Raft group, so that it gets no more messages.`,
   async run(context, { broker, member }) {
     const { address, group } = await groupOf(context.cluster, { broker, member })
     if (!group.members.some(({ name }) => name === member)) {

@@ -59,10 +59,10 @@ export const replicationVerbs: readonly Verb[] = [replication]
 
 /** The problems of these rows that say what to do. That is too long for a column. */
 function adviceOf(rows: readonly Row[]): string[] {
-  return rows.flatMap(({ address, member, problem }) => {
+  return rows.flatMap(({ address, broker, member, problem }) => {
     const text = String(problem ?? '')
     if (partsOfProblem(text).advice === undefined) return []
-    return [member === undefined ? `At ${address}, ${text}` : `Member ${member}: ${text}`]
+    return [member === undefined ? `At ${address}, ${text}` : `Member ${member} of ${broker}: ${text}`]
   })
 }
 

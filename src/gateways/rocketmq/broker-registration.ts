@@ -170,7 +170,8 @@ export class BrokerRegistration {
   /** Whether clients should read from another slave. A new one soon gets the messages if there is a master. */
   get #isPoor(): boolean {
     const { replication, settings, store } = this.#broker
-    if (settings.isSlave !== true) return false
+    // a member of a Raft group passes requests on
+    if (settings.isSlave !== true || settings.isRaftMember) return false
     if (replication?.isRefused === true) return true
     return !this.#isWithMaster && (store.log.files.isEmpty || replication?.isBehind === true)
   }

@@ -36,6 +36,10 @@ export interface ReplicaStatus {
  */
 export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'DOWN'] as const
 
+/** What an operator can do when a Raft group cannot have a leader again. */
+export const IF_MAJORITY_LOST =
+  'If a majority of the stores is lost for good: stop all members, delete ternmq/raft in the best store, empty the folders of all others, and start them'
+
 /** A member of a Raft group. Its `address` is empty if it has not run since the start of the one that reports. */
 export interface MemberStatus extends ReplicaStatus {
   /** Its dLegerSelfId. */

@@ -1,3 +1,4 @@
+import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
 import type { MemberReport } from './links/member-report.ts'
 
 /** What counts of a member while a group begins. */
@@ -19,14 +20,13 @@ export type FirstStep =
  */
 export function firstStep(name: string, self: Candidate, others: ReadonlyMap<string, Candidate>): FirstStep {
   const leader = [...others.values()].find(({ isLeader }) => isLeader)
-  const isBegun = [...others.values()].some(({ standing }) => standing !== 'new')
-  if (isBegun && self.logEnd > 0)
+  const begun = [...others].filter(([, { standing }]) => standing !== 'new').map(([each]) => each)
+  if (leader && self.logEnd > 0)
     return wait(
       'its store has messages, but the group exists already. Only the first member can bring messages: start this one with an empty folder',
     )
   if (leader) return { kind: 'join', groupId: leader.groupId }
-  if (isBegun)
-    return wait('its store is empty, and the group has no leader that it could copy. Start the other members')
+  if (begun.length > 0) return wait(withoutLeader(self, begun.sort().join(' and ')))
   const missing = self.peers.filter((each) => each !== name && !others.has(each))
   if (missing.length > 0)
     return wait(
@@ -53,6 +53,16 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
     .sort()
   const founder = filled[0] ?? withTables[0] ?? self.peers[0]
   return founder === name ? { kind: 'found' } : wait(`${founder} is about to begin the group`)
+}
+
+/** @param begun the members whose stores belong to a group */
+function withoutLeader(self: Candidate, begun: string): string {
+  if (self.logEnd === 0)
+    return `its store is empty, and the group has no leader that it could copy. Start the other members. ${IF_MAJORITY_LOST}`
+  return (
+    `its store has messages, but the group exists already at ${begun}, without a leader. ` +
+    `To give up that group and continue with this store, start ${begun} with an empty folder. Otherwise start this member with one`
+  )
 }
 
 function wait(problem: string): FirstStep {

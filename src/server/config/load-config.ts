@@ -7,7 +7,7 @@ import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { ODD_PATH_USED } from './odd-text.ts'
-import { raftIdentityOf } from './raft-config.ts'
+import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { type Config, isSettingName } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
@@ -113,6 +113,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
 
 /** What a broker is in its group. The group decides that for a member of a Raft group. */
 function roleOf({ disk, log }: Host, config: Config): GivenRole {
+  warnOfRaftSettings(config, log)
   if (config.enableDLegerCommitLog) return { identity: raftIdentityOf(config), role: undefined }
   const role = new BrokerRole(disk, config.storePathRootDir, config, log)
   return { identity: { ...role.present, ...brokerIdOf({ ...config, ...role.present }, log) }, role }

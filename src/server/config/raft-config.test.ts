@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readConfig } from './config.ts'
-import { preferredLeadersOf, raftIdentityOf, raftPeersOf } from './raft-config.ts'
+import { preferredLeadersOf, raftIdentityOf, raftPeersOf, warnOfRaftSettings } from './raft-config.ts'
 import type { Config } from './settings.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }
@@ -16,6 +16,23 @@ function configOf(changed: Readonly<Record<string, string>> = {}): Config {
 }
 
 describe('the settings of a Raft group', () => {
+  it('give a warning if they have no effect', () => {
+    const warningsOf = (given: Record<string, string>): string => {
+      const texts: string[] = []
+      const put = (_: object, text: string): void => void texts.push(text)
+      warnOfRaftSettings(configOf({ enableDLegerCommitLog: 'true', ...given }), {
+        debug: put,
+        info: put,
+        warn: put,
+        error: put,
+      })
+      return texts.join()
+    }
+    assert.equal(warningsOf({ preferredLeaderId: 'n0', brokerId: '-1' }), '')
+    assert.match(warningsOf({ preferredLeaderId: 'n0;n5' }), /preferredLeaderId has n5/)
+    assert.match(warningsOf({ enableDLegerCommitLog: 'false' }), /set enableDLegerCommitLog=true/)
+  })
+
   it('have hosts with hyphens, IPv6 addresses and several preferred leaders', () => {
     const config = configOf({ dLegerPeers: 'n0-mq-0.mq-set:1;n1-[::1]:2', preferredLeaderId: 'n1;n0' })
     assert.deepEqual(
@@ -39,7 +56,6 @@ describe('the settings of a Raft group', () => {
     [{ dLegerPeers: '' }, /needs dLegerPeers and dLegerSelfId/],
     [{ dLegerSelfId: '' }, /needs dLegerPeers and dLegerSelfId/],
     [{ dLegerSelfId: 'n5' }, /dLegerSelfId is n5, but dLegerPeers has only n0, n1/],
-    [{ preferredLeaderId: 'n0;n5' }, /preferredLeaderId is n5/],
     [{ dLegerPeers: 'n1-localhost' }, /dLegerPeers/],
     [{ dLegerPeers: 'n1-localhost:0' }, /from 1 to 65535/],
     [{ dLegerPeers: 'n1-localhost:65536' }, /from 1 to 65535/],

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
 import { endpointOf } from '../../remoting/remoting-client.ts'
 import { isLoopback } from './addresses.ts'
 import type { Config } from './settings.ts'
@@ -33,11 +34,10 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
     )
   checkEntries(entries)
   const names = entries.map(([name]) => name)
-  const missing = (setting: string, name: string): MqError =>
-    bad(`${setting} is ${name}, but dLegerPeers has only ${names.join(', ')}: add it there, or correct it`)
-  if (!names.includes(dLegerSelfId)) throw missing('dLegerSelfId', dLegerSelfId)
-  const unknown = preferredLeadersOf(config).find((name) => !names.includes(name))
-  if (unknown !== undefined) throw missing('preferredLeaderId', unknown)
+  if (!names.includes(dLegerSelfId))
+    throw bad(
+      `dLegerSelfId is ${dLegerSelfId}, but dLegerPeers has only ${names.join(', ')}: add it there, or correct it`,
+    )
   const remote = entries.find(([, address]) => !isLoopback(endpointOf(address).host))
   if (remote && isLoopback(config.bindAddress) && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
     throw bad(
@@ -48,6 +48,19 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
       'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',
     )
   return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
+}
+
+/** Warns about settings of Raft groups that have no effect. */
+export function warnOfRaftSettings(config: Config, log: Logger): void {
+  const { dLegerPeers, enableDLegerCommitLog } = config
+  if (!enableDLegerCommitLog && dLegerPeers !== '')
+    log.warn(
+      {},
+      'dLegerPeers has no effect, so this broker is in no Raft group: set enableDLegerCommitLog=true',
+    )
+  const unknown = preferredLeadersOf(config).find((name) => !raftPeersOf(config).has(name))
+  if (enableDLegerCommitLog && unknown !== undefined)
+    log.warn({}, `preferredLeaderId has ${unknown}, but dLegerPeers has no such member: correct one of them`)
 }
 
 function checkEntries(entries: readonly (readonly [string, string])[]): void {

@@ -49,9 +49,7 @@ export const settings = {
     ['ASYNC_MASTER', 'SYNC_MASTER', 'SLAVE'],
     'SLAVE: copies the messages of the master with the same brokerName. SYNC_MASTER: sends wait until inSyncReplicas brokers have the message',
   ),
-  brokerId: integer(
-    0,
-    { min: 0, max: 1_000_000 },
+  brokerId: brokerId(
     'id of a slave among the brokers of the same name, from 1. Masters have 0, whatever is set',
   ),
   bindAddress: text(
@@ -115,10 +113,8 @@ export const settings = {
     peers,
   ),
   dLegerSelfId: text('', 'name of this member in dLegerPeers', member),
-  preferredLeaderId: text(
-    '',
-    'member that is the leader whenever it can be, or several joined by ";"',
-    members,
+  preferredLeaderId: dynamic(
+    text('', 'member that is the leader whenever it can be, or several joined by ";"', members),
   ),
   raftAckFrom: word(
     'DISK',
@@ -500,6 +496,15 @@ export function isSettingName(name: string): name is SettingName {
 /** A setting by name, without its type. */
 export function settingOf(name: SettingName): Setting<unknown> {
   return settings[name] as Setting<unknown>
+}
+
+/** RocketMQ has -1 for a broker whose group decides, as with DLedger. */
+function brokerId(about: string): Setting<number> {
+  const setting = integer(0, { min: 0, max: 1_000_000 }, about)
+  return {
+    ...setting,
+    parse: (settingName, given) => (given === '-1' ? 0 : setting.parse(settingName, given)),
+  }
 }
 
 function delayLevels(about: string): Setting<string> {

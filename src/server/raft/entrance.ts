@@ -45,7 +45,12 @@ export class Entrance {
     )
     const step = firstStep(config.dLegerSelfId, own, new Map(others))
     if (step.kind === 'wait') {
-      this.#wait(step.problem)
+      const refused = [...peers.values()].find(({ refusal }) => refusal !== '')
+      this.#wait(
+        refused
+          ? `it cannot work with ${refused.name}: ${refused.refusal}. Correct that, and restart`
+          : step.problem,
+      )
       return false
     }
     if (step.kind === 'found' && own.peers.length === 1 && ++this.#aloneTicks < ALONE_TICKS) return false

@@ -58,7 +58,7 @@ export class HandOver {
     if (this.#rankOf(dLegerSelfId) < this.#rankOf(name))
       throw new MqError(
         'refused',
-        `${dLegerSelfId} would take over again, because of preferredLeaderId. Change that setting first`,
+        `${dLegerSelfId} would take over again, because of preferredLeaderId. Run instead: ternmq broker set preferredLeaderId ${name} --broker ${this.#parts.config.brokerName}`,
       )
     this.#requested = node.leadership?.successors.find((peer) => peer.name === name)
     if (!this.#requested)

@@ -169,10 +169,7 @@ export class RunningMember {
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       processId,
-      problem:
-        this.#trouble ||
-        this.#entrance.problem ||
-        memberProblem(member, { isRemoved, raftDir: this.#folder.dir }),
+      problem: this.#trouble || this.#entrance.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       hasTables: member?.broker.topics.isFound ?? false,
