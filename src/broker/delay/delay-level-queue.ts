@@ -299,7 +299,7 @@ export class DelayLevelQueue implements AppendWaiter {
   #skipUndeliverable({ queueOffset, physicalOffset }: RecordScan, reason: string): void {
     this.#counters.skipped++
     this.#log.error(
-      { level: this.level, queueOffset, physicalOffset, reason },
+      { delayLevel: this.level, queueOffset, physicalOffset, reason },
       'cannot deliver a delayed message; skipping it',
     )
     if (this.#progress.skip(queueOffset)) this.#onDelivered(this.#progress.delivered)
@@ -321,7 +321,7 @@ export class DelayLevelQueue implements AppendWaiter {
 
   #pause(error: unknown): void {
     this.#log.warn(
-      { level: this.level, error: messageOf(error) },
+      { delayLevel: this.level, error: messageOf(error) },
       'delivering delayed messages failed; retrying',
     )
     this.#isBlocked = true
