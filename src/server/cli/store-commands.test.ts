@@ -330,7 +330,10 @@ describe('storeTool', () => {
   })
 
   it('locks the folder for every verb that works in it', () => {
-    const verbs = storeVerbs.filter(({ isLocal, options }) => isLocal && 'dir' in options)
+    // a verb with a target locks both folders itself
+    const verbs = storeVerbs.filter(
+      ({ isLocal, options }) => isLocal && 'dir' in options && !('target' in options),
+    )
     assert.ok(verbs.length >= 3)
     assert.deepEqual(
       verbs.map(({ opens }) => opens?.({ dir: '/store' })?.dir),
