@@ -55,7 +55,14 @@ describe('the leader of a Raft group', () => {
     await until(() => group.leader === preferred)
     await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n1'), /preferredLeaderId/)
     await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n7'), /no member n7/)
-    await group.topic()
+    const client = await group.topic()
+    await assert.rejects(
+      client.admin.ask(preferred.address, {
+        code: RequestCode.UPDATE_BROKER_CONFIG,
+        body: Buffer.from('preferredLeaderId=n7'),
+      }),
+      /no member n7/,
+    )
     await new RaftTool(t).send(await group.crashLeader(), 'a')
     await preferred.start()
     await until(() => group.leader === preferred)

@@ -86,8 +86,7 @@ describe('a Raft group gives nothing to', () => {
       tlsClientKeyPath: testPemPath('stranger.key'),
     })
     await client.producer().send({ topic: 'orders', body: 'a' })
-    // a new member logs this when it has called the others in vain for a while
-    await until(() => stranger.log.some((text) => text.startsWith('this member waits')))
+    await logged(stranger, /cannot work with another member: .*tlsClientCertPath/)
     assert.equal(stranger.broker?.store.log.end, 0)
     await stranger.stop()
     await (await group.prepare(2)).start()

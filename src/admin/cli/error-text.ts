@@ -107,10 +107,12 @@ function hintOfClient(error: ClientError, { namesrv, verb }: FailedCommand): str
 }
 
 /**
- * The NameServer is not running or its address is wrong, or a broker has registered an address that
- * this machine cannot reach.
+ * A master or the NameServer is not running, its address is wrong, or a broker has registered an
+ * address that this machine cannot reach.
  */
 function unreachableHint(message: string, namesrv: string): string {
+  if (/^no master with topic/.test(message))
+    return 'Is its master running, or a majority of its Raft group? ternmq doctor checks all servers.'
   if (namesrv.split(';').some((address) => message.includes(address)))
     return `Is a NameServer running at ${namesrv}? Start one with ternmq start, or choose another with -n, --context or NAMESRV_ADDR.`
   return 'Is that server running, and can this machine reach its address? Brokers register the address of brokerIP1. ternmq doctor checks all servers.'

@@ -21,6 +21,8 @@ export class LiveConfig {
   readonly values: Config
   /** Where each value came from at the start. */
   readonly sources: ReadonlyMap<SettingName, SettingSource>
+  /** Called with the new values before a requested change. It can refuse the change by an error. */
+  onRequest: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
   /** Called when `changed` has changed. */
@@ -122,6 +124,7 @@ export class LiveConfig {
       parsed.set(name, value)
       changed[name] = setting.print(value)
     }
+    this.onRequest(Object.fromEntries(parsed))
     this.#store(changed, parsed)
   }
 

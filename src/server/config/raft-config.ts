@@ -11,7 +11,7 @@ export function raftPeersOf({ dLegerPeers }: Pick<Config, 'dLegerPeers'>): Reado
 }
 
 /** The names in `preferredLeaderId`, the most preferred first. */
-export function preferredLeadersOf({ preferredLeaderId }: Config): readonly string[] {
+export function preferredLeadersOf({ preferredLeaderId = '' }: Partial<Config>): readonly string[] {
   return listOf(preferredLeaderId)
 }
 

@@ -46,6 +46,18 @@ export class HandOver {
     return this.#running !== undefined
   }
 
+  /** @throws MqError badSetting if one of these new preferred leaders is unknown */
+  checkPreferred(names: readonly string[]): void {
+    const { config, peers } = this.#parts
+    const known = [config.dLegerSelfId, ...peers.keys()].sort()
+    const unknown = names.find((name) => !known.includes(name))
+    if (unknown !== undefined)
+      throw new MqError(
+        'badSetting',
+        `the group has no member ${unknown}: set preferredLeaderId to one of ${known.join(', ')}`,
+      )
+  }
+
   /**
    * Lets the next `tick` hand over to a member.
    * @throws MqError refused, busy

@@ -107,6 +107,7 @@ export class MemberBroker {
       failed: (error) => this.node?.failed(error),
     }
     store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
+    store.damaged.text = 'found a message that is damaged on the disk of this member'
     this.#derived = new DerivedFiles(host, config.values.storePathRootDir)
     this.#follower = store.followLog()
     this.#tables = new MemberTables(broker, auth.copies, config)

@@ -5,7 +5,7 @@ import type { MemberBroker } from './member-broker.ts'
 export function memberProblem(member: MemberBroker | undefined, isRemoved: boolean): string {
   if (!member) return ''
   if (member.damage !== undefined)
-    return `its store is damaged: ${member.damage}. It copies the group again as soon as the others have a leader. ${IF_MAJORITY_LOST}`
+    return `its store is damaged: ${member.damage}. It copies the group again as soon as the others have a leader, so nothing needs to be done. ${IF_MAJORITY_LOST}`
   if (isRemoved)
     return 'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
   if (member.node?.isInDoubt)

@@ -91,6 +91,7 @@ export class RunningMember {
       report: () => this.#report,
     })
     this.#handOver = new HandOver({ ...common, host, port: this.#port, began: () => this.#changed() })
+    config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
     this.#entrance = new Entrance({ ...common, host, folder: this.#folder })
     this.#registration = new MemberRegistration(host)
   }
@@ -304,7 +305,10 @@ export class RunningMember {
     const wasLeader = member.broker.settings.isSlave !== true
     if (wasLeader) {
       this.#ledMs = clock.monoMs()
-      log.info({}, 'this member is no longer the leader')
+      log.info(
+        {},
+        'this member is no longer the leader: its broker shuts down, and starts again as a follower',
+      )
     }
     this.#member = undefined
     member.abandon()

@@ -20,6 +20,11 @@ const CLIENT_CALLS_MAX = 20
 const RETRY_TICKS = ticksOf(100)
 const REFUSED_TICKS = ticksOf(1000)
 
+/** A member that closes this many connections in a row before it has greeted refuses this one. */
+const HANG_UPS_MAX = 10
+const HANGS_UP =
+  'it closes each connection at once, and its log says why. With TLS, it must trust the certificate of tlsClientCertPath'
+
 export interface MeshEvents {
   /** Returns the present report of this member. */
   report(): MemberReport
@@ -131,11 +136,12 @@ export class Mesh {
         failed(new MqError('refused', `the member there is ${other.name}: correct dLegerPeers`))
     }
     const failed = (error: unknown): void => {
-      const isRefusal =
-        error instanceof MqError && error.kind !== 'connectionLost' && error.kind !== 'timeout'
+      const isStated = error instanceof MqError && error.kind !== 'connectionLost' && error.kind !== 'timeout'
+      peer.hangUps = error instanceof HangUpError ? peer.hangUps + 1 : 0
+      const refusal = isStated ? messageOf(error) : peer.hangUps >= HANG_UPS_MAX ? HANGS_UP : ''
       peer.isCalled = false
-      peer.pauseTicks = isRefusal ? REFUSED_TICKS : RETRY_TICKS
-      if (!peer.isLinked) this.#noteFailure(peer, isRefusal ? messageOf(error) : '')
+      peer.pauseTicks = refusal === '' ? RETRY_TICKS : REFUSED_TICKS
+      if (!peer.isLinked) this.#noteFailure(peer, refusal)
     }
     void this.#call(address, undefined, { linked, failed })
   }
@@ -164,7 +170,12 @@ export class Mesh {
   /** @param callMsMax time for the greeting if this member calls */
   #greet(connection: Connection, outcomes: Outcomes, callMsMax?: number): Greeting {
     const { host, turn } = this.#parts
-    const timer = callMsMax === undefined ? undefined : host.clock.after(callMsMax, () => link.destroy())
+    const timer =
+      callMsMax === undefined
+        ? undefined
+        : host.clock.after(callMsMax, () =>
+            link.destroy(new MqError('connectionLost', 'the greeting took too long')),
+          )
     const forget = (): void => {
       timer?.cancel()
       this.#newcomers.delete(link)
@@ -181,10 +192,7 @@ export class Mesh {
         },
         closed: (error) => {
           forget()
-          const isOwn = error instanceof MqError
-          outcomes.failed(
-            isOwn ? error : new MqError('connectionLost', 'the connection was closed', { cause: error }),
-          )
+          outcomes.failed(error instanceof MqError ? error : new HangUpError(error))
         },
       },
     )
@@ -244,6 +252,13 @@ export class Mesh {
       { from: remote.host, reason: messageOf(error) },
       'refused a connection to the port of the Raft group',
     )
+  }
+}
+
+/** The other side has closed a connection during the greeting. */
+class HangUpError extends MqError {
+  constructor(cause: unknown) {
+    super('connectionLost', 'the connection was closed', { cause })
   }
 }
 

@@ -28,6 +28,8 @@ export class Peer {
   /** Whether an attempt to connect is under way, and the ticks before the next one. */
   isCalled = false
   pauseTicks = 0
+  /** How many attempts in a row it has ended without a reason. */
+  hangUps = 0
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
   #first: FrameLink | undefined
@@ -52,6 +54,7 @@ export class Peer {
     this.address = address
     this.instance = instance
     this.refusal = ''
+    this.hangUps = 0
     this.#links.set(link, 0)
     this.#first ??= link
   }
