@@ -17,7 +17,8 @@ import { TICK_MS } from '../../replication/raft/timing.ts'
 import { advertisedHost, endpointText } from '../config/addresses.ts'
 import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
-import { listenFor, portOrAny } from '../system/listening.ts'
+import { listenFor } from '../system/listening.ts'
+import { PortReservation } from '../system/port-reservation.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import { Entrance } from './entrance.ts'
 import { GroupView } from './group-view.ts'
@@ -53,6 +54,7 @@ export class RunningMember {
   readonly #entrance: Entrance
   readonly #handOver: HandOver
   readonly #registration: MemberRegistration
+  readonly #reservation = new PortReservation()
   /** Undefined while the broker starts again. */
   #member: MemberBroker | undefined
   #advertised: Endpoint = { host: '', port: 0 }
@@ -116,10 +118,11 @@ export class RunningMember {
     const { bindAddress, listenPort } = config.values
     this.#advertised = {
       host: advertisedHost(config.values),
-      port: await portOrAny(host.net, bindAddress, listenPort),
+      port: await this.#reservation.take(host.net, bindAddress, listenPort),
     }
     const member = await this.#open()
     this.#member = member
+    await this.#reservation.release()
     for (const { port, ...use } of brokerPorts(listenPort, this.#advertised.port)) {
       const at = { host: bindAddress, port }
       const endpoint = await listenFor(use, at, () => this.#port.server.listen(at))
@@ -143,6 +146,7 @@ export class RunningMember {
     }
     await this.#registration.stop()
     if (this.#port.leader === 'self') this.broker?.refuseWaiting()
+    await this.#reservation.release()
     await this.#port.close()
     this.#isClosed = true
     this.#timer?.cancel()

@@ -1,5 +1,5 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
-import type { Endpoint, Net } from '../../base/host.ts'
+import type { Endpoint } from '../../base/host.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
 
@@ -50,12 +50,4 @@ export async function listenFor<Result>(
     }
     throw error
   }
-}
-
-/** Returns `port`, or a free one if it is 0. Message ids contain the port, so it must be known before the store opens. */
-export async function portOrAny(net: Net, host: string, port: number): Promise<number> {
-  if (port !== 0) return port
-  const probe = await net.listen({ host, port: 0 }, (connection) => connection.destroy())
-  await probe.close()
-  return probe.endpoint.port
 }

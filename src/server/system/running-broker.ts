@@ -23,7 +23,7 @@ import type { Restart } from '../replication/role-parts.ts'
 import { SlaveReplication } from '../replication/slave-replication.ts'
 import { StandbyReplication } from '../replication/standby-replication.ts'
 import { type Gateway, type GatewayKind, type GatewayParts, openPort, type SharedParts } from './gateway.ts'
-import { portOrAny } from './listening.ts'
+import { PortReservation } from './port-reservation.ts'
 import { rocketmqGateway } from './rocketmq-gateways.ts'
 
 interface Parts extends SharedParts {
@@ -65,6 +65,7 @@ export class RunningBroker {
   endpoint: Endpoint | undefined
   readonly gateways: Gateway[] = []
   readonly #parts: Parts
+  readonly #reservation = new PortReservation()
   #replication: BrokerReplication | undefined
   #search: MasterSearch | undefined
 
@@ -93,7 +94,8 @@ export class RunningBroker {
     const { auth, config, host, processId, turn } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
-    const port = this.#parts.port ?? (await portOrAny(host.net, values.bindAddress, values.listenPort))
+    const port =
+      this.#parts.port ?? (await this.#reservation.take(host.net, values.bindAddress, values.listenPort))
     const advertised = { host: advertisedHost(values), port }
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId })
@@ -154,6 +156,7 @@ export class RunningBroker {
    * @returns whether it has
    */
   async close(handTo?: string): Promise<boolean> {
+    await this.#reservation.release()
     await this.#search?.stop()
     const replication = this.#replication
     const master = replication instanceof MasterReplication ? replication : undefined
@@ -222,6 +225,7 @@ export class RunningBroker {
     })
     rocketmq.add(roleHandlers(roles, ({ peer }) => mayChangeSettings(peer)))
     const others = gatewayKinds.map((kind) => [kind, kind.make(parts)] as const)
+    await this.#reservation.release()
     for (const [kind, gateway] of [[rocketmqGateway, rocketmq] as const, ...others]) {
       if (auth.authority) gateway.protect(auth.authority)
       this.gateways.push(gateway)
