@@ -19,6 +19,8 @@ interface Parts {
   readonly logger: Logger
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]
+  /** Whether all members of the roster and of dLegerPeers are connected. */
+  readonly reachesAll: () => boolean
   readonly isFit: () => boolean
   readonly end: (ending: Ending) => void
 }
@@ -42,6 +44,11 @@ export class Elections {
     return this.mayVoteFor(log.last) && (isFit() || this.#leaderlessTicks > UNFIT_TICKS)
   }
 
+  /** Whether this member would win without asking anybody, and may. */
+  get mayLeadAlone(): boolean {
+    return this.#isOnlyVoter(this.#parts.roster()) && this.mayVoteFor(this.#parts.log.last)
+  }
+
   /** @param last the last entry of the candidate */
   mayVoteFor(last: LogPosition): boolean {
     const { floor, isInDoubt } = this.#parts.log.state
@@ -62,22 +69,35 @@ export class Elections {
   tick(hasLeader: boolean): number {
     this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
     if (this.#parts.log.state.isInDoubt) this.#findFloor()
+    // such an election has no messages that `mayStand` could hold back
+    if (this.#isOnlyVoter(this.#parts.roster()) && !this.mayLeadAlone) return 0
     if (this.#hurryTicks === 0) return 1
     this.#hurryTicks--
     return HURRY_FACTOR
   }
 
-  /** A leader has all committed entries. Without one, each is in the log of some other voter. */
+  #isOnlyVoter(roster: Roster): boolean {
+    const voters = votersOf(roster)
+    return voters.length === 1 && voters[0] === this.#parts.log.state.node
+  }
+
+  /**
+   * A leader has all committed entries. Without one, each is in the log of some other voter. The roster does
+   * not name all of them if the entries that have changed it are lost too.
+   */
   #findFloor(): void {
-    const { log, logger, peers, roster } = this.#parts
+    const { log, logger, peers, reachesAll, roster } = this.#parts
     const { state } = log
     const reports = peers().flatMap(({ report }) => report ?? [])
     const leaders = reports.filter(({ isLeader, term }) => isLeader && term >= state.term)
     const hasAll = votersOf(roster()).every(
       (node) => node === state.node || reports.some((each) => each.node === node),
     )
-    if (leaders.length === 0 && !hasAll) return
-    const floor = (leaders.length > 0 ? leaders : reports)
+    if (leaders.length === 0 && !(hasAll && reachesAll())) return
+    // no learner can become the leader, so the group continues without what only learners have
+    const rosters = [roster(), ...reports.map((each) => each.roster)]
+    const hasOthers = rosters.flatMap(votersOf).some((node) => node !== state.node)
+    const floor = (leaders.length > 0 ? leaders : hasOthers ? reports : [])
       .map(({ last }) => last)
       .reduce(laterOf, state.floor)
     // it may have lost a vote too, so it gives none in the terms that the others know

@@ -117,7 +117,14 @@ export class RaftNode {
     this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted })
     this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
     this.#snapshots = new Snapshots({ ...shared, tables, roster })
-    this.#elections = new Elections({ ...shared, roster, peers: this.#peers, isFit: () => this.isFit })
+    const reachesAll = (): boolean => [...parts.peers.values()].every(({ report }) => report !== undefined)
+    this.#elections = new Elections({
+      ...shared,
+      roster,
+      reachesAll,
+      peers: this.#peers,
+      isFit: () => this.isFit,
+    })
     this.#inbox = new Inbox({
       ...{ ...shared, machine: this.#machine, elections: this.#elections },
       isServing: () => this.#proposals !== undefined,
@@ -162,8 +169,7 @@ export class RaftNode {
 
   /** Begins an election at once if this member is the only voter. */
   start(): void {
-    const [only, other] = this.roster.seats.filter(({ isVoter }) => isVoter)
-    if (only?.node === this.#log.state.node && !other) this.#run(() => this.#engine.campaign())
+    if (this.#elections.mayLeadAlone) this.#run(() => this.#engine.campaign())
   }
 
   tick(): void {
