@@ -480,6 +480,7 @@ const checks = {
     // this broker is a master without slaves
     assert.match(await cli.fail('broker', 'promote', broker), /is the master|does not support/)
     assert.match(await cli.fail('broker', 'rebuild', broker, '--yes'), /is the master|does not support/)
+    assert.match(await cli.fail('broker', 'remove-member', 'n1', '--broker', broker, '--yes'), /Raft group/)
     assert.deepEqual(
       (await cli.value('cluster', 'list')).map(({ masters }) => masters),
       [1],
