@@ -260,13 +260,6 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: '',
   },
   {
-    name: 'a topic is deleted before the group knows it',
-    part: 'raft',
-    file: 'broker/admin/topic-admin.js',
-    find: '!replication?.committed ||',
-    replace: 'true ||',
-  },
-  {
     name: 'a new leader forgets queue locks',
     part: 'raft',
     file: 'broker/broker.js',

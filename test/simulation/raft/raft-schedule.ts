@@ -18,7 +18,7 @@ import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { administering, type Command } from './administering.ts'
-import { RaftFaults, raftFaults } from './raft-faults.ts'
+import { type RaftFault, RaftFaults, raftFaults } from './raft-faults.ts'
 import { RaftLedger, stateOf } from './raft-ledger.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
 
@@ -60,6 +60,8 @@ export class RaftSchedule {
   readonly #hasConsumers: boolean
   /** Whether some are so large that the store writes them asynchronously. */
   readonly #hasLargeMessages: boolean
+  /** Weights for faults that are too rare otherwise, because they need a certain group. */
+  readonly #stressed: Partial<Record<RaftFault, number>>
   #leaderTerm = 0
 
   constructor(seed: number, notes: Notes) {
@@ -85,7 +87,8 @@ export class RaftSchedule {
       capacityBytes: CAPACITY_BYTES,
     })
     const preferredLeaderId = below(random, 5) === 0 ? 'n1' : ''
-    const group = new SimulatedGroup(world, 3, {
+    this.#stressed = stressedOf(seed, this.#isLazy)
+    const group = new SimulatedGroup(world, hasSpare(seed) ? 4 : 3, {
       namesrvAddr: namesrv,
       preferredLeaderId,
       mappedFileSizeCommitLog: String(this.#hasLargeMessages ? 1024 * 1024 : 64 * 1024),
@@ -124,7 +127,7 @@ export class RaftSchedule {
       failed,
     })
     this.#clients = this.#programs(commands).map(
-      (program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }),
+      (program, index) => new ClientMachine(world, clientAddress(index), { namesrv, program }),
     )
   }
 
@@ -167,7 +170,11 @@ export class RaftSchedule {
     const { tally, trail } = this.#notes
     const random = this.#random
     // a message for later follows the clock of the leader that stores it
-    const fault = draw(random, this.#hasConsumers ? { ...raftFaults, wallJump: 0 } : raftFaults)
+    const fault = draw(random, {
+      ...raftFaults,
+      ...this.#stressed,
+      ...(this.#hasConsumers && { wallJump: 0 }),
+    })
     await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
     const machine = this.#group.drawTarget()
     const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
@@ -264,6 +271,22 @@ export class RaftSchedule {
     await this.#until(isDone, () => `all is delivered: ${deliveries.outstanding()}`, 300_000)
     deliveries.checkStored()
   }
+}
+
+/** The fourth program is the operator's. Without users, only a local one may change the members. */
+function clientAddress(index: number): string {
+  return index === 3 ? '127.0.0.2' : `10.0.1.${index + 1}`
+}
+
+/** Whether the group begins with a fourth member, which can be removed. */
+function hasSpare(seed: number): boolean {
+  return seed % 8 === 7
+}
+
+function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, number>> {
+  if (hasSpare(seed)) return { removeMember: 15 }
+  if (seed % 16 === 3) return { damagedJournal: 20 }
+  return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
 }
 
 /** Describes what one of these brokers has and another one lacks. */
