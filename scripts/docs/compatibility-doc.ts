@@ -17,10 +17,13 @@ const COLD = 'no: throttling of cold reads, mapped files'
 const UNUSED = 'no: RocketMQ 5 does not support it either'
 const ACTING = 'no: acting masters'
 const PLAIN_ACL = 'broker, if aclEnable is on'
+const RAFT = 'broker, in a Raft group'
 const JRAFT = 'no: used inside a controller only'
 
 /** Reasons why request codes are not supported. Default: not yet. */
 const missingReasons: Readonly<Partial<Record<RequestCodeName, string>>> = {
+  TERN_TRANSFER_LEADER: RAFT,
+  TERN_REMOVE_MEMBER: RAFT,
   QUERY_BROKER_OFFSET: UNUSED,
   GET_TOPIC_CONFIG_LIST: UNUSED,
   GET_TOPIC_NAME_LIST: UNUSED,
