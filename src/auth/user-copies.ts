@@ -43,8 +43,11 @@ export class UserCopies {
 
   /** Must be called after each change. */
   changed(): void {
-    if (this.isAtOnce) this.#onContent?.(this.encode())
-    if (!this.#onContent || this.#timer || this.isAtOnce) return
+    if (this.isAtOnce) {
+      this.#onContent?.(this.encode())
+      return
+    }
+    if (!this.#onContent || this.#timer) return
     this.#timer = this.#parts.clock.after(COLLECT_MS, () => {
       this.#timer = undefined
       this.#onContent?.(this.encode())

@@ -8,10 +8,8 @@ import { connect } from '#ternmq/client/index.ts'
 import { flagName } from '#ternmq/server/config/config.ts'
 import { settingNames, settingOf } from '#ternmq/server/config/settings.ts'
 import { freePorts } from '../free-ports.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { until } from './test-system.ts'
-
-const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
 
 /** Returns a port that is in use until the end of the test. */
 async function takenPort(t: TestContext): Promise<string> {

@@ -9,6 +9,7 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
+import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { WrappedConnection } from '#ternmq/transport/wrapped-connection.ts'
 
@@ -110,19 +111,6 @@ export function copyFolder(from: Disk, path: string, to: Disk, target = '/store'
       copyFolder(from, `${path}/${name}`, to, `${target}/${name}`)
     else writeSparse(to, `${target}/${name}`, readFile(from, `${path}/${name}`) ?? Buffer.alloc(0))
   }
-}
-
-const ZEROS = Buffer.alloc(4096)
-
-/** Leaves out pages of zeros: the store takes written ones after the end of its log for damage. */
-function writeSparse(disk: Disk, path: string, bytes: Buffer): void {
-  const file = disk.openSync(path, 'create')
-  file.truncateSync(bytes.length)
-  for (let at = 0; at < bytes.length; at += ZEROS.length) {
-    const page = bytes.subarray(at, at + ZEROS.length)
-    if (!page.equals(ZEROS)) file.writeSync([page], at)
-  }
-  file.closeSync()
 }
 
 /** The network of one process. */

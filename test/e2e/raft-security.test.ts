@@ -5,22 +5,11 @@ import { describe, it } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { FrameKind } from '#ternmq/replication/raft/links/frame-link.ts'
+import { MUTUAL_TLS } from './mutual-tls.ts'
 import { RaftGroup } from './raft-group.ts'
 import { copyFolder, RaftMember } from './raft-member.ts'
 import { RaftTool } from './raft-tool.ts'
 import { until } from './test-system.ts'
-
-const MUTUAL_TLS = {
-  tlsServerMode: 'enforcing',
-  tlsServerCertPath: testPemPath('server.pem'),
-  tlsServerKeyPath: testPemPath('server.key'),
-  tlsServerNeedClientAuth: 'require',
-  tlsServerTrustCertPath: testPemPath('ca.pem'),
-  tlsEnable: 'true',
-  tlsClientTrustCertPath: testPemPath('ca.pem'),
-  tlsClientCertPath: testPemPath('client.pem'),
-  tlsClientKeyPath: testPemPath('client.key'),
-}
 
 function frameOf(kind: number, content: string): Buffer {
   const head = Buffer.from([0, 0, 0, 0, kind])

@@ -3,11 +3,9 @@ import { mkdirSync, renameSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { type CliRun, TestCli } from './test-cli.ts'
 import { until } from './test-system.ts'
-
-const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
 
 /** A row of `ternmq broker replication`. */
 interface Member {

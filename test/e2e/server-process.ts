@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
+export const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
+
 /** The published program. */
 const main = fileURLToPath(new URL('dist/program/main.js', import.meta.resolve('ternmq/package.json')))
 

@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { connect } from '#ternmq/client/index.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestSystem, until, untilTopic } from './test-system.ts'
-
-const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
 
 /** Asks `/readyz` of a supervisor. */
 async function readiness(server: ServerProcess): Promise<{ status: number; reason: string }> {

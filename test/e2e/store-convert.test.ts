@@ -2,10 +2,9 @@ import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { unpackStore } from '../store-format/store-archive.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
 
-const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
 const SIZES = ['--mapped-file-size-commit-log', '65536', '--mapped-file-size-consume-queue', '6000']
 const folder = new URL('test/fixtures/store-dledger/', import.meta.resolve('ternmq/package.json'))
 
@@ -110,8 +109,14 @@ describe('A store of DLedger', () => {
     const dir = unpacked(t)
     rmSync(`${dir}/dledger-n0/data/${FILES[0]}`)
     await new TestCli().json('store', 'convert', dir, `${dir}-new`)
-    for (const { firstOffset, lastOffset } of await ordersIn(`${dir}-new`))
-      assert.deepEqual([firstOffset > 0, lastOffset], [true, 235])
+    const queues = await ordersIn(`${dir}-new`)
+    assert.deepEqual(
+      queues.map(({ firstOffset, lastOffset }) => [firstOffset > 0, lastOffset]),
+      [
+        [true, 235],
+        [true, 235],
+      ],
+    )
   })
 
   it('is converted without an incomplete last entry, but not with damage before it', async (t) => {

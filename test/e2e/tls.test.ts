@@ -8,23 +8,8 @@ import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { freePorts } from '../free-ports.ts'
 import { GroupBroker } from './broker-group.ts'
+import { MUTUAL_TLS } from './mutual-tls.ts'
 import { TestSystem, until } from './test-system.ts'
-
-/**
- * NameServer and broker accept only TLS. They trust each other and clients by the same certificate
- * authority.
- */
-const enforcing = {
-  tlsServerMode: 'enforcing',
-  tlsServerCertPath: testPemPath('server.pem'),
-  tlsServerKeyPath: testPemPath('server.key'),
-  tlsServerNeedClientAuth: 'require',
-  tlsServerTrustCertPath: testPemPath('ca.pem'),
-  tlsEnable: 'true',
-  tlsClientTrustCertPath: testPemPath('ca.pem'),
-  tlsClientCertPath: testPemPath('client.pem'),
-  tlsClientKeyPath: testPemPath('client.key'),
-}
 
 const tls = { ca: testPem('ca.pem'), cert: testPem('client.pem'), key: testPem('client.key') }
 
@@ -63,7 +48,7 @@ it('a broker registers with its own NameServer although its certificate has only
 
 describe('a system that enforces TLS', () => {
   it('registers brokers, sends and consumes over TLS', async (t) => {
-    const system = await TestSystem.start(t, { settings: enforcing })
+    const system = await TestSystem.start(t, { settings: MUTUAL_TLS })
     const client = await system.client({ tls })
     const producer = client.producer()
     const body = randomBytes(200_000)
@@ -84,7 +69,7 @@ describe('a system that enforces TLS', () => {
   })
 
   it('has slaves that copy their master over TLS', async (t) => {
-    const system = await TestSystem.start(t, { settings: enforcing })
+    const system = await TestSystem.start(t, { settings: MUTUAL_TLS })
     const { broker } = await system.startSlave()
     const client = await system.client({ tls })
     await client.producer().send({ topic: 'secured', body: 'x' })

@@ -1,4 +1,5 @@
 import { IF_MAJORITY_LOST, type RaftStatus } from '../../protocol/body/replication-status.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
 
 /** Whether a group accepts messages. */
 export function hasLeader(group: RaftStatus): boolean {
@@ -10,7 +11,7 @@ export function withoutLeader(group: RaftStatus): string {
   const { reachableCount, term, voterCount } = group
   if (term === 0) return 'no leader, because none of the running members has joined a group yet'
   if (!lacksMajority(group)) return 'no leader, although a majority runs'
-  return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(group)} are needed`
+  return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(voterCount)} are needed`
 }
 
 /** What to do about a group without a leader. */
@@ -25,9 +26,5 @@ export function adviceForLeader(group: RaftStatus): string {
 }
 
 function lacksMajority(group: RaftStatus): boolean {
-  return group.reachableCount < majorityOf(group)
-}
-
-function majorityOf({ voterCount }: RaftStatus): number {
-  return Math.floor(voterCount / 2) + 1
+  return group.reachableCount < majorityOf(group.voterCount)
 }

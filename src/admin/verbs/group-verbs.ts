@@ -143,16 +143,12 @@ const remove = verb('group', 'delete', {
       const message = `group ${group} does not exist on ${namesOf(masters)}${atSlaves}`
       throw new NothingDeletedError('groupNotExist', message)
     }
-    return done(
-      [`Deleted group ${group}${offsets ? ' and its offsets' : ''} on ${namesOf(masters)}.`, ...notes].join(
-        '\n',
-      ),
-      {
-        group,
-        brokers: masters.length,
-        ...(notes.length > 0 && { notes: notes.join('; ') }),
-      },
-    )
+    const deleted = `Deleted group ${group}${offsets ? ' and its offsets' : ''} on ${namesOf(masters)}.`
+    return done([deleted, ...notes].join('\n'), {
+      group,
+      brokers: masters.length,
+      ...(notes.length > 0 && { notes: notes.join('; ') }),
+    })
   },
 })
 

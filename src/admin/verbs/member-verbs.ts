@@ -1,5 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { removeMember } from '../cluster/raft-changes.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
@@ -28,7 +29,7 @@ const remove = verb('broker', 'remove-member', {
       throw new ClientError('notFound', `${group.group} has no member ${member}. Its members are: ${names}`)
     }
     const { voterCount } = await removeMember(context, address, member)
-    const spare = Math.floor((voterCount - 1) / 2)
+    const spare = voterCount - majorityOf(voterCount)
     const lines = [
       `${member} is no longer a member of ${group.group}. The group has ${counted(voterCount, 'voter')}, of which ${spare || 'none'} may fail.`,
       `Stop ${member} if it runs, and remove it from dLegerPeers of the others.`,

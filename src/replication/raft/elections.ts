@@ -27,7 +27,7 @@ interface Parts {
 
 /**
  * Adds rules to the elections of the engine. Raft assumes that a member keeps each entry that it has
- * confirmed. One that may not have uses a floor instead of its own log (`NodeState.floor`).
+ * confirmed. One that may have lost some compares candidates with `NodeState.positionMin` too.
  */
 export class Elections {
   readonly #parts: Parts
@@ -51,8 +51,8 @@ export class Elections {
 
   /** @param last the last entry of the candidate */
   mayVoteFor(last: LogPosition): boolean {
-    const { floor, isInDoubt } = this.#parts.log.state
-    return !isInDoubt && !isBefore(last, floor)
+    const { positionMin, isInDoubt } = this.#parts.log.state
+    return !isInDoubt && !isBefore(last, positionMin)
   }
 
   /** Called when the leader has closed its connection, or has said that it leads no more. */
@@ -68,7 +68,7 @@ export class Elections {
   /** @returns the number of ticks for the engine */
   tick(hasLeader: boolean): number {
     this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
-    if (this.#parts.log.state.isInDoubt) this.#findFloor()
+    if (this.#parts.log.state.isInDoubt) this.#findPositionMin()
     // such an election has no messages that `mayStand` could hold back
     if (this.#isOnlyVoter(this.#parts.roster()) && !this.mayLeadAlone) return 0
     if (this.#hurryTicks === 0) return 1
@@ -85,7 +85,7 @@ export class Elections {
    * A leader has all committed entries. Without one, each is in the log of some other voter. The roster does
    * not name all of them if the entries that have changed it are lost too.
    */
-  #findFloor(): void {
+  #findPositionMin(): void {
     const { log, logger, peers, reachesAll, roster } = this.#parts
     const { state } = log
     const reports = peers().flatMap(({ report }) => report ?? [])
@@ -97,13 +97,13 @@ export class Elections {
     // no learner can become the leader, so the group continues without what only learners have
     const rosters = [roster(), ...reports.map((each) => each.roster)]
     const hasOthers = rosters.flatMap(votersOf).some((node) => node !== state.node)
-    const floor = (leaders.length > 0 ? leaders : hasOthers ? reports : [])
+    const positionMin = (leaders.length > 0 ? leaders : hasOthers ? reports : [])
       .map(({ last }) => last)
-      .reduce(laterOf, state.floor)
+      .reduce(laterOf, state.positionMin)
     // it may have lost a vote too, so it gives none in the terms that the others know
     const term = Math.max(state.term, ...reports.map((each) => each.term))
-    log.change({ floor, isInDoubt: false, term, vote: state.node })
-    logger.info({ ...floor }, 'this member knows how much it may have lost, and votes again')
+    log.change({ positionMin, isInDoubt: false, term, vote: state.node })
+    logger.info({ ...positionMin }, 'this member knows how much it may have lost, and votes again')
     // the engine must start again with that term and vote
     this.#parts.end({ kind: 'outdated' })
   }

@@ -25,7 +25,7 @@ interface Parts {
   readonly machine: StateMachine
   readonly elections: Elections
   readonly isServing: () => boolean
-  /** Does what the engine wants after a message with entries or a snapshot. */
+  /** Handles the engine's readies after a message with entries or a snapshot. */
   readonly drain: (received: LogBytes) => void
   /** Runs a step that follows a wait, unless the node has ended. */
   readonly run: (step: () => void) => void
@@ -86,7 +86,7 @@ export class Inbox {
       return false
     const snapshot = decodeSnapshot(beside)
     const offer = { snapshot, peer, node: peer.report?.node ?? 0, term, message: Buffer.from(bytes) }
-    log.change({ floor: laterOf(log.state.floor, position) })
+    log.change({ positionMin: laterOf(log.state.positionMin, position) })
     if (!this.copy) log.cutAfter(log.applied)
     machine.takeTables(snapshot)
     const complete = (done: Offer): void => run(() => this.#copied(done))

@@ -126,7 +126,9 @@ export class RaftNode {
       isFit: () => this.isFit,
     })
     this.#inbox = new Inbox({
-      ...{ ...shared, machine: this.#machine, elections: this.#elections },
+      ...shared,
+      machine: this.#machine,
+      elections: this.#elections,
       isServing: () => this.#proposals !== undefined,
       drain: (received) => this.#drain(received),
     })
@@ -253,7 +255,7 @@ export class RaftNode {
     }
   }
 
-  /** Runs a step, and then does what the engine wants. Any error ends the node. */
+  /** Runs a step, and then handles the engine's readies. Any error ends the node. */
   #run(step: () => void): void {
     if (this.#hasEnded) return
     try {
@@ -265,7 +267,7 @@ export class RaftNode {
   }
 
   /**
-   * Does what the engine wants.
+   * Handles the engine's readies: stores entries, sends messages and applies what is committed.
    * @param received set after a message with entries or a snapshot. The responses to it are promises
    */
   #drain(received?: LogBytes): void {

@@ -62,7 +62,7 @@ export class Snapshots {
     this.#isWanted = true
   }
 
-  /** Tells the engine about the present snapshot. */
+  /** Offers the present snapshot to the engine. */
   offer(): void {
     const { engine, log } = this.#parts
     const { index, roster, term } = log.snapshot

@@ -112,7 +112,7 @@ export function brokerSettingsOf(
   }
 }
 
-/** Tells a broker the settings that it does not read by itself, now and after each change. */
+/** Passes a broker the settings that it does not read by itself, now and after each change. */
 export function followConfig(config: LiveConfig, broker: Broker): void {
   config.onChange = (name) => {
     // NameServers report the permission to clients, so they must read the topics again

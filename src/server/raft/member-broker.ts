@@ -5,6 +5,7 @@ import type { Replication } from '../../broker/replication/replication.ts'
 import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
@@ -12,7 +13,6 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
 import type { Found, RaftFolder } from '../../replication/raft/log/raft-folder.ts'
-import { majorityOf } from '../../replication/raft/log/roster.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
 import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
@@ -159,7 +159,7 @@ export class MemberBroker {
     broker.lead()
   }
 
-  /** Changes nothing from now on, and tells no client a result. Long polls end. */
+  /** Changes nothing from now on, and returns no result to a client. Long polls end. */
   abandon(): void {
     this.#derived.stop()
     this.#tables.stop()
@@ -215,7 +215,7 @@ export class MemberBroker {
     const { index, term } = snapshot
     const state = {
       ...{ groupId, name: config.values.dLegerSelfId, node, term, vote: 0 },
-      ...{ floor: NO_POSITION, isInDoubt: false, unsyncedBoot: undefined },
+      ...{ positionMin: NO_POSITION, isInDoubt: false, unsyncedBoot: undefined },
     }
     folder.create(state, snapshot)
     this.#startNode({ state, snapshot, entries: [], durable: index, applied: index, hasLost: false })

@@ -95,25 +95,28 @@ export class System {
     }
   }
 
+  get #present(): RunningMember | RunningBroker | undefined {
+    return this.#member ?? this.#running
+  }
+
   get broker(): Broker | undefined {
-    return (this.#member ?? this.#running)?.broker
+    return this.#present?.broker
   }
 
   /** Why messages are refused. Undefined if they are accepted, or if there is no broker. */
   get refusal(): string | undefined {
-    return (this.#member ?? this.#running)?.refusal
+    return this.#present?.refusal
   }
 
   /** Why clients cannot find the broker although it runs. Undefined if they can. */
   get registrationProblem(): string | undefined {
-    return (this.#member ?? this.#running)?.gateways.find(
-      ({ registrationProblem }) => registrationProblem !== undefined,
-    )?.registrationProblem
+    return this.#present?.gateways.find(({ registrationProblem }) => registrationProblem !== undefined)
+      ?.registrationProblem
   }
 
   /** Running gateways of the broker and the NameServer. */
   get gateways(): readonly Gateway[] {
-    return [...((this.#member ?? this.#running)?.gateways ?? []), ...(this.#namesrv ? [this.#namesrv] : [])]
+    return [...(this.#present?.gateways ?? []), ...(this.#namesrv ? [this.#namesrv] : [])]
   }
 
   /** Reads changed certificates, keys and accounts again. New connections use them. */

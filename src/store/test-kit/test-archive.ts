@@ -46,7 +46,8 @@ export function unpack(entries: readonly ArchiveEntry[], disk: Disk, dir: string
   }
 }
 
-function writeSparse(disk: Disk, path: string, content: Buffer): void {
+/** Leaves out pages of zeros: the store takes written ones after the end of its log for damage. */
+export function writeSparse(disk: Disk, path: string, content: Buffer): void {
   const file = disk.openSync(path, 'create')
   file.truncateSync(content.length)
   for (let at = 0; at < content.length; at += PAGE_BYTES) {

@@ -270,7 +270,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a member that may have lost entries votes',
     part: 'raft',
     file: 'replication/raft/elections.js',
-    find: 'return !isInDoubt && !isBefore(last, floor);',
+    find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',
   },
 ]

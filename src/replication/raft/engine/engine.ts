@@ -39,7 +39,7 @@ export interface EngineMessage {
 
 export type EngineRole = 'follower' | 'candidate' | 'leader'
 
-/** What the engine wants to be done. Its buffers stay valid. */
+/** The work that the engine has for its caller. Its buffers stay valid. */
 export interface Ready {
   /** For `persisted`. */
   readonly number: number
@@ -122,7 +122,7 @@ export interface Engine {
   /** Called when the entries up to this one are applied. Carries out their changes of nodes. */
   applied(index: number): void
   /**
-   * Tells that there is a snapshot of an applied entry. Nodes that it has get it if they need
+   * Reports a snapshot of an applied entry. The nodes in it get it if they need
    * entries that are gone. Until the first call, there is no snapshot.
    */
   offerSnapshot(at: LogPosition, voters: readonly number[], learners: readonly number[]): void
@@ -132,8 +132,8 @@ export interface Engine {
   progressOf(node: number): Progress | undefined
   /** Lets a leader forget which entries a node has, because it has lost some. */
   resetProgress(node: number): void
-  /** Tells a leader that a message for a node was lost. */
+  /** Called at a leader when a message for a node was lost. */
   unreachable(node: number): void
-  /** Tells a leader that a snapshot did not arrive. */
+  /** Called at a leader when a snapshot did not arrive. */
   snapshotFailed(node: number): void
 }

@@ -1,9 +1,10 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
+import { majorityOf } from '../../../protocol/model/majority.ts'
 import type { Engine } from '../engine/engine.ts'
 import type { Peer } from '../links/peer.ts'
 import type { RaftLog } from '../log/raft-log.ts'
-import { encodeRoster, majorityOf, type Roster, votersOf } from '../log/roster.ts'
+import { encodeRoster, type Roster, votersOf } from '../log/roster.ts'
 import { ticksOf } from '../timing.ts'
 import { nextChange, type Present, type RosterChange, removal } from './membership.ts'
 

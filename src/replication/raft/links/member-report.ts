@@ -9,7 +9,7 @@ import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
  */
 const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
 
-/** What each member tells the others, a few times per second and after each change of its role. */
+/** What each member reports to the others, a few times per second and after each change of its role. */
 export interface MemberReport {
   readonly standing: (typeof STANDINGS)[number]
   /** `host:port` for clients. */

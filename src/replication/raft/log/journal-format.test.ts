@@ -14,7 +14,7 @@ import type { Snapshot } from './snapshot.ts'
 
 const state: NodeState = {
   ...{ groupId: 'g', name: 'n0', node: 0xffff_fffe, term: 2, vote: 7 },
-  ...{ floor: { index: 3, term: 1 }, isInDoubt: true, unsyncedBoot: 'boot' },
+  ...{ positionMin: { index: 3, term: 1 }, isInDoubt: true, unsyncedBoot: 'boot' },
 }
 const snapshot: Snapshot = {
   ...{ index: 10, term: 2, logEnd: 2 ** 40, tables: Buffer.from('tables') },

@@ -16,8 +16,8 @@ export interface NodeState {
    * It votes for no log that ends before this position, also not for its own: it has confirmed entries up
    * to there that it may no longer have.
    */
-  readonly floor: LogPosition
-  /** Whether it has lost entries, and does not know its floor yet. */
+  readonly positionMin: LogPosition
+  /** Whether it has lost entries, and does not know its `positionMin` yet. */
   readonly isInDoubt: boolean
   /** Boot of the machine during which it has confirmed entries before their sync; undefined if it has not. */
   readonly unsyncedBoot: string | undefined
@@ -177,14 +177,14 @@ function decodeEntry(content: Buffer): EngineEntry {
 
 function decodeState(content: Buffer): NodeState {
   const fields = JsonFields.ofBody(content, 'state of the member')
-  const floor = fields.object('floor')
+  const positionMin = fields.object('positionMin')
   return {
     groupId: fields.text('groupId'),
     name: fields.text('name'),
     node: fields.integer('node'),
     term: fields.integer('term'),
     vote: fields.integer('vote'),
-    floor: { index: floor.integer('index'), term: floor.integer('term') },
+    positionMin: { index: positionMin.integer('index'), term: positionMin.integer('term') },
     isInDoubt: fields.flag('isInDoubt'),
     unsyncedBoot: fields.optionalText('unsyncedBoot'),
   }

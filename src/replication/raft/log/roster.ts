@@ -31,10 +31,6 @@ export function learnersOf({ seats }: Roster): number[] {
   return seats.filter(({ isVoter }) => !isVoter).map(({ node }) => node)
 }
 
-export function majorityOf(count: number): number {
-  return Math.floor(count / 2) + 1
-}
-
 export function encodeRoster(roster: Roster): Buffer {
   return Buffer.from(JSON.stringify(roster))
 }
