@@ -153,6 +153,8 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'AUTH_LIST_ACL',
   ],
   'test/e2e/hostile-input.test.ts': ['QUERY_CONSUMER_OFFSET', 'CHECK_CLIENT_CONFIG'],
+  'test/e2e/raft-hand-over.test.ts': ['TERN_TRANSFER_LEADER'],
+  'test/e2e/raft-members.test.ts': ['TERN_REMOVE_MEMBER'],
   'test/vectors/admin-replay.test.ts': ['CONSUMER_SEND_MSG_BACK', 'RESET_CONSUMER_CLIENT_OFFSET'],
   'test/vectors/pop-replay.test.ts': [
     'QUERY_ASSIGNMENT',
