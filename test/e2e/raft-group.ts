@@ -19,7 +19,6 @@ export class RaftGroup {
   readonly test: TestSystem
   readonly #settings: Readonly<Record<string, string>>
   readonly #peers: string[] = []
-  readonly #ports: number[] = []
   #client: Promise<Client> | undefined
 
   private constructor(test: TestSystem, settings: Readonly<Record<string, string>>) {
@@ -140,14 +139,6 @@ export class RaftGroup {
     member.cutOff(this.members.map(({ raftPort }) => raftPort))
   }
 
-  /** A free port that is not near one that a member has, or will listen on. */
-  async freePort(): Promise<number> {
-    const { broker } = await freePorts()
-    if (this.#ports.some((port) => Math.abs(port - broker) <= 2)) return this.freePort()
-    this.#ports.push(broker)
-    return broker
-  }
-
   heal(): void {
     for (const member of this.members) member.cutOff([])
   }
@@ -181,7 +172,7 @@ export class RaftGroup {
       dLegerSelfId: `n${index}`,
       raftLingerMs: '0',
       brokerName: 'group',
-      listenPort: String(await this.freePort()),
+      listenPort: String((await freePorts()).broker),
       namesrvAddr: this.test.namesrv,
       storePathRootDir: '/store',
       mappedFileSizeCommitLog: String(256 * 1024),
@@ -244,7 +235,7 @@ export class RaftGroup {
   }
 
   async #reserve(): Promise<void> {
-    this.#peers.push(`n${this.#peers.length}-127.0.0.1:${await this.freePort()}`)
+    this.#peers.push(`n${this.#peers.length}-127.0.0.1:${(await freePorts()).broker}`)
   }
 }
 

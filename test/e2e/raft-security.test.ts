@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { FrameKind } from '#ternmq/replication/raft/links/frame-link.ts'
+import { freePorts } from '../free-ports.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
 import { RaftGroup } from './raft-group.ts'
 import { copyFolder, RaftMember } from './raft-member.ts'
@@ -53,7 +54,7 @@ describe('a Raft group gives nothing to', () => {
     const group = await RaftGroup.start(t)
     await group.topic()
     const first = group.member(2)
-    const [own, raft] = [await group.freePort(), await group.freePort()]
+    const [own, raft] = [(await freePorts()).broker, (await freePorts()).broker]
     const dLegerPeers = first.settings.dLegerPeers?.replace(`:${first.raftPort}`, `:${raft}`) ?? ''
     const second = new RaftMember({ ...first.settings, dLegerPeers, listenPort: String(own) })
     t.after(() => second.stop())

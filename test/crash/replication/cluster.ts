@@ -48,19 +48,17 @@ export class Cluster {
   }
 
   /** Starts the NameServer only. `begin` starts the brokers. */
-  static async start(lab: Lab, { hasDisks, ports: { count, first } }: ClusterOptions): Promise<Cluster> {
-    const quarter = Math.floor(count / 4)
-    const portsOf = (index: number) => freePorts({ first: first + index * quarter, count: quarter })
-    const ports = await portsOf(0)
+  static async start(lab: Lab, { hasDisks, ports: range }: ClusterOptions): Promise<Cluster> {
+    const ports = await freePorts(range)
     const { namesrv } = await lab.broker({ command: 'namesrv', dir: lab.newDir('namesrv'), ports })
-    const siteOf = async (index: number) =>
-      new Site(lab, { ...(await portsOf(index)), namesrv: ports.namesrv }, hasDisks)
-    const linkPort = (await portsOf(3)).broker
+    const siteOf = async () =>
+      new Site(lab, { ...(await freePorts(range)), namesrv: ports.namesrv }, hasDisks)
+    const linkPort = (await freePorts(range)).broker
     return new Cluster({
       client: await connect({ namesrv }),
       link: await HaLink.listen(linkPort, lab.cleanup),
       linkPort,
-      sites: [await siteOf(1), await siteOf(2)],
+      sites: [await siteOf(), await siteOf()],
     })
   }
 
