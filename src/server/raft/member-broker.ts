@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host } from '../../base/host.ts'
+import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
@@ -56,6 +56,7 @@ export class MemberBroker {
   readonly #follower: LogFollower
   readonly #tables: MemberTables
   readonly #derived: DerivedFiles
+  #isAbandoned = false
 
   /** @throws MqError; the disk's error */
   static async open(parts: MemberParts): Promise<MemberBroker> {
@@ -93,7 +94,7 @@ export class MemberBroker {
     this.#parts = parts
     const broker = new Broker({
       settings: brokerSettingsOf(config.values, advertised),
-      host,
+      host: { ...host, log: quietWhen(() => this.#isAbandoned, host.log) },
       turn,
       store,
       processId,
@@ -161,6 +162,7 @@ export class MemberBroker {
 
   /** Changes nothing from now on, and returns no result to a client. Long polls end. */
   abandon(): void {
+    this.#isAbandoned = true
     this.#derived.stop()
     this.#tables.stop()
     this.#follower.abandon()
@@ -245,5 +247,15 @@ export class MemberBroker {
 
   #drawNode(): number {
     return Math.max(this.#parts.host.random.u32(), 1)
+  }
+}
+
+/** A broker that is abandoned would warn of each write that its store refuses. The next leader does that work. */
+function quietWhen(isQuiet: () => boolean, log: Logger): Logger {
+  return {
+    debug: (fields, text) => log.debug(fields, text),
+    info: (fields, text) => log.info(fields, text),
+    warn: (fields, text) => log[isQuiet() ? 'debug' : 'warn'](fields, text),
+    error: (fields, text) => log.error(fields, text),
   }
 }
