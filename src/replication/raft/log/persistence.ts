@@ -41,9 +41,9 @@ export class Persistence {
    * @throws the disk's error
    */
   flush(number: number): void {
-    const { isLazy, log, persisted } = this.#parts
+    const { log, persisted } = this.#parts
     this.#wanted = number
-    if (isLazy) {
+    if (this.#isLazy) {
       log.write()
       this.#syncLater()
       persisted(number)
@@ -79,13 +79,20 @@ export class Persistence {
   }
 
   #synced(number: number): void {
-    const { isLazy, log, persisted } = this.#parts
+    const { log, persisted } = this.#parts
     this.#syncing = undefined
     if (this.#isStopped) return
-    if (isLazy) this.#syncLater()
-    else if (log.isDirty) {
+    if (this.#isLazy) {
+      this.#syncLater()
+      persisted(this.#wanted)
+    } else if (log.isDirty) {
       this.#sync()
       persisted(number)
     } else persisted(this.#wanted)
+  }
+
+  /** A member that had forgotten a change of the members would not know whom to ask after a power loss. */
+  get #isLazy(): boolean {
+    return this.#parts.isLazy && !this.#parts.log.hasUnsyncedChange
   }
 }

@@ -44,6 +44,8 @@ export class RaftLog {
   #base: EntryEnd
   #entries: RaftEntry[] = []
   #durable = 0
+  /** The last entry that changes the members. */
+  #changeIndex = 0
   /** The last entry that the sync under way makes durable. */
   #syncingIndex = 0
   /** Whether the commit log has bytes of the leader that are not written yet. */
@@ -90,6 +92,11 @@ export class RaftLog {
     return this.#journal.isDirty
   }
 
+  /** Whether a power loss could take an entry that changes the members. */
+  get hasUnsyncedChange(): boolean {
+    return this.#changeIndex > this.#durable
+  }
+
   entryAt(index: number): RaftEntry | undefined {
     return this.#entries[index - this.#base.index - 1]
   }
@@ -122,6 +129,7 @@ export class RaftLog {
     for (const each of entries) {
       const entry = withRange(each, this.last.logEnd)
       if (received && entry.logEnd > entry.logFrom) this.#appendRange(entry, received)
+      if (entry.change) this.#changeIndex = entry.index
       this.#entries.push(entry)
       this.#journal.add(entryRecord(entry))
     }
@@ -132,6 +140,7 @@ export class RaftLog {
     const { store } = this.#parts
     this.#entries.length = index - this.#base.index
     this.#durable = Math.min(this.#durable, index)
+    this.#changeIndex = Math.min(this.#changeIndex, index)
     this.#syncingIndex = Math.min(this.#syncingIndex, index)
     // otherwise, a start would take the missing messages for damage
     this.#journal.add(cutRecord(index))
@@ -170,6 +179,7 @@ export class RaftLog {
     this.#journal.begin(this.state, snapshot, [])
     this.#journal.syncNow()
     this.#durable = snapshot.index
+    this.#changeIndex = 0
   }
 
   /** Passes new entries and the messages of the leader to the kernel. */
