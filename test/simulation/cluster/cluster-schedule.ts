@@ -6,7 +6,6 @@ import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Endpoint, Logger } from '#ternmq/base/host.ts'
 import { readLog } from '#ternmq/replication/stream/record-mark.ts'
 import { endpointText } from '#ternmq/server/config/addresses.ts'
-import type { ConsumeQueue } from '#ternmq/store/consume-queue/consume-queue.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -14,6 +13,7 @@ import { timedLog } from '../timed-log.ts'
 import { CONNECTIONS_MAX, clientLeftovers, Flood } from './bounds.ts'
 import { ClientMachine } from './client-machine.ts'
 import { ClusterLedger } from './cluster-ledger.ts'
+import { checkCommitted } from './committed-offsets.ts'
 import { Deliveries } from './deliveries.ts'
 import { Histories, LOCK_MS } from './histories.ts'
 import { operating } from './operating.ts'
@@ -62,8 +62,6 @@ const ARRIVAL_MS = 500
 
 /** How long messages are sent again, long after the last fault. */
 const CALM_MS = 3000
-
-const GROUPS = new Set(['pushed', 'popped', 'ordered'])
 
 /** Faults and their weights. */
 const events = {
@@ -495,22 +493,9 @@ export class ClusterSchedule {
     }
   }
 
-  /** Consumers that are ahead of a new master can commit messages that are not confirmed yet. */
-  #endOf(queue: ConsumeQueue | undefined): number {
-    return (this.#hasChanged ? queue?.nextOffset : queue?.maxOffset) ?? 0
-  }
-
   #checkCommitted(): void {
     const { broker } = this.#broker.system ?? {}
-    if (!broker || this.#broker.disk.hasCrashed) return
-    const { ledger } = this.#stage
-    for (const { group, topic, offsets } of broker.offsets.all()) {
-      if (!GROUPS.has(group)) continue
-      for (const [queueId, offset] of offsets.entries()) {
-        const queue = broker.store.queues.existing(topic, queueId)
-        const rules = { maxOffset: this.#endOf(queue), mayFall: group !== 'ordered' || this.#hasChanged }
-        if (offset >= 0) ledger.committed(`${topic}/${queueId} by ${group}`, offset, rules)
-      }
-    }
+    if (broker && !this.#broker.disk.hasCrashed)
+      checkCommitted(this.#stage.ledger, broker, { hasChanged: this.#hasChanged })
   }
 }

@@ -267,6 +267,13 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: ';',
   },
   {
+    name: 'a topic is deleted before the group knows it',
+    part: 'raft',
+    file: 'broker/admin/topic-admin.js',
+    find: '!replication?.committed ||',
+    replace: 'true ||',
+  },
+  {
     name: 'a member that may have lost entries votes',
     part: 'raft',
     file: 'replication/raft/elections.js',

@@ -8,7 +8,11 @@ export interface Command {
   readonly code: number
   readonly extFields: Readonly<Record<string, string>>
   readonly body?: Buffer
+  /** `host:port` of a member. Default: any. */
+  readonly to?: string
 }
+
+export const DELETION: Command = { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic: 'Churn' } }
 
 /**
  * Sends the commands of the schedule. In between, it fills a topic with large messages and deletes it, so that
@@ -20,10 +24,16 @@ export function administering(
   { broker, bytesMax, commands }: { commands: Command[]; broker: () => string; bytesMax: number },
 ) {
   return async ({ admin }: Client, machine: ClientMachine): Promise<void> => {
+    // a later deletion would hide what that of the schedule has done
+    let mayDelete = true
     while (!machine.isStopped) {
       await machine.pause(below(machine.random, 300))
-      const command = commands.shift() ?? (stage.isSending ? churn(machine, bytesMax) : undefined)
-      if (command) await admin.ask(broker(), command).catch((error) => noteRefusal(stage, error))
+      const given = commands.shift()
+      if (given?.code === DELETION.code) mayDelete = false
+      if (!given && !stage.isSending) continue
+      const { to = broker(), ...request } =
+        given ?? (mayDelete && machine.happens(0.1) ? DELETION : filling(machine, bytesMax))
+      await admin.ask(to, request).catch((error) => noteRefusal(stage, error))
     }
   }
 }
@@ -33,8 +43,7 @@ function noteRefusal({ trail }: Stage, error: unknown): void {
   trail.note(error.code)
 }
 
-function churn(machine: ClientMachine, bytesMax: number): Command {
-  if (machine.happens(0.1)) return { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic: 'Churn' } }
+function filling(machine: ClientMachine, bytesMax: number): Command {
   const extFields = {
     ...{
       producerGroup: 'churn',

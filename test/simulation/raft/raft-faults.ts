@@ -3,7 +3,7 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
 import type { World } from '../machine/machine.ts'
 import { beginFault, type MachineFault, machineFaults } from '../machine/machine-faults.ts'
-import type { Command } from './administering.ts'
+import { type Command, DELETION } from './administering.ts'
 import type { SimulatedGroup } from './simulated-group.ts'
 
 const groupFaults = {
@@ -18,6 +18,7 @@ const groupFaults = {
   reset: 1,
   lostDisk: 1.5,
   lostWitness: 2,
+  lostDeletion: 1,
   damagedLog: 1,
   damagedJournal: 1,
   addMember: 0.7,
@@ -108,6 +109,7 @@ export class RaftFaults {
     else if (fault === 'restart') machine.restart().catch(failed)
     else if (fault === 'outage') this.#keepDown(machine)
     else if (fault === 'lostWitness') this.#loseWitness()
+    else if (fault === 'lostDeletion') this.#loseDeletion(machine)
     else if (fault === 'lostDisk') machine.loseDisk()
     else return this.#damage(fault, machine)
     return true
@@ -138,6 +140,12 @@ export class RaftFaults {
       world.network.heal(leader.address, behind.address)
     }
     world.clock.after(400, lose)
+  }
+
+  /** A member that has just been cut off is asked to delete a topic. */
+  #loseDeletion(machine: ServerMachine): void {
+    this.#cut('isolation', machine)
+    this.#parts.commands.push({ ...DELETION, to: `${machine.address}:10911` })
   }
 
   /** Changes a byte, and kills the process so that it is read from the disk. */

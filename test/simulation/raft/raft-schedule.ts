@@ -7,6 +7,7 @@ import type { Logger } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { ClusterLedger } from '../cluster/cluster-ledger.ts'
+import { checkCommitted } from '../cluster/committed-offsets.ts'
 import { Deliveries } from '../cluster/deliveries.ts'
 import { Histories } from '../cluster/histories.ts'
 import { operating } from '../cluster/operating.ts'
@@ -54,6 +55,7 @@ export class RaftSchedule {
   readonly #group: SimulatedGroup
   readonly #faults: RaftFaults
   readonly #ledger = new RaftLedger()
+  readonly #places = new WeakMap<Broker, string>()
   readonly #stage: Stage
   readonly #clients: ClientMachine[]
   readonly #isLazy: boolean
@@ -196,13 +198,22 @@ export class RaftSchedule {
         if (machine.disk.hasCrashed) this.#faults.crash(machine, !this.#isLazy)
         this.#faults.addLatency(machine)
         const broker = group.brokerOf(machine)
-        if (broker && !this.#faults.hasLost)
-          this.#ledger.compare(group.nameOf(machine), broker, this.#faults.damaged.has(machine))
+        if (broker && !this.#faults.hasLost) this.#checkMember(machine, broker)
         this.#notes.trail.count(machine.disk.opCount)
       }
       this.#checkLeaders()
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
+  }
+
+  #checkMember(machine: ServerMachine, broker: Broker): void {
+    const name = this.#group.nameOf(machine)
+    const isDamaged = this.#faults.damaged.has(machine)
+    this.#ledger.compare(name, broker, isDamaged)
+    // a broker that starts again has the tables of an earlier entry at first
+    const place = this.#places.get(broker) ?? `${name} since ${this.#clock.monoMs()} ms`
+    this.#places.set(broker, place)
+    if (!isDamaged) checkCommitted(this.#stage.ledger, broker, { place })
   }
 
   #checkLeaders(): void {
@@ -286,6 +297,7 @@ function hasSpare(seed: number): boolean {
 function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, number>> {
   if (hasSpare(seed)) return { removeMember: 15 }
   if (seed % 16 === 3) return { damagedJournal: 20 }
+  if (seed % 16 === 5) return { lostDeletion: 10 }
   return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
 }
 
