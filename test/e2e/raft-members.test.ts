@@ -1,32 +1,44 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { readFile } from '#ternmq/base/atomic-file.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { RaftGroup } from './raft-group.ts'
 import { RaftLoad } from './raft-load.ts'
 import type { RaftMember } from './raft-member.ts'
 import { RaftTool } from './raft-tool.ts'
 import { until } from './test-system.ts'
 
+const MIB = 1024 * 1024
 const REMOVE = RequestCode.TERN_REMOVE_MEMBER
 
-/** Fills a little more than this many files of the log. @returns the bodies */
-async function fill(t: TestContext, leader: RaftMember, fileCount: number): Promise<string[]> {
+/** Sends a little more than this many MiB. A file of the log has a quarter. @returns the bodies */
+async function fill(t: TestContext, leader: RaftMember, mib: number): Promise<string[]> {
   const tool = new RaftTool(t)
-  const bodies = Array.from({ length: fileCount * 4 + 1 }, (_, index) => `${index}`.padEnd(60_000))
+  const bodies = Array.from({ length: Math.ceil((mib * MIB) / 60_000) }, (_, index) =>
+    `${index}`.padEnd(60_000),
+  )
   for (const body of bodies) await tool.send(leader, body)
   return bodies
 }
 
 /** Deletes the older files of the log at n0, which is the leader. */
 async function expire(t: TestContext, group: RaftGroup): Promise<void> {
-  const [tool, leader] = [new RaftTool(t), group.member(0)]
+  const leader = group.member(0)
   // a store keeps the files after its checkpoint, and writes one when it is closed
   for (const next of [group.member(1), leader]) await group.transfer(next)
-  await tool.ask(leader, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=0'))
+  await deleteFiles(t, leader, 0.5)
+}
+
+/** Deletes at least this many MiB of the log of a member. */
+async function deleteFiles(t: TestContext, member: RaftMember, mib: number): Promise<void> {
+  const tool = new RaftTool(t)
+  await tool.ask(member, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=0'))
   await until(async () => {
-    await tool.ask(leader, RequestCode.DELETE_EXPIRED_COMMITLOG)
-    return (leader.broker?.store.log.minOffset ?? 0) >= 512 * 1024
+    await tool.ask(member, RequestCode.DELETE_EXPIRED_COMMITLOG)
+    return (member.broker?.store.log.minOffset ?? 0) >= mib * MIB
   }, 30_000)
+  await tool.ask(member, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=72'))
 }
 
 describe('the members of a Raft group', () => {
@@ -73,7 +85,7 @@ describe('the members of a Raft group', () => {
     const group = await RaftGroup.start(t)
     await group.topic()
     await group.change(REMOVE, 'n2')
-    await fill(t, group.member(0), 3)
+    await fill(t, group.member(0), 0.75)
     await expire(t, group)
   })
 
@@ -105,7 +117,7 @@ describe('the members of a Raft group', () => {
     await tool.send(leader, 'old 3')
     for (const name of ['orders', 'gone']) await group.cli.json('topic', 'delete', name, '--yes')
     await group.topic()
-    const bodies = await fill(t, leader, 4)
+    const bodies = await fill(t, leader, 1)
     await tool.commit(leader, 'g', 5)
     await group.startAll()
     assert.ok(behind.log.includes('copying the messages of the leader'))
@@ -126,9 +138,8 @@ describe('the members of a Raft group', () => {
     await group.settled()
     await behind.crash()
     await client.producer().send({ topic: 'quiet', body: 'expires too' })
-    const bodies = await fill(t, leader, 4)
+    const bodies = await fill(t, leader, 1)
     await expire(t, group)
-    await tool.ask(leader, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=72'))
     await group.startAll()
     assert.match(behind.log.join('\n'), /copies all messages of the group again, because .* expired/)
     assert.deepEqual(behind.texts(), leader.texts())
@@ -137,5 +148,44 @@ describe('the members of a Raft group', () => {
     // all messages of this queue have expired
     assert.equal((await client.producer().send({ topic: 'quiet', body: 'new' })).queueOffset, 2)
     assert.deepEqual(behind.texts('quiet'), ['new'])
+  })
+
+  it('count for the majority while they begin again', async (t) => {
+    const sizes = { tailMemoryBytes: String(2 * MIB), mappedFileSizeCommitLog: String(4 * MIB) }
+    const group = await RaftGroup.start(t, 3, sizes)
+    const [lost, survivor, behind] = [group.member(0), group.member(1), group.member(2)]
+    await group.topic()
+    await new RaftTool(t).send(lost, 'first')
+    await group.settled()
+    await behind.crash()
+    // one file, so the survivor has their entries in memory, but not the messages
+    const bodies = await fill(t, lost, 4)
+    for (const member of [lost, survivor]) await deleteFiles(t, member, 4)
+    await lost.crash()
+    await behind.start()
+    assert.equal(await group.settled(), survivor)
+    assert.match(behind.log.join('\n'), /copies all messages of the group again, because .* expired/)
+    assert.equal(await new RaftTool(t).send(survivor, 'last'), bodies.length + 1)
+    assert.equal(survivor.texts().at(-1), 'last')
+    await group.expectTexts(survivor.texts())
+  })
+
+  it('replace one whose Raft log is damaged, because it may have lost a vote', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [tool, leader, damaged] = [new RaftTool(t), group.member(0), group.member(2)]
+    await group.topic()
+    await group.settled()
+    await damaged.stop()
+    await group.startAll()
+    const path = `/store/ternmq/raft/${damaged.disk.listSync('/store/ternmq/raft').at(-1)}`
+    const afterBeginning = damaged.disk.statSync(path)?.sizeBytes ?? 0
+    for (const body of ['a', 'b', 'c']) await tool.send(leader, body)
+    await group.settled()
+    await damaged.stop()
+    const bytes = readFile(damaged.disk, path) ?? assert.fail()
+    writeSparse(damaged.disk, path, bytes.fill(0x55, afterBeginning, afterBeginning + 8))
+    await group.startAll()
+    await until(() => leader.log.includes('the former store of n2 has left the group'))
+    await group.expectTexts(['a', 'b', 'c'])
   })
 })

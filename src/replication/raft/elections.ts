@@ -1,10 +1,9 @@
 import type { Logger } from '../../base/host.ts'
-import type { Ending } from './ending.ts'
 import type { LogPosition } from './engine/engine.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
-import { type Roster, votersOf } from './log/roster.ts'
+import { isReplaced, type Roster, votersOf } from './log/roster.ts'
 import { ticksOf } from './timing.ts'
 
 /** When the leader is known to be gone, the engine gets this many ticks for each one, for a while. */
@@ -19,10 +18,9 @@ interface Parts {
   readonly logger: Logger
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]
-  /** Whether all members of the roster and of dLegerPeers are connected. */
+  /** Whether all members of the roster and of dLegerPeers are connected, and have opened their stores. */
   readonly reachesAll: () => boolean
   readonly isFit: () => boolean
-  readonly end: (ending: Ending) => void
 }
 
 /**
@@ -82,29 +80,25 @@ export class Elections {
   }
 
   /**
-   * A leader has all committed entries. Without one, each is in the log of some other voter. The roster does
-   * not name all of them if the entries that have changed it are lost too.
+   * A leader has all committed entries. Without one, each is in the log of some other voter. A store that is
+   * being replaced has none of its own: the others have synced all entries when its successor joined.
    */
   #findPositionMin(): void {
     const { log, logger, peers, reachesAll, roster } = this.#parts
     const { state } = log
     const reports = peers().flatMap(({ report }) => report ?? [])
     const leaders = reports.filter(({ isLeader, term }) => isLeader && term >= state.term)
-    const hasAll = votersOf(roster()).every(
-      (node) => node === state.node || reports.some((each) => each.node === node),
-    )
-    if (leaders.length === 0 && !(hasAll && reachesAll())) return
-    // no learner can become the leader, so the group continues without what only learners have
     const rosters = [roster(), ...reports.map((each) => each.roster)]
-    const hasOthers = rosters.flatMap(votersOf).some((node) => node !== state.node)
-    const positionMin = (leaders.length > 0 ? leaders : hasOthers ? reports : [])
+    const isKnown = (node: number): boolean =>
+      node === state.node ||
+      reports.some((each) => each.node === node) ||
+      rosters.some((each) => isReplaced(each, node))
+    if (leaders.length === 0 && !(votersOf(roster()).every(isKnown) && reachesAll())) return
+    const voters = rosters.flatMap(votersOf)
+    const positionMin = (leaders.length > 0 ? leaders : reports.filter(({ node }) => voters.includes(node)))
       .map(({ last }) => last)
       .reduce(laterOf, state.positionMin)
-    // it may have lost a vote too, so it gives none in the terms that the others know
-    const term = Math.max(state.term, ...reports.map((each) => each.term))
-    log.change({ positionMin, isInDoubt: false, term, vote: state.node })
+    log.change({ positionMin, isInDoubt: false })
     logger.info({ ...positionMin }, 'this member knows how much it may have lost, and votes again')
-    // the engine must start again with that term and vote
-    this.#parts.end({ kind: 'outdated' })
   }
 }

@@ -117,7 +117,8 @@ export class RaftNode {
     this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted })
     this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
     this.#snapshots = new Snapshots({ ...shared, tables, roster })
-    const reachesAll = (): boolean => [...parts.peers.values()].every(({ report }) => report !== undefined)
+    const reachesAll = (): boolean =>
+      [...parts.peers.values()].every(({ report }) => report !== undefined && report.standing !== 'paused')
     this.#elections = new Elections({
       ...shared,
       roster,
@@ -177,7 +178,6 @@ export class RaftNode {
   tick(): void {
     this.#run(() => {
       const ticks = this.#elections.tick(this.#leader !== 0)
-      if (this.#hasEnded) return
       for (let done = 0; done < ticks; done++) this.#engine.tick()
       this.#drain()
       this.#inbox.copy?.tick()
@@ -404,10 +404,12 @@ export class RaftNode {
   }
 
   /** A member that needs this entry gets a snapshot instead, unless a better leader can take over. */
-  #unreadable({ logFrom }: RaftEntry, isDamaged: boolean): void {
+  #unreadable({ index, logFrom }: RaftEntry, isDamaged: boolean): void {
     if (isDamaged && (this.leadership?.successors.length ?? 0) > 0)
       throw new MqError('storeUnreadable', `a message after log offset ${logFrom} is damaged`)
-    this.#snapshots.want()
+    // a new snapshot would need a commit, and the majority may need that member
+    if (index <= this.#log.snapshot.index) this.#engine.compact(index)
+    else this.#snapshots.want()
   }
 
   /** The file may just have expired. The other member asks again. */

@@ -63,14 +63,16 @@ export class Entrance {
   }
 
   /**
-   * Empties the closed store, so that it joins the group as a new one.
+   * Empties the closed store. A damaged one joins the group as a new one. Any other keeps its seat, because
+   * the group may need it for a majority.
    * @throws the disk's error
    */
   empty(isDamaged: boolean): void {
     const { config, folder, host } = this.#parts
     const rootDir = config.storePathRootDir
+    if (!isDamaged) folder.forgetEntries()
     new LogCut(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
-    folder.clear()
+    if (isDamaged) folder.clear()
     const why = isDamaged
       ? `its store is damaged. The old log is kept in ${rootDir}/ternmq/cut: delete it when this member is in sync`
       : 'the messages after its own have expired at the leader'

@@ -91,8 +91,11 @@ export class Persistence {
     } else persisted(this.#wanted)
   }
 
-  /** A member that had forgotten a change of the members would not know whom to ask after a power loss. */
+  /**
+   * After a power loss, a member must know whom to ask for what it has lost. And no committed entry may be left
+   * only at a learner, which cannot become the leader.
+   */
   get #isLazy(): boolean {
-    return this.#parts.isLazy && !this.#parts.log.hasUnsyncedChange
+    return this.#parts.isLazy && !this.#parts.log.isRosterChanging
   }
 }

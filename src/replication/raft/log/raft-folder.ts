@@ -3,7 +3,7 @@ import type { Disk } from '../../../base/host.ts'
 import { replaceAloneSync } from '../../../base/lone-file.ts'
 import { withRange } from './entry.ts'
 import { beginningRecords, decodeJournal, type Journaled, type NodeState } from './journal-format.ts'
-import type { Snapshot } from './snapshot.ts'
+import { NO_SNAPSHOT, type Snapshot } from './snapshot.ts'
 
 const NAME_DIGITS = 20
 
@@ -38,6 +38,8 @@ export class RaftFolder {
     const paths = this.#journals()
     for (const path of paths.toReversed()) {
       const journaled = decodeJournal(readFile(this.#disk, path) ?? Buffer.alloc(0))
+      // it may have lost a term or a vote, so it must not speak for its node again
+      if (journaled?.hasLost) return { kind: 'damaged', reason: `${path} is damaged` }
       if (journaled) return { kind: 'journal', journaled, committedEnd: committedEndOf(journaled) }
     }
     return paths.length === 0
@@ -52,7 +54,18 @@ export class RaftFolder {
   create(state: NodeState, snapshot: Snapshot): void {
     this.#disk.mkdirSync(this.dir)
     for (const dir of [`${this.#rootDir}/ternmq`, this.#rootDir]) this.#disk.syncDirSync(dir)
-    replaceAloneSync(this.#disk, this.nextPath(), Buffer.concat(beginningRecords(state, snapshot, [])))
+    const path = this.nextPath()
+    replaceAloneSync(this.#disk, path, Buffer.concat(beginningRecords(state, snapshot, [])))
+    this.deleteBefore(path)
+  }
+
+  /**
+   * Forgets the snapshot and all entries. The node stays, with its term, vote and `positionMin`.
+   * @throws the disk's error
+   */
+  forgetEntries(): void {
+    const found = this.read()
+    if (found.kind === 'journal') this.create(found.journaled.state, NO_SNAPSHOT)
   }
 
   /** Path for a journal that follows all others. */

@@ -8,6 +8,7 @@ import { crcOf, type EntryEnd, type RaftEntry, withRange } from './entry.ts'
 import { Journal } from './journal.ts'
 import { cutRecord, entryRecord, type Journaled, type NodeState, stateRecord } from './journal-format.ts'
 import type { RaftFolder } from './raft-folder.ts'
+import { isLearner } from './roster.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /** A part of the leader's commit log. */
@@ -63,11 +64,10 @@ export class RaftLog {
     for (const each of journaled.entries) {
       const entry = withRange(each, this.last.logEnd)
       if (entry.logEnd > store.confirmedEnd && !this.hasRange(entry)) break
-      this.#entries.push(entry)
+      this.#push(entry)
     }
     const hasRebooted = state.unsyncedBoot !== undefined && state.unsyncedBoot !== bootId
-    const isInDoubt =
-      state.isInDoubt || journaled.hasLost || hasRebooted || this.last.index < journaled.durable
+    const isInDoubt = state.isInDoubt || hasRebooted || this.last.index < journaled.durable
     this.state = { ...state, isInDoubt, unsyncedBoot: isLazy ? bootId : undefined }
     this.#durable = this.last.index
   }
@@ -92,9 +92,10 @@ export class RaftLog {
     return this.#journal.isDirty
   }
 
-  /** Whether a power loss could take an entry that changes the members. */
-  get hasUnsyncedChange(): boolean {
-    return this.#changeIndex > this.#durable
+  /** Whether a member joins, or the snapshot does not have the last change of the members yet. */
+  get isRosterChanging(): boolean {
+    const { index, roster } = this.snapshot
+    return this.#changeIndex > index || roster.seats.some(isLearner)
   }
 
   entryAt(index: number): RaftEntry | undefined {
@@ -129,8 +130,7 @@ export class RaftLog {
     for (const each of entries) {
       const entry = withRange(each, this.last.logEnd)
       if (received && entry.logEnd > entry.logFrom) this.#appendRange(entry, received)
-      if (entry.change) this.#changeIndex = entry.index
-      this.#entries.push(entry)
+      this.#push(entry)
       this.#journal.add(entryRecord(entry))
     }
   }
@@ -211,6 +211,11 @@ export class RaftLog {
 
   close(): void {
     this.#journal.close()
+  }
+
+  #push(entry: RaftEntry): void {
+    if (entry.change) this.#changeIndex = entry.index
+    this.#entries.push(entry)
   }
 
   #mark(): void {

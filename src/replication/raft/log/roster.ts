@@ -28,7 +28,17 @@ export function votersOf({ seats }: Roster): number[] {
 }
 
 export function learnersOf({ seats }: Roster): number[] {
-  return seats.filter(({ isVoter }) => !isVoter).map(({ node }) => node)
+  return seats.filter(isLearner).map(({ node }) => node)
+}
+
+export function isLearner({ isVoter }: Seat): boolean {
+  return !isVoter
+}
+
+/** Whether a newer store has the name of this node. */
+export function isReplaced({ seats }: Roster, node: number): boolean {
+  const index = seats.findIndex((seat) => seat.node === node)
+  return index >= 0 && seats.slice(index + 1).some(({ name }) => name === seats[index]?.name)
 }
 
 export function encodeRoster(roster: Roster): Buffer {

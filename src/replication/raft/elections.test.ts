@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { Elections } from './elections.ts'
+import type { MemberReport } from './links/member-report.ts'
+import type { Peer } from './links/peer.ts'
+import { NO_POSITION } from './log/entry.ts'
+import type { RaftLog } from './log/raft-log.ts'
+import { NO_ROSTER, type Seat } from './log/roster.ts'
+
+const seat = (name: string, node: number, isVoter = true): Seat => ({ name, node, address: '', isVoter })
+const voters = [seat('n0', 1), seat('n1', 2), seat('n2', 3)]
+const report = (node: number, index: number, more: Partial<MemberReport> = {}): Partial<MemberReport> => ({
+  ...{ node, term: 5, last: { index, term: 5 }, isLeader: false },
+  ...more,
+})
+
+/** The index of the `positionMin` that node 1 finds in term 5; undefined while it is in doubt. */
+function indexMin(
+  seats: readonly Seat[],
+  reports: readonly Partial<MemberReport>[],
+  reachesAll = true,
+): number | undefined {
+  const state = { node: 1, term: 5, positionMin: NO_POSITION, isInDoubt: true }
+  const roster = { ...NO_ROSTER, seats }
+  const nothing = (): void => undefined
+  new Elections({
+    log: { state, change: (changes: object) => Object.assign(state, changes) } as unknown as RaftLog,
+    logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
+    roster: () => roster,
+    peers: () => reports.map((each) => ({ report: { roster, ...each } }) as Peer),
+    reachesAll: () => reachesAll,
+    isFit: () => true,
+  }).tick(false)
+  return state.isInDoubt ? undefined : state.positionMin.index
+}
+
+describe('a member that may have lost entries', () => {
+  it('takes the end of the log of a leader, unless its term is older', () => {
+    assert.equal(indexMin(voters, [report(2, 20, { isLeader: true })], false), 20)
+    assert.equal(indexMin(voters, [report(2, 20, { isLeader: true, term: 4 })], false), undefined)
+  })
+
+  it('otherwise waits for all members, and takes the longest log', () => {
+    assert.equal(indexMin(voters, [report(2, 20)]), undefined)
+    assert.equal(indexMin(voters, [report(2, 20), report(3, 30)], false), undefined)
+    assert.equal(indexMin(voters, [report(2, 20), report(3, 30)]), 30)
+  })
+
+  it('waits for a voter whose member has an empty store, until that has a seat', () => {
+    const reports = [report(2, 20), report(4, 0)]
+    assert.equal(indexMin(voters, reports), undefined)
+    assert.equal(indexMin([...voters, seat('n2', 4, false)], reports), 20)
+  })
+
+  it('ignores the log of a learner, which cannot become the leader', () => {
+    assert.equal(
+      indexMin([...voters, seat('n3', 4, false)], [report(2, 20), report(3, 10), report(4, 30)]),
+      20,
+    )
+  })
+})
