@@ -406,6 +406,7 @@ export class MessageStore {
       rewriter: this.#rewriter,
       mark: this.#checkpointer.mark,
       fullDisk: () => this.#watch.refusal,
+      onRefusal: () => this.copyRule?.refuses?.(),
     })
   }
 

@@ -58,6 +58,16 @@ export class HandOver {
       )
   }
 
+  /** @throws MqError refused if this member would return as the leader after a hand-over */
+  checkRemoval(name: string): void {
+    const { config } = this.#parts
+    if (name === config.dLegerSelfId && preferredLeadersOf(config).includes(name))
+      throw new MqError(
+        'refused',
+        `${name} is the leader, and is in preferredLeaderId. Choose another member first: ternmq broker set preferredLeaderId <member> --broker ${config.brokerName}`,
+      )
+  }
+
   /**
    * Lets the next `tick` hand over to a member.
    * @throws MqError refused, busy

@@ -42,6 +42,8 @@ export interface MemberParts extends SharedParts {
   readonly events: NodeEvents
   /** Called with the log offset of a damaged message that a reader is about to skip. */
   readonly onDamage: (logOffset: number) => void
+  /** Called when the store begins to refuse messages. */
+  readonly onRefusal: () => void
 }
 
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */
@@ -106,6 +108,7 @@ export class MemberBroker {
       isRevocable: true,
       stored: (position) => this.node?.stored(position),
       failed: (error) => this.node?.failed(error),
+      refuses: parts.onRefusal,
     }
     store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
     store.damaged.text = 'found a message that is damaged on the disk of this member'

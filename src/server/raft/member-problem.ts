@@ -1,13 +1,15 @@
 import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
 import type { MemberBroker } from './member-broker.ts'
 
+export const REMOVED =
+  'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
+
 /** What is wrong with a member whose store is open, and what to do. Empty if nothing is. */
 export function memberProblem(member: MemberBroker | undefined, isRemoved: boolean): string {
   if (!member) return ''
   if (member.damage !== undefined)
     return `its store is damaged: ${member.damage}. It copies the group again as soon as the others have a leader, so nothing needs to be done. ${IF_MAJORITY_LOST}`
-  if (isRemoved)
-    return 'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
+  if (isRemoved) return REMOVED
   if (member.node?.isInDoubt)
     return 'it may have lost messages that it had confirmed, by a power loss or damage. It votes again when it reaches a leader, or all other members'
   return member.node?.report.isFull ? `it cannot store messages: ${member.broker.refusal}` : ''

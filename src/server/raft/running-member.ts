@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
@@ -25,7 +25,7 @@ import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
 import { MemberBroker } from './member-broker.ts'
 import { listenForMembers, meshOf } from './member-mesh.ts'
-import { memberProblem } from './member-problem.ts'
+import { memberProblem, REMOVED } from './member-problem.ts'
 import { MemberRegistration } from './member-registration.ts'
 import { waitUntil } from './wait-until.ts'
 
@@ -69,6 +69,7 @@ export class RunningMember {
   /** Damaged messages for which some member has given up its store. */
   readonly #damages = new Set<number>()
   #timer: Timer | undefined
+  #isRemoved = false
   #isLeaving = false
   #isClosed = false
 
@@ -205,9 +206,14 @@ export class RunningMember {
     const member = this.#member
     if (member && !member.node && !this.#isLeaving) this.#enter(member)
     member?.tick(this.#view.leader)
-    if (this.#port.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
+    this.#considerHandOver()
     this.#port.tick()
     this.#registration.tick()
+  }
+
+  readonly #considerHandOver = (): void => {
+    const member = this.#member
+    if (this.#port.leader === 'self' && member?.node) this.#handOver.tick(member, member.node)
   }
 
   /** Lets a store that is in no group become part of one, as soon as it can. */
@@ -254,6 +260,9 @@ export class RunningMember {
   #route(): void {
     const own = this.#report
     const isNew = this.#view.update(own)
+    if (own.problem === REMOVED && !this.#isRemoved)
+      this.#parts.host.log.warn({}, `this member has a problem: ${REMOVED}`)
+    this.#isRemoved ||= own.problem === REMOVED
     const peer = own.isServing ? undefined : this.#view.leader
     const term = peer?.report?.term ?? 0
     if (!peer) this.#remote = undefined
@@ -337,7 +346,8 @@ export class RunningMember {
         this.#opened(await this.#open())
         return
       } catch (error) {
-        const trouble = `its broker cannot start, and tries again every second: ${messageOf(error)}`
+        const advice = errnoOf(error) === 'ENOSPC' ? 'Free space on its disk' : 'Check its disk and its log'
+        const trouble = `its broker cannot start, and tries again every second: ${messageOf(error)}. ${advice}`
         if (trouble !== this.#trouble)
           log.error({}, `the broker of this member cannot start; retrying: ${messageOf(error)}`)
         this.#trouble = trouble
@@ -356,6 +366,8 @@ export class RunningMember {
       replication: this.#replication(),
       handlers: this.#handlers(),
       onDamage: (logOffset) => this.#damaged(logOffset),
+      // after the present call of the store, and before the next request
+      onRefusal: () => queueMicrotask(this.#considerHandOver),
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),
@@ -370,7 +382,8 @@ export class RunningMember {
     this.#trouble = ''
     if (node) node.isLeaving = this.#isLeaving
     const { problem } = this.#report
-    if (problem !== '') this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
+    if (problem !== '' && problem !== REMOVED)
+      this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
     this.#port.opened({ requests: gateway.requests, connectionClosed: (id) => broker.connectionClosed(id) })
     this.#changed()
     this.#registration.opened(gateway)
@@ -401,7 +414,10 @@ export class RunningMember {
     const check = roleCheck(({ peer }) => this.#parts.mayChangeSettings(peer))
     const changes = {
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
-      remove: (name: string): void => this.#node?.leadership?.remove(name),
+      remove: (name: string): void => {
+        this.#handOver.checkRemoval(name)
+        this.#node?.leadership?.remove(name)
+      },
     }
     return memberHandlers(changes, check)
   }

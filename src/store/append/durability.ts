@@ -39,6 +39,8 @@ export interface CopyRule {
   readonly isRevocable?: boolean
   /** Called when a write or a datasync of the log has failed. */
   failed?(error: unknown): void
+  /** Called when the store begins to refuse messages, for example because its disk is full. */
+  refuses?(): void
 }
 
 /** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory. */

@@ -16,6 +16,7 @@ export class Intake {
   readonly #rewriter: LogRewriter
   readonly #mark: SyncFailureMark
   readonly #fullDisk: () => string | undefined
+  readonly #onRefusal: () => void
   #isClosed = false
   #isRewriting = false
   #reason: string | undefined
@@ -28,6 +29,7 @@ export class Intake {
     rewriter: LogRewriter
     mark: SyncFailureMark
     fullDisk: () => string | undefined
+    onRefusal: () => void
   }) {
     this.#logger = parts.logger
     this.#log = parts.log
@@ -35,6 +37,7 @@ export class Intake {
     this.#rewriter = parts.rewriter
     this.#mark = parts.mark
     this.#fullDisk = parts.fullDisk
+    this.#onRefusal = parts.onRefusal
   }
 
   /** Stops accepting messages permanently. */
@@ -46,7 +49,10 @@ export class Intake {
   /** Checks again whether a disk is full. */
   update(): void {
     const pipeline = this.#pipeline
-    if (!pipeline.isBroken) pipeline.refusal = this.#reason ?? this.#fullDisk()
+    if (pipeline.isBroken) return
+    const before = pipeline.refusal
+    pipeline.refusal = this.#reason ?? this.#fullDisk()
+    if (before === undefined && pipeline.refusal !== undefined) this.#onRefusal()
   }
 
   /**
