@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { RaftGroup } from './raft-group.ts'
 import { RaftLoad } from './raft-load.ts'
 import { RaftTool } from './raft-tool.ts'
@@ -55,6 +56,7 @@ describe('the leader of a Raft group', () => {
     await until(() => group.leader === preferred)
     await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n1'), /preferredLeaderId/)
     await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n7'), /no member n7/)
+    await assert.rejects(group.change(RequestCode.TERN_REMOVE_MEMBER, 'n2'), /set preferredLeaderId/)
     const client = await group.topic()
     await assert.rejects(
       client.admin.ask(preferred.address, {
@@ -67,6 +69,37 @@ describe('the leader of a Raft group', () => {
     await preferred.start()
     await until(() => group.leader === preferred)
     await group.expectTexts(['a'])
+  })
+
+  it('hands over without a failed send when its disk is nearly full', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const [tool, full] = [new RaftTool(t), await group.settled()]
+    const load = new RaftLoad(t, group, (body) => tool.send(full, body))
+    await load.progress()
+    writeSparse(full.disk, '/filler', Buffer.alloc(60_000_000, 1))
+    const { freeBytes, totalBytes } = full.disk.space('/')
+    full.disk.capacityBytes = totalBytes - freeBytes + 5_000_000
+    await until(() => group.leader !== undefined && group.leader !== full)
+    full.disk.capacityBytes = undefined
+    await load.check()
+    full.errors.length = 0
+  })
+
+  it('is shown as faulty while its broker cannot start on a full disk', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const [tool, full] = [new RaftTool(t), await group.settled()]
+    full.disk.capacityBytes = 0
+    const body = 'a'.repeat(100_000)
+    await assert.rejects(tool.send(full, body))
+    await until(() => group.leader !== undefined && group.leader !== full)
+    assert.equal(await tool.send(full, body), 0)
+    const status = () => group.status?.members.find(({ name }) => name === full.name)
+    await until(() => status()?.role === 'FAULTY' && /Free space/.test(status()?.problem ?? ''))
+    full.disk.capacityBytes = undefined
+    await group.expectTexts([body])
+    full.errors.length = 0
   })
 
   it('does not hand over to a member that is down', async (t) => {

@@ -66,6 +66,8 @@ describe('the members of a Raft group', () => {
     await group.change(REMOVE, 'n2', group.member(3))
     assert.equal(group.status?.voterCount, 3)
     await until(() => /was removed from the group/.test(removed.system?.refusal ?? ''))
+    assert.equal(group.status?.members.find(({ name }) => name === 'n2')?.role, 'REMOVED')
+    assert.match(removed.log.join('\n'), /was removed from the group/)
     await removed.stop()
     await load.check()
     // the two new stores are a majority

@@ -1,5 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
-import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+import { hasSeat, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { statusAt } from './refused-brokers.ts'
@@ -32,9 +32,7 @@ export async function removeMember(context: VerbContext, address: string, name: 
   await context.cluster.broker(address, RequestCode.TERN_REMOVE_MEMBER, { name })
   const groupWithout = async (): Promise<RaftStatus | undefined> => {
     const group = (await statusAt(context.cluster, address))?.raft
-    return group?.members.some((member) => member.name === name && member.role !== 'JOINING')
-      ? undefined
-      : group
+    return group?.members.some((member) => member.name === name && hasSeat(member)) ? undefined : group
   }
   return until(context, groupWithout, `${name} has not been removed`)
 }

@@ -1,4 +1,4 @@
-import type { MemberStatus } from '../../protocol/body/replication-status.ts'
+import { hasSeat, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { counted } from '../output/rows.ts'
 import { partsOfProblem } from './problem-text.ts'
 import type { RaftGroup } from './raft-groups.ts'
@@ -52,14 +52,10 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
     const todo = `start it, or open ${raftAddress} for the other members${ifLost}`
     return { what, finding: `${at} is down${reason}`, todo }
   }
-  if (role === 'JOINING')
-    return {
-      what,
-      finding: `${at} runs, but is not part of the group${reason}`,
-      todo:
-        advice ??
-        'wait if it was started lately. If it was removed, stop it. Otherwise check its log and its dLegerPeers',
-    }
+  if (!hasSeat(member)) {
+    const todo = advice ?? 'wait if it was started lately. Otherwise check its log and its dLegerPeers'
+    return { what, finding: `${at} runs, but is not part of the group${reason}`, todo }
+  }
   if (problem !== '')
     return { what, finding: `${at} has a problem${reason}`, todo: advice ?? 'check its log' }
   // without a leader, nobody knows what a member lacks

@@ -35,7 +35,10 @@ export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefin
     brokerName: brokers[0]?.brokerName ?? best.group,
     members: [
       ...members,
-      ...outside.map((member): MemberStatus => ({ ...member, role: 'JOINING', isInSync: false })),
+      ...outside.map((member): MemberStatus => {
+        const role = member.role === 'REMOVED' || member.role === 'FAULTY' ? member.role : 'JOINING'
+        return { ...member, role, isInSync: false }
+      }),
     ],
     recentElectionCount: Math.max(...views.map((view) => view.recentElectionCount)),
   }

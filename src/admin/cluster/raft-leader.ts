@@ -17,12 +17,14 @@ export function withoutLeader(group: RaftStatus): string {
 /** What to do about a group without a leader. */
 export function adviceForLeader(group: RaftStatus): string {
   const down = group.members.filter(({ role }) => role === 'DOWN')
-  if (down.length === 0 && group.term > 0 && lacksMajority(group))
-    return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
-  if (down.length === 0 || !lacksMajority(group))
-    return 'wait some seconds for the election. If no leader is elected, check the logs of the members'
   const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')
-  return `start the members that are down, or open their ports for each other: ${names}`
+  if (down.length > 0 && lacksMajority(group))
+    return `start the members that are down, or open their ports for each other: ${names}`
+  if (group.term > 0 && lacksMajority(group))
+    return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
+  if (group.members.some(({ problem, role }) => problem !== '' && role !== 'DOWN'))
+    return 'solve the problems that its members report'
+  return 'wait some seconds for the election. If no leader is elected, check the logs of the members'
 }
 
 function lacksMajority(group: RaftStatus): boolean {

@@ -1,4 +1,4 @@
-import type { MemberStatus } from '../../protocol/body/replication-status.ts'
+import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import type { RaftGroup } from '../cluster/raft-groups.ts'
@@ -73,9 +73,9 @@ function leaderAdvice(group: RaftGroup): string[] {
 }
 
 function memberRow(group: RaftGroup, member: MemberStatus): Row {
-  const isUp = member.role !== 'DOWN'
+  const isUp = isMemberUp(member)
   // only a leader knows what a member lacks
-  const hasLag = isUp && hasLeader(group) && member.role !== 'JOINING'
+  const hasLag = isUp && hasLeader(group) && hasSeat(member)
   return {
     broker: group.brokerName,
     member: member.name,
@@ -83,7 +83,7 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
     role: member.role,
     term: member.term || undefined,
     address: member.address || undefined,
-    processId: (isUp && member.processId) || undefined,
+    processId: (member.role !== 'DOWN' && member.processId) || undefined,
     maxOffset: isUp ? member.logEnd : undefined,
     behind: hasLag ? member.lagBytes : undefined,
     behindSeconds: hasLag ? secondsOf(member.lagMs) : undefined,

@@ -159,7 +159,7 @@ const convert = verb('store', 'convert', {
       ...(setAside === 0
         ? []
         : [`Left out ${counted(setAside, 'damaged place')}, with a copy in ${target}/ternmq/cut.`]),
-      'Set storePathRootDir to this folder for one broker. The other members of its Raft group start with empty folders.',
+      'Set storePathRootDir to this folder for one broker, and remove storePathCommitLog from its settings. The other members of its Raft group start with empty folders.',
     ]
     return done(lines.join('\n'), { records, setAside, tornAt })
   },

@@ -32,9 +32,20 @@ export interface ReplicaStatus {
 
 /**
  * What a member of a Raft group is. A `LEARNER` copies the log, and does not vote yet. `JOINING` runs, but
- * is not part of the group yet, or not any more. `DOWN` has no connection to the member that reports.
+ * is not part of the group yet, and `REMOVED` not any more. `FAULTY` runs, but is refused, or its broker cannot
+ * start. `DOWN` has no connection to the member that reports.
  */
-export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'DOWN'] as const
+export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'REMOVED', 'FAULTY', 'DOWN'] as const
+
+/** Whether a member is connected, and has opened its store. */
+export function isMemberUp({ role }: MemberStatus): boolean {
+  return role !== 'DOWN' && role !== 'FAULTY'
+}
+
+/** Whether the group gives a member its entries when it runs. */
+export function hasSeat({ role }: MemberStatus): boolean {
+  return role !== 'JOINING' && role !== 'REMOVED'
+}
 
 /** What an operator can do when a Raft group cannot have a leader again. */
 export const IF_MAJORITY_LOST =

@@ -62,6 +62,7 @@ describe('the settings of a Raft group', () => {
     [{ dLegerPeers: 'n1-localhost:1;m1-localhost:2' }, /the same number/],
     [{ dLegerPeers: 'n1-localhost:1;n2-localhost:1' }, /both at localhost:1/],
     [{ dLegerPeers: 'n1-127.0.0.1:1;n2-192.0.2.1:1' }, /Set bindAddress too/],
+    [{ dLegerPeers: 'n1-127.0.0.1:1;n2-192.0.2.1:1', bindAddress: '0.0.0.0' }, /Set the same haSecret/],
     [{ authenticationEnabled: 'true' }, /needs haSecret/],
   ]
   for (const [changed, message] of refused)

@@ -39,10 +39,9 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
       `dLegerSelfId is ${dLegerSelfId}, but dLegerPeers has only ${names.join(', ')}: add it there, or correct it`,
     )
   const remote = entries.find(([, address]) => !isLoopback(endpointOf(address).host))
-  if (remote && isLoopback(config.bindAddress) && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
-    throw bad(
-      `dLegerPeers has ${remote.join('-')}, but bindAddress ${config.bindAddress} can only be reached from this machine. Set bindAddress too`,
-    )
+  // a host name may be that of this machine
+  if (remote && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
+    checkRemote(config, remote.join('-'))
   if (authenticationEnabled && haSecret === '')
     throw bad(
       'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',
@@ -61,6 +60,17 @@ export function warnOfRaftSettings(config: Config, log: Logger): void {
   const unknown = preferredLeadersOf(config).find((name) => !raftPeersOf(config).has(name))
   if (enableDLegerCommitLog && unknown !== undefined)
     log.warn({}, `preferredLeaderId has ${unknown}, but dLegerPeers has no such member: correct one of them`)
+}
+
+function checkRemote({ bindAddress, haSecret, tlsServerCertPath }: Config, entry: string): void {
+  if (isLoopback(bindAddress))
+    throw bad(
+      `dLegerPeers has ${entry}, but bindAddress ${bindAddress} can only be reached from this machine. Set bindAddress too`,
+    )
+  if (haSecret === '' && tlsServerCertPath === '')
+    throw bad(
+      `dLegerPeers has ${entry}, but members beyond loopback must authenticate. Set the same haSecret on all of them, or use TLS with certificates`,
+    )
 }
 
 function checkEntries(entries: readonly (readonly [string, string])[]): void {

@@ -1,4 +1,9 @@
-import type { MemberStatus, RaftStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import {
+  isMemberUp,
+  type MemberStatus,
+  type RaftStatus,
+  type ReplicationStatus,
+} from '../../protocol/body/replication-status.ts'
 import type { Metric, Sample } from './metric.ts'
 
 interface Source {
@@ -27,19 +32,19 @@ export const raftMetrics: readonly Metric<Source>[] = [
     ),
     kind: 'counter',
   },
-  ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', ({ role }) =>
-    Number(role !== 'DOWN'),
+  ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
+    Number(isMemberUp(peer)),
   ),
   ofOthers('ternmq_raft_peer_in_sync', '1 if another member keeps up with the leader', ({ isInSync }) =>
     Number(isInSync),
   ),
   ofOthers('ternmq_raft_peer_lag_bytes', 'Bytes of the log that a connected member does not have', (peer) =>
-    peer.role === 'DOWN' ? undefined : peer.lagBytes,
+    isMemberUp(peer) ? peer.lagBytes : undefined,
   ),
   ofOthers(
     'ternmq_raft_peer_lag_seconds',
     'Age of the oldest message that a connected member does not have',
-    (peer) => (peer.role === 'DOWN' ? undefined : peer.lagMs / 1000),
+    (peer) => (isMemberUp(peer) ? peer.lagMs / 1000 : undefined),
   ),
 ]
 

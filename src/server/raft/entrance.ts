@@ -46,11 +46,7 @@ export class Entrance {
     const step = firstStep(config.dLegerSelfId, own, new Map(others))
     if (step.kind === 'wait') {
       const refused = [...peers.values()].find(({ refusal }) => refusal !== '')
-      this.#wait(
-        refused
-          ? `it cannot work with ${refused.name}: ${refused.refusal}. Correct that, and restart`
-          : step.problem,
-      )
+      this.#wait(refused ? `it cannot work with ${refused.name}: ${refused.refusal}` : step.problem)
       return false
     }
     if (step.kind === 'found' && own.peers.length === 1 && ++this.#aloneTicks < ALONE_TICKS) return false

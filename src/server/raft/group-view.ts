@@ -143,6 +143,11 @@ export class GroupView {
     return this.#electionsMs.filter((atMs) => this.#parts.monoMs() - atMs < RECENT_MS)
   }
 
+  /** Whether a member is a voter of a group that has a leader. */
+  #isLed(role: MemberStatus['role'], own: MemberReport): boolean {
+    return role === 'LEADER' || (role === 'FOLLOWER' && (own.isServing || this.leader !== undefined))
+  }
+
   #isForeign({ groupId }: MemberReport): boolean {
     return groupId !== '' && this.#groupId !== '' && groupId !== this.#groupId
   }
@@ -163,7 +168,7 @@ export class GroupView {
     const peer = this.#parts.peers.get(name)
     const report = name === this.#parts.config.dLegerSelfId ? own : peer?.report
     const known = report ?? peer?.lastReport
-    const role = this.#roleOf(report, own, roster)
+    const role = report ? this.#roleOf(report, own, roster) : absentRoleOf(peer)
     const confirmedEnd = report && this.#parts.member()?.node?.leadership?.logEndOf(report.node)
     const logEnd = confirmedEnd ?? known?.logEnd ?? 0
     const leaderEnd = own.isServing ? own.logEnd : (this.leader?.report?.logEnd ?? own.logEnd)
@@ -182,16 +187,16 @@ export class GroupView {
       logEnd,
       lagBytes,
       lagMs,
-      isInSync: (role === 'LEADER' || role === 'FOLLOWER') && lagMs < LAG_MS_MAX && !report?.isCopying,
+      isInSync: this.#isLed(role, own) && lagMs < LAG_MS_MAX && !report?.isCopying,
       problem,
     }
   }
 
-  #roleOf(report: MemberReport | undefined, own: MemberReport, { seats }: Roster): MemberStatus['role'] {
-    if (!report) return 'DOWN'
+  #roleOf(report: MemberReport, own: MemberReport, { removed, seats }: Roster): MemberStatus['role'] {
+    if (report.standing === 'paused' && report.problem !== '') return 'FAULTY'
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
     const seat = seats.find(({ node }) => node === report.node)
-    if (!seat) return 'JOINING'
+    if (!seat) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
     // it stands for no election before it knows that itself
     const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
     return seat.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
@@ -216,4 +221,8 @@ export class GroupView {
     if (!store || !bytes || record.read(bytes, 0, bytes.length, at) !== 'message') return 0
     return Math.max(store.time.ageMs(record.storeTimestampMs), 0)
   }
+}
+
+function absentRoleOf(peer: Peer | undefined): MemberStatus['role'] {
+  return peer?.refusal ? 'FAULTY' : 'DOWN'
 }

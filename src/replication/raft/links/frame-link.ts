@@ -45,6 +45,14 @@ const KEPT_BYTES_MAX = 2 * 1024 * 1024
 
 const EMPTY = Buffer.alloc(0)
 
+/** The error for bytes of another protocol. */
+export function notOfGroup(): MqError {
+  return new MqError(
+    'badFrame',
+    'it does not speak as a member of a TernMQ group. Clients must use listenPort, and brokers of RocketMQ (DLedger) cannot be members',
+  )
+}
+
 export interface FrameEvents {
   /**
    * The content is valid during the call.
@@ -181,7 +189,7 @@ export class FrameLink {
   #frameBytes(buffer: Buffer, at: number): number {
     const bytes = int32At(buffer, at)
     if (bytes >= 0 && bytes <= this.#bytesMax) return HEAD_BYTES + bytes
-    throw new MqError('badFrame', 'it does not speak as a member of a TernMQ group')
+    throw notOfGroup()
   }
 
   #closed(error: unknown): void {

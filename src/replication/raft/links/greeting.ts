@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Random } from '../../../base/host.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
-import { FrameKind, type FrameLink } from './frame-link.ts'
+import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
 
 /** Who a member is. */
 export interface Identity {
@@ -73,10 +73,9 @@ export class Greeting {
    * @returns whether the greeting is complete
    */
   frame(kind: number, content: Buffer, refusalOf: (other: Identity) => string | undefined): boolean {
+    if (kind !== this.#expected && kind !== FrameKind.REFUSED) throw notOfGroup()
     const fields = JsonFields.ofBody(content, 'greeting of a member')
     if (kind === FrameKind.REFUSED) throw new MqError('refused', fields.text('reason').slice(0, 500))
-    if (kind !== this.#expected)
-      throw new MqError('badFrame', 'it does not speak as a member of a TernMQ group')
     if (kind === FrameKind.HELLO) this.#challenge(fields.text('nonce'))
     else if (kind === FrameKind.CHALLENGE) this.#prove(fields)
     else {
@@ -118,7 +117,9 @@ export class Greeting {
   #check(side: 'caller' | 'callee', proof: string): void {
     const { isTrusted, secret } = this.#parts
     if (!isProof(proof, proofOf(secret, side, this.#nonces)))
-      this.#refuse('the two members have different values of haSecret: set the same one on all members')
+      this.#refuse(
+        'the two members have different values of haSecret. Set the same one on all members, and restart those that you change',
+      )
     if (secret === '' && !isTrusted(this.#link.connection)) this.#refuse(NOT_AUTHENTICATED)
   }
 
@@ -134,7 +135,7 @@ function differenceOf(self: Identity, other: Identity): string | undefined {
     return `the members at ${self.address} and ${other.address} are both ${self.name}: give each its own dLegerSelfId`
   const [name, value] = Object.entries(self.shared).find(([each, own]) => other.shared[each] !== own) ?? []
   if (name === undefined) return undefined
-  return `${name} is ${value} at ${self.name}, but ${other.shared[name]} at ${other.name}: set the same value on all members`
+  return `${name} is ${value} at ${self.name}, but ${other.shared[name]} at ${other.name}. Set the same value on all members, and restart those that you change`
 }
 
 function readIdentity(fields: JsonFields, self: Identity): Identity {
