@@ -52,6 +52,15 @@ describe('a follower in a Raft group', () => {
     assert.equal(reply.text, 'a!')
   })
 
+  it('loses its connections for clients when the leader no longer hears it', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [tool, leader, { follower }] = [new RaftTool(t), await group.settled(), group]
+    await tool.heartbeat(follower, 'a')
+    assert.deepEqual(await tool.consumers(leader), ['a'])
+    group.isolate(follower)
+    await until(async () => (await tool.consumers(leader)).length === 0, 20_000)
+  })
+
   it('lets the leader count a consumer once, until its last connection is closed', async (t) => {
     const group = await RaftGroup.start(t)
     const leader = await group.settled()

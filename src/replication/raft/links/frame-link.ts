@@ -75,6 +75,7 @@ export class FrameLink {
   #restBytes = 0
   #isDirty = false
   #isClosed = false
+  #isReleased = false
   /** Gets the events instead, after `release`. */
   #heir: ConnectionEvents | undefined
 
@@ -86,7 +87,11 @@ export class FrameLink {
     connection.start({
       data: (chunk) => (this.#heir ? this.#heir.data(chunk) : this.#data(chunk)),
       drained: () => (this.#heir ?? this.#output).drained(),
-      closed: (error) => (this.#heir ? this.#heir.closed(error) : this.#closed(error)),
+      closed: (error) => {
+        this.#heir?.closed(error)
+        if (this.#isReleased) this.events.closed(error)
+        else this.#closed(error)
+      },
     })
   }
 
@@ -124,12 +129,14 @@ export class FrameLink {
   }
 
   /**
-   * Ends the frames, and returns the connection for other bytes. Its `start` must be called at once.
+   * Ends the frames, and returns the connection for other bytes. Its `start` must be called at once. Of
+   * `events`, only `closed` is called from then on.
    * @param ends addresses that it shows instead of its own
    */
   release(ends?: { readonly remote: Endpoint; readonly local: Endpoint }): Connection {
     this.flush()
     this.#isClosed = true
+    this.#isReleased = true
     const released = Object.assign(new WrappedConnection(this.connection), ends)
     released.start = (events): void => {
       this.#heir = events

@@ -51,6 +51,8 @@ export class Mesh {
   readonly #pool = new BufferPool()
   readonly #newcomers = new Newcomers<FrameLink>()
   readonly #greeting = new Set<FrameLink>()
+  /** Connections on which other members pass requests on to this one, with the names of these members. */
+  readonly #relayed = new Map<Connection, string>()
   /** Connections for clients that are to be opened, and the number of those under way. */
   readonly #clientCalls: (() => void)[] = []
   #clientCallCount = 0
@@ -77,6 +79,8 @@ export class Mesh {
       if (name !== this.#parts.self.name) this.#keepLinked(this.#peer(name, address), address)
     for (const peer of this.peers.values()) {
       peer.tick()
+      // it turns to the next leader without waiting for a former one that it does not hear
+      if (peer.isLinked && !peer.isHeard && !this.#parts.events.report().isServing) this.#endRelayed(peer)
       if (!peer.isLinked && !wanted.has(peer.name)) this.peers.delete(peer.name)
     }
     if (++this.#tickCount % REPORT_TICKS === 0) this.report()
@@ -212,12 +216,16 @@ export class Mesh {
 
   #greeted(link: FrameLink, { client, other }: Greeting, { linked, opened }: Outcomes): void {
     const { events } = this.#parts
+    const identity = other as Identity
     if (client) {
+      link.events = { frame: () => undefined, closed: () => this.#relayed.delete(link.connection) }
       if (opened) opened(link.release())
-      else events.client(link.release(client))
+      else {
+        this.#relayed.set(link.connection, identity.name)
+        events.client(link.release(client))
+      }
       return
     }
-    const identity = other as Identity
     const peer = this.#peer(identity.name, identity.address)
     link.authenticated()
     link.events = {
@@ -238,9 +246,18 @@ export class Mesh {
   #unlinked(peer: Peer, link: FrameLink, error: unknown): void {
     peer.unlink(link)
     if (peer.isLinked || this.#isClosed) return
+    this.#endRelayed(peer)
     const fields = { member: peer.name, ...(error !== undefined && { error: messageOf(error) }) }
     this.#parts.host.log.warn(fields, 'lost the connection to another member; retrying')
     this.#parts.events.changed(peer)
+  }
+
+  /**
+   * A member that has given up its requests lets its clients repeat them. If those that are stuck in the network
+   * arrived later, they would move offsets back.
+   */
+  #endRelayed({ name }: Peer): void {
+    for (const [connection, from] of this.#relayed) if (from === name) connection.destroy()
   }
 
   /** Anyone can connect, so this is logged once a minute. */
