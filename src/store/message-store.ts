@@ -200,15 +200,22 @@ export class MessageStore {
       onChange: () => this.#intake.update(),
     })
     const parts = { host, log, queues, index, settings }
-    this.#checkpointer = new CheckpointWriter({ ...parts, pipeline: this.#pipeline, watch: this.#watch })
+    const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
+    this.#checkpointer = new CheckpointWriter({
+      ...parts,
+      pipeline: this.#pipeline,
+      watch: this.#watch,
+      beforePositions: keepConfirmed,
+    })
     const checkpointer = this.#checkpointer
     const { inventory, queueEnds } = checkpointer
-    this.deletions = new TopicDeletions({ log, queues, inventory, queueEnds })
+    this.deletions = new TopicDeletions({ log, queues, inventory, queueEnds, before: keepConfirmed })
     this.logGuard = new LogGuard({ host, worn, settings, holes, files: log.files, checkpointer })
     this.#retention = new Retention({
       ...parts,
       neededFrom: () => checkpointer.neededFrom,
       waitingFrom: (minOffset) => this.waitingFrom(minOffset),
+      forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       afterDeletion: () => checkpointer.roomMade(),
     })
@@ -573,6 +580,11 @@ export class MessageStore {
    */
   deleteExpired(): Promise<number> {
     return this.#retention.run(true)
+  }
+
+  /** See `Retention.needsSpace`. */
+  get needsSpace(): boolean {
+    return this.#retention.needsSpace
   }
 
   /** Used share of the disk, 0 to 1. */

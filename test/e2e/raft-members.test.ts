@@ -152,6 +152,29 @@ describe('the members of a Raft group', () => {
     assert.deepEqual(behind.texts('quiet'), ['new'])
   })
 
+  it('delete messages before they expire only if a majority needs the space', async (t) => {
+    const group = await RaftGroup.start(t)
+    await group.topic()
+    const [tool, leader] = [new RaftTool(t), group.member(0)]
+    await fill(t, leader, 1)
+    // a store keeps the files after its checkpoint, and writes one when it is closed
+    for (const next of [group.member(1), leader]) await group.transfer(next)
+    await group.settled()
+    const cleanWithFullDisk = async (member: RaftMember): Promise<void> => {
+      writeSparse(member.disk, '/filler', Buffer.alloc(20 * MIB, 1))
+      const { freeBytes, totalBytes } = member.disk.space('/')
+      member.disk.capacityBytes = Math.round((totalBytes - freeBytes) / 0.87)
+      await tool.ask(member, RequestCode.DELETE_EXPIRED_COMMITLOG)
+      await until(() => member.broker?.store.needsSpace === true)
+    }
+    const hasDeleted = async (): Promise<boolean> => ((await leader.broker?.store.deleteExpired()) ?? 0) > 0
+    await cleanWithFullDisk(leader)
+    assert.equal(await hasDeleted(), false)
+    assert.equal(leader.broker?.store.log.minOffset, 0)
+    await cleanWithFullDisk(group.member(1))
+    await until(async () => (await hasDeleted()) || leader.broker?.store.log.minOffset !== 0)
+  })
+
   it('count for the majority while they begin again', async (t) => {
     const sizes = { tailMemoryBytes: String(2 * MIB), mappedFileSizeCommitLog: String(4 * MIB) }
     const group = await RaftGroup.start(t, 3, sizes)

@@ -42,6 +42,13 @@ describe('The findings about a Raft group', () => {
     assert.equal(problems(report({ ...cutOff, name: 'n1', leader: 'n1', term: 1 }), report()), '')
   })
 
+  it('do not come from a member whose leader has stepped down', () => {
+    assert.match(
+      problems(report({ name: 'n2' }), report({ leader: '' })),
+      /no leader, although a majority runs/,
+    )
+  })
+
   it('name a member that is down, behind or outside', () => {
     const members = [member(0), member(1, down), member(2, { isInSync: false, lagBytes: 50, lagMs: 7000 })]
     const outside = report({ name: 'n3', leader: '', term: 0, members: [member(3)] })

@@ -20,7 +20,7 @@ export function raftFindings(group: RaftGroup): RaftFinding[] {
   const elections: RaftFinding = {
     what: `elections of ${brokerName}`,
     finding: `the leader has changed ${recentElectionCount} times in the last ten minutes`,
-    todo: 'unless you have caused that, look for restarts, pauses, slow disks and lost connections in the logs of the members',
+    todo: 'unless you have caused that, look for restarts, pauses, slow or full disks and lost connections in the logs of the members',
   }
   return [
     leaderFinding(group),

@@ -12,7 +12,12 @@ export interface RaftGroup extends RaftStatus {
  */
 export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefined {
   const views = brokers.flatMap(({ status }) => status?.raft ?? [])
-  const [best] = views.toSorted(byKnowledge)
+  // a member behind a slow connection hears late that its leader has stepped down
+  const isOutdated = ({ leader, term }: RaftStatus): boolean =>
+    views.some((view) => view.name === leader && view.leader !== leader && view.term >= term)
+  const [best] = views.toSorted(
+    (one, other) => Number(isOutdated(one)) - Number(isOutdated(other)) || byKnowledge(one, other),
+  )
   if (!best) return undefined
   const members = best.members.map((member) => {
     const own = views

@@ -24,7 +24,7 @@ export function adviceForLeader(group: RaftStatus): string {
     return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
   if (group.members.some(({ problem, role }) => problem !== '' && role !== 'DOWN'))
     return 'solve the problems that its members report'
-  return 'wait some seconds for the election. If no leader is elected, check the logs of the members'
+  return 'wait some seconds for the election. If no leader is elected, check the logs of the members, and whether the network between them is slow'
 }
 
 function lacksMajority(group: RaftStatus): boolean {

@@ -83,6 +83,8 @@ export class RaftNode {
   readonly #promises: { readonly number: number; readonly message: EngineMessage }[] = []
   #isScheduled = false
   #hasEnded = false
+  /** False after an error, and when the journal is closed. */
+  #isWritable = true
 
   /** @throws the disk's error; MqError */
   constructor(parts: NodeParts, journaled: Journaled) {
@@ -166,6 +168,7 @@ export class RaftNode {
       isAccepting: isServing && store.refusal === undefined,
       isFit: this.isFit && this.#elections.mayStand,
       isFull: follower.refusal !== undefined,
+      needsSpace: store.needsSpace,
       isCopying: this.#inbox.copy !== undefined,
     }
   }
@@ -226,12 +229,28 @@ export class RaftNode {
     else if (this.#proposals) this.#schedule()
   }
 
+  /**
+   * See `CopyRule.keepConfirmed`. Unless it is lazy, this member applies durable entries only.
+   * @throws the disk's error
+   */
+  keepApplied(): void {
+    if (!this.#parts.isLazy || !this.#isWritable) return
+    try {
+      this.#log.syncNow()
+    } catch (error) {
+      this.#isWritable = false
+      this.failed(error)
+      throw error
+    }
+  }
+
   /** Ends this node because of an error. */
   readonly failed = (error: unknown): void => this.end({ kind: 'failed', error })
 
   end(ending: Ending): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
+    this.#isWritable &&= ending.kind !== 'failed'
     this.leadership = undefined
     this.#parts.events.ended(ending)
   }
@@ -246,11 +265,13 @@ export class RaftNode {
     this.#hasEnded = true
     const stopped = this.#persistence.stop()
     try {
-      if (!isLast || !isSound) return
+      // the store writes a checkpoint when it is closed
+      if (!isLast || !isSound) return this.keepApplied()
       await stopped
       await this.#log.sync()
       this.#log.markSynced()
     } finally {
+      this.#isWritable = false
       this.#log.close()
     }
   }

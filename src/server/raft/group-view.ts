@@ -4,7 +4,7 @@ import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
-import type { Roster } from '../../replication/raft/log/roster.ts'
+import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import { NO_MASTER, NO_REPLICA } from '../replication/replication-parts.ts'
@@ -77,6 +77,20 @@ export class GroupView {
     return Math.min(...copying.map(({ logEnd }) => logEnd))
   }
 
+  /**
+   * See `CopyRule`. A member that alone deleted messages before they expire would hide them from consumers when it
+   * leads. So it keeps what the leader has, unless a majority needs space.
+   */
+  get forcibleEnd(): number {
+    const own = this.#parts.report()
+    const voters = votersOf(own.roster)
+    const reports = [own, ...this.#others.flatMap(({ report }) => report ?? [])]
+    const count = reports.filter(({ needsSpace, node }) => needsSpace && voters.includes(node)).length
+    return count >= majorityOf(voters.length)
+      ? Number.POSITIVE_INFINITY
+      : (this.leader?.report?.logStart ?? 0)
+  }
+
   /** Whether the leader has no seat for the store of this member, and will not give it one. */
   isRemoved({ last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
     const present = this.leader?.report?.roster ?? roster
@@ -97,14 +111,17 @@ export class GroupView {
     const { reachableCount, voterCount } = this.#counts(own, own.roster)
     if (own.standing !== 'running' || reachableCount >= majorityOf(voterCount))
       return `${group} is electing a leader. Try again`
-    return `${group} has no majority: ${reachableCount} of ${voterCount} voters can be reached. Start the others, or repair the network`
+    const counts = `${group} has no majority: ${reachableCount} of ${voterCount} voters can be reached`
+    const other = [...this.#parts.peers.values()].find(({ refusal, report }) => refusal || report?.problem)
+    if (other) return `${counts}. ${other.name} has a problem: ${other.refusal || other.report?.problem}`
+    return `${counts}. Start the others, or repair the network`
   }
 
   status(): ReplicationStatus {
     const { config } = this.#parts
     const own = this.#parts.report()
     const { leader } = this
-    const roster = leader?.report?.roster ?? own.roster
+    const { roster, term } = leader?.report ?? this.#bestOf(own)
     const seated =
       roster.seats.length > 0 ? roster.seats.map(({ name }) => name) : [...raftPeersOf(config).keys()]
     const linked = [...this.#parts.peers.values()].filter(({ isLinked }) => isLinked).map(({ name }) => name)
@@ -125,7 +142,7 @@ export class GroupView {
         ...counts,
         group: config.dLegerGroup,
         name: self.name,
-        term: this.#term,
+        term: this.#term || term,
         leader: own.isServing ? self.name : (leader?.name ?? ''),
         electionCount: this.#electionCount,
         recentElectionCount: this.#recentElections.length,
@@ -146,6 +163,12 @@ export class GroupView {
   /** Whether a member is a voter of a group that has a leader. */
   #isLed(role: MemberStatus['role'], own: MemberReport): boolean {
     return role === 'LEADER' || (role === 'FOLLOWER' && (own.isServing || this.leader !== undefined))
+  }
+
+  /** A member whose store is not part of the group knows it only from the others. */
+  #bestOf(own: MemberReport): MemberReport {
+    const others = own.roster.seats.length > 0 ? [] : this.#others.flatMap(({ report }) => report ?? [])
+    return others.reduce((best, each) => (each.term > best.term ? each : best), own)
   }
 
   #isForeign({ groupId }: MemberReport): boolean {

@@ -44,6 +44,8 @@ export interface MemberParts extends SharedParts {
   readonly onDamage: (logOffset: number) => void
   /** Called when the store begins to refuse messages. */
   readonly onRefusal: () => void
+  /** See `CopyRule`. */
+  readonly forcibleEnd: () => number
 }
 
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */
@@ -109,6 +111,8 @@ export class MemberBroker {
       stored: (position) => this.node?.stored(position),
       failed: (error) => this.node?.failed(error),
       refuses: parts.onRefusal,
+      keepConfirmed: () => this.node?.keepApplied(),
+      forcibleEnd: parts.forcibleEnd,
     }
     store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
     store.damaged.text = 'found a message that is damaged on the disk of this member'
@@ -181,7 +185,7 @@ export class MemberBroker {
     const { host } = this.#parts
     this.abandon()
     const closed = this.node?.close(isLast).catch((error) => {
-      host.log.warn({ error: messageOf(error) }, 'could not sync the Raft log at the stop')
+      host.log.warn({ error: messageOf(error) }, 'could not sync the Raft log before it was closed')
     })
     await new Promise<void>((resolve) => {
       const timer = host.clock.after(this.broker.store.settings.syncFlushTimeoutMs, resolve)

@@ -8,9 +8,11 @@ export const REMOVED =
 export function memberProblem(member: MemberBroker | undefined, isRemoved: boolean): string {
   if (!member) return ''
   if (member.damage !== undefined)
-    return `its store is damaged: ${member.damage}. It copies the group again as soon as the others have a leader, so nothing needs to be done. ${IF_MAJORITY_LOST}`
+    return `its store is damaged: ${member.damage}. It copies the group again by itself if the others can elect a leader. ${IF_MAJORITY_LOST}`
   if (isRemoved) return REMOVED
   if (member.node?.isInDoubt)
     return 'it may have lost messages that it had confirmed, by a power loss or damage. It votes again when it reaches a leader, or all other members'
-  return member.node?.report.isFull ? `it cannot store messages: ${member.broker.refusal}` : ''
+  return member.node?.report.isFull
+    ? `it cannot store messages: ${member.broker.refusal}. Check its disk, and free space`
+    : ''
 }

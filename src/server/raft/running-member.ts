@@ -368,6 +368,7 @@ export class RunningMember {
       onDamage: (logOffset) => this.#damaged(logOffset),
       // after the present call of the store, and before the next request
       onRefusal: () => queueMicrotask(this.#considerHandOver),
+      forcibleEnd: () => this.#view.forcibleEnd,
       events: {
         serve: () => this.#serve(),
         changed: () => this.#changed(),

@@ -41,6 +41,14 @@ export interface CopyRule {
   failed?(error: unknown): void
   /** Called when the store begins to refuse messages, for example because its disk is full. */
   refuses?(): void
+  /**
+   * Called before a checkpoint or a deletion of queues. Neither can be undone, so a power loss must not take
+   * back what is confirmed.
+   * @throws the disk's error
+   */
+  keepConfirmed?(): void
+  /** Returns the offset up to which a full disk may delete messages that have not expired. Default: all. */
+  forcibleEnd?(): number
 }
 
 /** Unsynced bytes from which on a sync starts at once. Until it is done, they use memory. */

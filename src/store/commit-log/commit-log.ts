@@ -247,6 +247,20 @@ export class CommitLog {
   }
 
   /**
+   * Like `datasync`, but blocking, for rare events. `durableEnd` stays.
+   * @throws the disk's error
+   */
+  datasyncNow(): void {
+    try {
+      for (const start of this.#filesBetween(this.durableEnd, this.writtenEnd)) this.files.datasyncSync(start)
+      this.files.syncNames()
+    } catch (error) {
+      this.isSuspect = true
+      throw error
+    }
+  }
+
+  /**
    * After a failed datasync, writes again what no datasync has confirmed. The next datasync is
    * reliable then. If the process is killed during this call, the files have lost these bytes: make
    * a copy before (`UnsavedCopy`).

@@ -5,6 +5,8 @@ import type { QueueEnds } from './queue-ends.ts'
 import type { QueueInventory } from './queue-inventory.ts'
 
 interface Parts {
+  /** Called before each deletion. */
+  readonly before: () => void
   readonly log: CommitLog
   readonly queues: ConsumeQueueTable
   readonly inventory: QueueInventory
@@ -85,7 +87,8 @@ export class TopicDeletions {
   }
 
   #deleteAll(deletions: readonly (readonly [topic: string, logEnd: number])[]): void {
-    const { inventory, queueEnds, queues } = this.#parts
+    const { before, inventory, queueEnds, queues } = this.#parts
+    before()
     inventory.deleteTopics(deletions)
     for (const [topic, logEnd] of deletions) {
       queueEnds.forgetTopic(topic, logEnd)

@@ -100,7 +100,11 @@ export class LogCut {
           'the log was cut, but its queues could not be saved: start again',
         )
     }
-    host.log.warn({ end: plan.endsAt }, 'removed the part of the log that the master does not have')
+    const text =
+      plan.endsAt === 0
+        ? 'the whole log, to copy it again'
+        : 'the part of the log that the master does not have'
+    host.log.warn({ end: plan.endsAt }, `removed ${text}`)
     if (plan.completeAt > 0) this.#put({ ...plan, isCut: true })
     else this.forget()
   }

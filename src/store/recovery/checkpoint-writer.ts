@@ -75,6 +75,7 @@ export class CheckpointWriter {
   readonly #watch: DiskWatch
   readonly #settings: StoreSettings
   readonly #positions: PositionsFile
+  readonly #beforePositions: () => void
   #checkTimer: Timer | undefined
   #checkpointTimer: Timer | undefined
   #isRunning = false
@@ -94,7 +95,10 @@ export class CheckpointWriter {
     pipeline: AppendPipeline
     watch: DiskWatch
     settings: StoreSettings
+    /** Called before the positions of a checkpoint are saved. */
+    beforePositions: () => void
   }) {
+    this.#beforePositions = parts.beforePositions
     this.#host = parts.host
     this.#log = parts.log
     this.#queues = parts.queues
@@ -304,6 +308,7 @@ export class CheckpointWriter {
     this.#checkOwner()
     if (this.#isStopped) await this.#noteQueueEnds()
     this.#checkOwner()
+    this.#beforePositions()
     await this.#positions.write({ ...positions, index: this.#index?.position ?? NO_INDEX })
     this.#checkOwner()
     this.notedOffset = positions.dispatched

@@ -17,18 +17,28 @@ export interface FolderSpace extends DiskSpace {
   readonly dir: string
 }
 
-export type RetentionReason = 'expired' | 'disk nearly full'
+/** How many of the oldest log files to delete, and why. */
+export interface RetentionPlan {
+  readonly count: number
+  readonly reason: 'expired' | 'disk nearly full'
+}
+
+export interface FileState {
+  /** Time since the last write. */
+  readonly ageMs: number
+  /** Whether the store can do without the file. */
+  readonly mayBeDeleted: boolean
+}
 
 /**
- * Decides how many of the oldest log files to delete now, and why. The newest file is always kept.
- * @param files time since the last write, and whether the store can do without the file; oldest
- *   first
+ * Decides which log files to delete now. The newest one is always kept.
+ * @param files oldest first
  */
 export function planRetention(
-  files: readonly { readonly ageMs: number; readonly mayBeDeleted: boolean }[],
+  files: readonly FileState[],
   now: { readonly hour: number; readonly usedRatio: number },
   settings: RetentionSettings,
-): { count: number; reason: RetentionReason } {
+): RetentionPlan {
   const free = files.findIndex(({ mayBeDeleted }, index) => !mayBeDeleted || index === files.length - 1)
   const deletable = Math.min(Math.max(free, 0), FILES_PER_RUN)
   if (settings.isCleanForciblyEnabled && now.usedRatio > settings.cleanForciblyRatio) {

@@ -3,10 +3,17 @@ import type { Host, Timer } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { IndexService } from '../index/index-service.ts'
-import type { StoreSettings } from '../store-settings.ts'
+import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
 import { type AgesNote, readAgesNote, writeAgesNote } from './ages-note.ts'
 import { FileAges } from './file-ages.ts'
-import { logSpaceOf, planRetention, reservedMsOf, usedRatioOf } from './retention-plan.ts'
+import {
+  type FileState,
+  logSpaceOf,
+  planRetention,
+  type RetentionPlan,
+  reservedMsOf,
+  usedRatioOf,
+} from './retention-plan.ts'
 
 const INTERVAL_MS = 10_000
 
@@ -21,6 +28,8 @@ const BELIEVED_PART = 1 / 3
  * index files that point only to them.
  */
 export class Retention {
+  /** Whether the disk was so full at the last run that unexpired messages would have to go. */
+  needsSpace = false
   readonly #host: Host
   readonly #log: CommitLog
   readonly #queues: ConsumeQueueTable
@@ -28,6 +37,7 @@ export class Retention {
   readonly #settings: StoreSettings
   readonly #neededFrom: () => number
   readonly #waitingFrom: (minOffset: number) => Promise<number>
+  readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
   readonly #afterDeletion: () => void
   #ages: FileAges | undefined
@@ -46,6 +56,8 @@ export class Retention {
     neededFrom: () => number
     /** See `MessageStore.waitingFrom`. */
     waitingFrom: (minOffset: number) => Promise<number>
+    /** See `CopyRule.forcibleEnd`. */
+    forcibleEnd: () => number
     /** Called before log files are deleted, with the first offset that is kept. */
     beforeDeletion: (minOffset: number) => void
     /** Called after files were deleted. */
@@ -58,6 +70,7 @@ export class Retention {
     this.#settings = parts.settings
     this.#neededFrom = parts.neededFrom
     this.#waitingFrom = parts.waitingFrom
+    this.#forcibleEnd = parts.forcibleEnd
     this.#beforeDeletion = parts.beforeDeletion
     this.#afterDeletion = parts.afterDeletion
   }
@@ -134,7 +147,7 @@ export class Retention {
       mayBeDeleted: start + files.fileBytes <= neededFrom,
     }))
     const settings = isAnyHour ? { ...retention, deleteWhen: [hour] } : retention
-    const { count: due, reason } = planRetention(states, { hour, usedRatio: this.usedRatio() }, settings)
+    const { count: due, reason } = this.#plan(states, hour, settings)
     // a full disk could not store the waiting messages again
     const planned = reason === 'expired' ? await this.#withoutWaiting(starts, due) : due
     const count = this.#prepare(planned)
@@ -159,6 +172,19 @@ export class Retention {
     await this.#index?.deleteBefore(this.#log.minOffset)
     logger.info({ logFiles: deleted, queueFiles, minOffset: this.#log.minOffset }, 'deleted old messages')
     return deleted
+  }
+
+  #plan(states: readonly FileState[], hour: number, settings: RetentionSettings): RetentionPlan {
+    const now = { hour, usedRatio: this.usedRatio() }
+    const plan = planRetention(states, now, settings)
+    this.needsSpace = plan.reason !== 'expired'
+    if (!this.needsSpace) return plan
+    const { fileBytes, starts } = this.#log.files
+    const end = this.#forcibleEnd()
+    const count = Math.min(plan.count, starts.filter((start) => start + fileBytes <= end).length)
+    return count > 0
+      ? { ...plan, count }
+      : planRetention(states, now, { ...settings, isCleanForciblyEnabled: false })
   }
 
   /**

@@ -43,6 +43,8 @@ export interface MemberReport {
   readonly isFit: boolean
   /** Whether its store accepts no messages. */
   readonly isFull: boolean
+  /** Whether its disk is so full that it would delete messages before they expire. */
+  readonly needsSpace: boolean
   /** Whether it copies the messages of a snapshot. */
   readonly isCopying: boolean
 }
@@ -73,6 +75,7 @@ export const NO_NODE: Omit<
   isAccepting: false,
   isFit: false,
   isFull: false,
+  needsSpace: false,
   isCopying: false,
 }
 
@@ -101,6 +104,7 @@ export function decodeReport(content: Buffer): MemberReport {
     isAccepting: fields.flag('isAccepting'),
     isFit: fields.flag('isFit'),
     isFull: fields.flag('isFull'),
+    needsSpace: fields.flag('needsSpace'),
     isCopying: fields.flag('isCopying'),
   }
 }

@@ -39,12 +39,12 @@ export class RaftFolder {
     for (const path of paths.toReversed()) {
       const journaled = decodeJournal(readFile(this.#disk, path) ?? Buffer.alloc(0))
       // it may have lost a term or a vote, so it must not speak for its node again
-      if (journaled?.hasLost) return { kind: 'damaged', reason: `${path} is damaged` }
+      if (journaled?.hasLost) return { kind: 'damaged', reason: `${path} has invalid records` }
       if (journaled) return { kind: 'journal', journaled, committedEnd: committedEndOf(journaled) }
     }
     return paths.length === 0
       ? { kind: 'nothing' }
-      : { kind: 'damaged', reason: `${paths.at(-1)} is damaged` }
+      : { kind: 'damaged', reason: `${paths.at(-1)} has invalid records` }
   }
 
   /**

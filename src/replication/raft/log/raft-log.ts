@@ -203,6 +203,13 @@ export class RaftLog {
     this.#durable = Math.max(this.#durable, this.#syncingIndex)
   }
 
+  /** Like `sync`, but blocking. */
+  syncNow(): void {
+    this.write()
+    this.#parts.store.log.datasyncNow()
+    this.#journal.syncNow()
+  }
+
   /** Called at a clean stop, after `sync`. Then a reboot leaves no doubt. */
   markSynced(): void {
     this.#mark()
