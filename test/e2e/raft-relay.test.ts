@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
 import { RaftGroup } from './raft-group.ts'
@@ -50,6 +51,20 @@ describe('a follower in a Raft group', () => {
     })
     const reply = await one.producer().request({ topic: 'questions', body: 'a' }, { timeoutMs: 20_000 })
     assert.equal(reply.text, 'a!')
+  })
+
+  it('drops a commit that has waited while its consumer could send the leader a newer one', async (t) => {
+    const group = await RaftGroup.start(t)
+    const [tool, leader, { follower }] = [new RaftTool(t), await group.settled(), group]
+    await group.topic()
+    for (const body of ['a', 'b']) await tool.send(leader, body)
+    group.isolate(follower)
+    await tool.commitOneway(follower, 'g', 1)
+    await tool.commit(leader, 'g', 2)
+    await setTimeout(200)
+    group.heal()
+    await until(() => tool.send(follower, 'c').then(Boolean, () => false))
+    assert.equal(group.leader?.broker?.offsets.find('g', 'orders')?.get(0), 2)
   })
 
   it('loses its connections for clients when the leader no longer hears it', async (t) => {

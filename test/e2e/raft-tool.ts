@@ -68,6 +68,13 @@ export class RaftTool {
     await this.ask(member, RequestCode.UPDATE_CONSUMER_OFFSET, fields)
   }
 
+  /** Like `commit`, but without a response, as Java's consumers do it. */
+  async commitOneway({ address }: RaftMember, consumerGroup: string, offset: number): Promise<void> {
+    const extFields = { consumerGroup, topic: 'orders', queueId: '0', commitOffset: String(offset) }
+    const connection = await this.#client.connection(address)
+    connection.sendOneway({ code: RequestCode.UPDATE_CONSUMER_OFFSET, extFields })
+  }
+
   /** @returns whether the client holds this queue of `orders` now */
   async lock(
     member: RaftMember,

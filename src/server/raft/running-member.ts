@@ -38,6 +38,12 @@ interface Parts extends SharedParts {
   readonly namesrvAddrs: readonly string[]
 }
 
+interface Remote extends RemoteLeader {
+  readonly peer: Peer
+  readonly term: number
+  sinceMs: number
+}
+
 /**
  * A member of a Raft group, from the start of its process to the stop. Its ports stay open all the time. Its
  * broker is closed and opened again when it stops being the leader, and after errors of its disk.
@@ -59,12 +65,13 @@ export class RunningMember {
   #member: MemberBroker | undefined
   #advertised: Endpoint = { host: '', port: 0 }
   /** The leader as `#port` knows it. */
-  #remote: (RemoteLeader & { readonly peer: Peer; readonly term: number }) | undefined
+  #remote: Remote | undefined
   #restarting: Promise<void> | undefined
   /** Why the broker does not run. */
   #trouble = ''
   /** When this member was the leader for the last time. */
   #ledMs = Number.NEGATIVE_INFINITY
+  #servesSinceMs = 0
   #damagedAt = -1
   /** Damaged messages for which some member has given up its store. */
   readonly #damages = new Set<number>()
@@ -182,6 +189,7 @@ export class RunningMember {
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
       damagedAt: this.#damagedAt,
+      servedMs: Math.round(this.#parts.host.clock.monoMs() - this.#servesSinceMs),
     }
   }
 
@@ -265,9 +273,7 @@ export class RunningMember {
     this.#isRemoved ||= own.problem === REMOVED
     const peer = own.isServing ? undefined : this.#view.leader
     const term = peer?.report?.term ?? 0
-    if (!peer) this.#remote = undefined
-    else if (this.#remote?.peer !== peer || this.#remote.term !== term)
-      this.#remote = this.#remoteOf(peer, term)
+    this.#remote = peer && this.#updatedRemote(peer, term)
     if (isNew && peer) {
       this.#parts.host.log.info({ leader: peer.name, term }, 'another member is the leader')
       this.#registration.successorServes()
@@ -275,10 +281,19 @@ export class RunningMember {
     this.#port.route(own.isServing ? 'self' : this.#remote)
   }
 
-  #remoteOf(peer: Peer, term: number): RemoteLeader & { readonly peer: Peer; readonly term: number } {
+  #updatedRemote(peer: Peer, term: number): Remote {
+    const known = this.#remote
+    const remote = known?.peer === peer && known.term === term ? known : this.#remoteOf(peer, term)
+    // a report can arrive late
+    remote.sinceMs = Math.min(remote.sinceMs, this.#parts.host.clock.monoMs() - (peer.report?.servedMs ?? 0))
+    return remote
+  }
+
+  #remoteOf(peer: Peer, term: number): Remote {
     return {
       peer,
       term,
+      sinceMs: Number.POSITIVE_INFINITY,
       get isHeard() {
         return peer.isHeard
       },
@@ -291,6 +306,7 @@ export class RunningMember {
     const node = member?.node
     if (!member || !node) return
     member.lead()
+    this.#servesSinceMs = this.#parts.host.clock.monoMs()
     this.#parts.host.log.info({ term: node.report.term }, 'this member is the leader')
     this.#port.leads((callback) => node.whenCommitted(callback))
     this.#changed()

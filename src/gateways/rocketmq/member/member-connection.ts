@@ -13,10 +13,13 @@ import {
 import type { PeerLink } from '../../../transport/peer-connection.ts'
 import { type Gate, GatedConnection } from './gated-connection.ts'
 import { Relay, type RemoteLeader } from './relay.ts'
-import { kindOf } from './request-kinds.ts'
+import { hasPassingCommit, kindOf } from './request-kinds.ts'
 
 /** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
 export const HOLD_MS_MAX = 2000
+
+/** A client needs longer than this to find a leader, and to commit there. */
+const COMMIT_LATE_MS = 100
 
 /** Larger heartbeats are not kept. */
 const INTRODUCTION_BYTES_MAX = 256 * 1024
@@ -190,10 +193,21 @@ export class MemberConnection extends RemotingConnection {
     const mayWait = (isPatient || leader !== undefined) && this.#held.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
     this.#held.shift()
-    if (!isReady) this.#refuse(header, frame)
+    if (!isReady || this.#mayBeOvertaken(header, sinceMs)) this.#refuse(header, frame)
     else if (isOwn) this.dispatch(header, bodyAtOf(frame), frame.length)
     else this.#forward(frame, header)
     return true
+  }
+
+  /**
+   * A consumer does not wait for most of its commits. If one has waited here while the leader served, the
+   * consumer may have sent it a newer one.
+   */
+  #mayBeOvertaken(header: HeaderScan, sinceMs: number): boolean {
+    const leader = this.#relay?.leader
+    if (!leader || this.#link.clock.monoMs() - Math.max(sinceMs, leader.sinceMs) < COMMIT_LATE_MS)
+      return false
+    return hasPassingCommit(header)
   }
 
   #forward(frame: Buffer, header: HeaderScan): void {

@@ -11,6 +11,8 @@ import { Upstream } from './upstream.ts'
 export interface RemoteLeader {
   /** Whether it has sent something lately. */
   readonly isHeard: boolean
+  /** Monotonic time at which it has begun to serve. */
+  readonly sinceMs: number
   /**
    * Opens a connection on which it handles the requests of a client.
    * @param done gets undefined if that fails

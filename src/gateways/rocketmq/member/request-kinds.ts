@@ -1,4 +1,7 @@
+import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import { commandOf } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
+import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 
 /** How a member of a Raft group treats a request. */
 export type RequestKind =
@@ -48,4 +51,12 @@ export function kindOf(code: number): RequestKind {
 /** Whether the leader may hold the request until messages arrive. */
 export function isLongPoll(code: number): boolean {
   return code === RequestCode.POP_MESSAGE || kindOf(code) === 'poll'
+}
+
+/** Whether a request commits an offset, and its client does not wait for that. */
+export function hasPassingCommit(header: HeaderScan): boolean {
+  const { code, isOneway } = header
+  if (code === RequestCode.UPDATE_CONSUMER_OFFSET) return isOneway
+  if (code !== RequestCode.PULL_MESSAGE && code !== RequestCode.LITE_PULL_MESSAGE) return false
+  return (Number(commandOf(header, Buffer.alloc(0)).extFields.sysFlag) & PullSysFlag.COMMIT_OFFSET) !== 0
 }

@@ -27,6 +27,8 @@ export interface MemberReport {
   readonly logEnd: number
   /** Log offset of the last damaged message because of which it has given up its store; -1 if there was none. */
   readonly damagedAt: number
+  /** How long it has been serving. Meaningless unless it is. */
+  readonly servedMs: number
   /** The following are empty unless it is `running`. */
   readonly groupId: string
   readonly node: number
@@ -64,6 +66,7 @@ export const NO_NODE: Omit<
   | 'logStart'
   | 'logEnd'
   | 'damagedAt'
+  | 'servedMs'
 > = {
   groupId: '',
   node: 0,
@@ -94,6 +97,7 @@ export function decodeReport(content: Buffer): MemberReport {
     logStart: fields.integer('logStart'),
     logEnd: fields.integer('logEnd'),
     damagedAt: fields.integer('damagedAt'),
+    servedMs: fields.integer('servedMs'),
     groupId: fields.text('groupId'),
     node: fields.integer('node'),
     term: fields.integer('term'),
