@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import { type Bounds, booleanOf, integerOf, wordOf } from '../base/written/values.ts'
 
 /** An option of a verb. Command line, REST and docs are based on these. */
 export interface Option<Value> {
@@ -39,16 +40,11 @@ export function textOr(fallback: string, form: string, about: string): Option<st
 
 export function flag(about: string): Option<boolean> {
   const parse = (name: string, value: string): boolean => {
-    if (value === 'true' || value === 'false') return value === 'true'
+    const parsed = booleanOf(value)
+    if (parsed !== undefined) return parsed
     throw bad(name, 'true or false', value)
   }
   return { about, form: '', isRequired: false, fallback: false, parse }
-}
-
-/** Bounds of a number, inclusive. */
-interface Bounds {
-  readonly min: number
-  readonly max: number
 }
 
 export function integer(fallback: number, bounds: Bounds, about: string): Option<number> {
@@ -67,11 +63,7 @@ export function requiredInteger(bounds: Bounds, about: string): Option<number> {
 
 /** An optional `true` or `false`, as text. */
 export function optionalBoolean(about: string): Option<string | undefined> {
-  const parse = (name: string, value: string): string => {
-    const word = value.toLowerCase()
-    if (word === 'true' || word === 'false') return word
-    throw bad(name, 'true or false', value)
-  }
+  const parse = (name: string, value: string): string => String(flag(about).parse(name, value))
   return { ...text('true|false', about), parse }
 }
 
@@ -82,7 +74,7 @@ export function oneOf<const Word extends string>(
   about: string,
 ): Option<Word> {
   const parse = (name: string, value: string): Word => {
-    const found = words.find((word) => word.toLowerCase() === value.toLowerCase())
+    const found = wordOf(value, words)
     if (found !== undefined) return found
     throw bad(name, `one of ${words.join(', ')}`, value)
   }
@@ -97,7 +89,8 @@ export function optionalOneOf<const Word extends string>(
 }
 
 /** Forms of a time on the command line, for help. */
-const TIME_FORMS = 'now, now-1h, -30m, milliseconds since 1970, or 2026-11-26T18:00:00Z'
+const TIME_FORMS =
+  'now, now-1h, -30m, seconds or milliseconds since 1970, or 2026-11-26 18:00, local unless it has a zone'
 
 /**
  * A time as the user has typed it, for `timeMs`.
@@ -119,13 +112,15 @@ const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600
  * @returns NaN for a text that is not a time
  */
 export function timeMs(value: string, nowMs: number): number {
-  if (/^\d{1,16}$/.test(value)) return Number(value)
+  // as milliseconds, ten digits would be in 1970
+  if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
   const [, amount = '0', unit = 's'] = /^(?:now)?(?:-(\d{1,9})([smhd]))?$/.exec(value) ?? []
   if (value !== '' && /^(?:now)?(?:-\d{1,9}[smhd])?$/.test(value))
     return nowMs - Number(amount) * (UNIT_MS[unit] ?? 0)
-  // mqadmin uses 2026-11-26#18:00:00:000, in local time
-  const iso = value.replace('#', 'T').replace(/:(\d{3})$/, '.$1')
-  return /^\d{4}-\d\d-\d\d(T|$)/.test(iso) && isDay(iso.slice(0, 10)) ? Date.parse(iso) : Number.NaN
+  // mqadmin uses 2026-11-26#18:00:00:000, and tables have a space
+  const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T# ](.+))?$/.exec(value) ?? []
+  // with a time and without a zone, `Date.parse` uses that of this machine
+  return day && isDay(day) ? Date.parse(`${day}T${time.replace(/:(\d{3})$/, '.$1')}`) : Number.NaN
 }
 
 /** Whether a day exists. `Date.parse` converts 2026-02-30 to March 2. */
@@ -137,8 +132,8 @@ function isDay(text: string): boolean {
 
 function integerOption({ min, max }: Bounds, about: string): Option<number> {
   const parse = (name: string, value: string): number => {
-    const number = /^-?\d{1,16}$/.test(value) ? Number(value) : Number.NaN
-    if (min <= number && number <= max) return number
+    const number = integerOf(value, { min, max })
+    if (number !== undefined) return number
     throw bad(name, `an integer from ${min} to ${max}`, value)
   }
   return { about, form: '<n>', isRequired: true, fallback: undefined, parse }

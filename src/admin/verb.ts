@@ -1,5 +1,6 @@
 import type { ErrorKind } from '../base/errors.ts'
 import type { Clock } from '../base/host.ts'
+import type { WrittenFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { InputOf, OptionTable } from './option.ts'
@@ -64,7 +65,7 @@ export interface VerbContext {
    * Reads a file.
    * @throws MqError notFound when it cannot be read
    */
-  readFile(path: string): Buffer
+  readFile(path: string): WrittenFile
   writeFile(path: string, content: string): void
 }
 

@@ -13,6 +13,8 @@ export interface Host {
   readonly random: Random
   readonly disk: Disk
   readonly net: Net
+  /** Returns the IP addresses of a host name. Omitted if the network has no names. */
+  readonly lookup?: (name: string) => Promise<readonly string[]>
   readonly log: Logger
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
@@ -266,7 +268,7 @@ export interface TlsCredentials {
  * (docs/protocol/remoting.md#tls).
  */
 export interface ServerTls {
-  /** Connections without TLS are served (`permissive`) or closed (`enforcing`). */
+  /** Connections without TLS are served (`permissive`), or closed unless this network has opened them. */
   readonly mode: 'permissive' | 'enforcing'
   /**
    * Whether clients may or must send a certificate. A certificate that is sent is always verified.

@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
-import type { Clock, Endpoint, Logger, Net } from '../base/host.ts'
+import type { Clock, Logger, Net } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
+import { endpointOf } from '../base/written/address.ts'
 import { HeaderScan } from '../protocol/frame/header-scan.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
@@ -132,19 +133,4 @@ export class RemotingClient {
   #forget(address: string, connection: Promise<RemotingConnection>): void {
     if (this.#connections.get(address) === connection) this.#connections.delete(address)
   }
-}
-
-/** @throws MqError invalidParameter when the text is not `host:port` */
-export function endpointOf(address: string): Endpoint {
-  const colon = address.lastIndexOf(':')
-  const portText = address.slice(colon + 1)
-  const port = /^\d{1,5}$/.test(portText) ? Number(portText) : Number.NaN
-  const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1')
-  if (colon < 1 || !(port <= 65_535)) {
-    throw new MqError(
-      'invalidParameter',
-      `Invalid address "${address}": use host:port, such as localhost:9876.`,
-    )
-  }
-  return { host, port }
 }

@@ -372,7 +372,7 @@ describe('the command line', () => {
     const { cli } = await withTopic(t)
     await cli.run('group', 'create', 'billing', '--retry-max', '5')
     await cli.run('export', '--file', 'cluster.yaml')
-    const exported = cli.files.get('cluster.yaml') ?? ''
+    const exported = cli.files.get('cluster.yaml')?.toString() ?? ''
     assert.match(exported, /orders:\n {4}readQueues: 2/)
     assert.match(exported, /billing:\n(?: {4}.*\n)*? {4}retryMax: 5/)
     assert.deepEqual(await cli.json('diff', 'cluster.yaml'), [])
@@ -456,7 +456,7 @@ describe('the command line', () => {
       [['User:shop', 'Topic:orders', 'Pub,Sub']],
     )
     await cli.run('export', '--file', 'acl.yaml')
-    const exported = cli.files.get('acl.yaml') ?? ''
+    const exported = cli.files.get('acl.yaml')?.toString() ?? ''
     assert.match(exported, /^ {2}shop:\n {4}type: Normal\n {4}status: enable$/m)
     assert.match(exported, /^ {2}User:shop:\n(?:.*\n)*? {6}decision: Allow$/m)
     assert.deepEqual(await cli.json('diff', 'acl.yaml', '--prune'), [])

@@ -121,6 +121,7 @@ describe('every verb', () => {
   it('says what to do next after an error', async (t) => {
     const cli = new TestCli(await TestSystem.start(t))
     cli.files.set('list.yaml', 'topics: [')
+    cli.files.set('table.json', '{}')
     cli.files.set('wrong.yaml', 'topics: { t: { readQueues: 0 } }')
     const said: [string, RegExp][] = [
       [
@@ -136,12 +137,12 @@ describe('every verb', () => {
       ['acl users', /does not support AUTH_LIST_USER\n {2}.*authenticationEnabled/],
       ['message print orders --from yesterday', /--from: "yesterday" is not a time/],
       ['apply nowhere.yaml', /file nowhere\.yaml does not exist/],
-      ['apply list.yaml', /list\.yaml is not valid YAML: .* at line 1/],
+      ['apply list.yaml', /list\.yaml:1:10: this is not valid YAML: .* bracket is not closed/],
       [
         'apply wrong.yaml',
         /wrong\.yaml: topics\.t\.readQueues must be at least 1; topics\.t: writeQueues is missing\. ternmq export/,
       ],
-      ['topic create-many list.yaml', /list\.yaml: .*must have a list such as \[\{"topicName"/],
+      ['topic create-many table.json', /table\.json:1:1: the content must be a list such as \[\{"topicName"/],
       ['transaction resume abc', /ternmq transaction parked/],
       // the unique id of a message
       ['transaction resume 7F0000010670EA43F5076DD052FC0001', /use the offsetId .*ternmq transaction parked/],

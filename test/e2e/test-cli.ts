@@ -18,7 +18,7 @@ export interface CliRun {
 
 /** The command line with a system in this process, and with files in memory. */
 export class TestCli {
-  readonly files = new Map<string, string>()
+  readonly files = new Map<string, string | Buffer>()
   /** Answer to questions. */
   typed = ''
   /** The last question of a command. */

@@ -46,6 +46,24 @@ it('a broker registers with its own NameServer although its certificate has only
   assert.doesNotMatch(broker.log.join(), /cannot reach NameServer|handshake failed/)
 })
 
+it('a broker registers with its own NameServer without tlsEnable, which refuses other plain clients', async (t) => {
+  const ports = await freePorts()
+  const broker = new GroupBroker({
+    ...{ listenPort: String(ports.broker), namesrvPort: String(ports.namesrv), storePathRootDir: '/store' },
+    ...{ ...permissive, tlsServerMode: 'enforcing' },
+  })
+  t.after(() => broker.stop())
+  await broker.start()
+  const namesrv = `127.0.0.1:${ports.namesrv}`
+  const [secure, plain] = [await connect({ namesrv, tls }), await connect({ namesrv })]
+  try {
+    assert.equal((await secure.producer().send({ topic: 'secured', body: 'x' })).status, 'SEND_OK')
+    await assert.rejects(plain.admin.clusterInfo(), { code: 'connectionLost' })
+  } finally {
+    await Promise.all([secure.close(), plain.close()])
+  }
+})
+
 describe('a system that enforces TLS', () => {
   it('registers brokers, sends and consumes over TLS', async (t) => {
     const system = await TestSystem.start(t, { settings: MUTUAL_TLS })

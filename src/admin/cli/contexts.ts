@@ -18,18 +18,17 @@ export async function readContexts(environment: CliEnvironment): Promise<Context
   const content = environment.readFileIfThere(pathOf(environment))
   if (!content) return { current: undefined, namesrvByName: new Map() }
   // loaded for this file alone: it takes longer than most commands
-  const { parse } = await import('yaml')
-  let value: unknown
+  const { readYaml } = await import('../../base/written/yaml-value.ts')
   try {
-    value = parse(content.toString())
+    const file = readYaml({ path: pathOf(environment), content, kind: 'invalidParameter' })
+    const { contexts, current } = file.fields(['current', 'contexts'])
+    const namesrvByName = new Map([...contexts.table()].map(([name, at]) => [name, at.text()]))
+    return { current: current.given?.text(), namesrvByName }
   } catch (cause) {
-    throw unreadable(environment, cause)
+    throw new MqError('invalidParameter', `${messageOf(cause)}. Fix or delete this file of contexts.`, {
+      cause,
+    })
   }
-  if (typeof value !== 'object' || value === null) throw unreadable(environment)
-  const { current, contexts } = value as { current?: unknown; contexts?: unknown }
-  if (typeof contexts !== 'object' || contexts === null) throw unreadable(environment)
-  const namesrvByName = new Map(Object.entries(contexts).map(([name, at]) => [name, String(at)]))
-  return { current: typeof current === 'string' ? current : undefined, namesrvByName }
 }
 
 export async function writeContexts(
@@ -70,12 +69,4 @@ export function unknownContext(name: string, contexts: ReadonlyMap<string, strin
 
 function pathOf({ configDir }: CliEnvironment): string {
   return `${configDir}/contexts.yaml`
-}
-
-function unreadable(environment: CliEnvironment, cause?: unknown): MqError {
-  const reason = cause === undefined ? '' : ` (${messageOf(cause).split('\n')[0]?.replace(/:$/, '')})`
-  return new MqError(
-    'invalidParameter',
-    `${pathOf(environment)} is not a valid contexts file${reason}. Fix or delete it.`,
-  )
 }

@@ -1,4 +1,5 @@
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
@@ -147,9 +148,9 @@ function contextOf(
 }
 
 /** @throws MqError notFound with the path of a file that cannot be read */
-function readNamed(path: string, environment: CliEnvironment): Buffer {
+function readNamed(path: string, environment: CliEnvironment): WrittenFile {
   try {
-    return environment.readFile(path)
+    return { path, content: environment.readFile(path), kind: 'invalidParameter' }
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') throw new MqError('notFound', `file ${path} does not exist`)
     throw new MqError('notFound', `cannot read ${path}: ${messageOf(cause)}`, { cause })

@@ -1,36 +1,55 @@
-import { z } from 'zod'
+import type { YamlValue } from '../../base/written/yaml-value.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type FastJsonObject, readFastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from './cluster.ts'
+import { type Named, sortedTable } from './file-entries.ts'
 
-const userShape = z.strictObject({
-  type: z.enum(['Normal', 'Super']).default('Normal'),
-  status: z.enum(['enable', 'disable']).default('enable'),
-  /**
-   * Secret key of the user. Required for a new user, ignored for an existing one, never exported.
-   */
-  password: z.string().min(1).optional(),
-})
-
-const rightShape = z.strictObject({
-  actions: z.array(z.string()).min(1),
-  decision: z.enum(['Allow', 'Deny']).default('Allow'),
-  from: z.array(z.string()).default([]),
-})
-
-/** Users by name, and permissions by subject and resource, in the format of the file. */
-export const aclShape = {
-  users: z.record(z.string(), userShape).optional(),
-  rights: z.record(z.string(), z.record(z.string(), rightShape)).optional(),
+export interface FileUser {
+  readonly type: 'Normal' | 'Super'
+  readonly status: 'enable' | 'disable'
+  /** Secret key of the user. Required for a new user, ignored for an existing one, never exported. */
+  readonly password?: string | undefined
 }
 
-export type FileUser = z.infer<typeof userShape>
-export type FileRight = z.infer<typeof rightShape>
-export type FileUsers = Readonly<Record<string, FileUser>>
-export type FileRights = Readonly<Record<string, Readonly<Record<string, FileRight>>>>
+export interface FileRight {
+  readonly actions: readonly string[]
+  readonly decision: 'Allow' | 'Deny'
+  readonly from: readonly string[]
+}
+
+export type FileUsers = Named<FileUser>
+
+/** Permissions by subject and resource. */
+export type FileRights = Named<Named<FileRight>>
+
+/** @param now has what the entry does not name */
+export function readUser(entry: YamlValue, now: FileUser | undefined): FileUser {
+  const { password, status, type } = entry.fields(['type', 'status', 'password'])
+  const user = {
+    type: type.given?.word(['Normal', 'Super']) ?? now?.type ?? 'Normal',
+    status: status.given?.word(['enable', 'disable']) ?? now?.status ?? 'enable',
+    password: password.given?.text(),
+  }
+  if (!now && !user.password) throw entry.error('does not exist yet: add a password')
+  return user
+}
+
+/** @param now has what the entry does not name */
+export function readRight(entry: YamlValue, now: FileRight | undefined): FileRight {
+  const { actions, decision, from } = entry.fields(['actions', 'decision', 'from'])
+  const textsOf = (list: YamlValue, known: readonly string[] = []): readonly string[] =>
+    list.isNamed ? list.list().map((item) => item.text()) : known
+  const right = {
+    actions: textsOf(actions, now?.actions),
+    decision: decision.given?.word(['Allow', 'Deny']) ?? now?.decision ?? 'Allow',
+    from: textsOf(from, now?.from),
+  }
+  if (right.actions.length === 0) throw actions.error('must have at least one action, such as [Pub]')
+  return right
+}
 
 /** Users and permissions of a broker in the format of the file. Undefined if ACL 2.0 is off. */
 export async function heldAcl(
@@ -62,10 +81,7 @@ export function plainUsers(users: FileUsers): Record<string, Omit<FileUser, 'pas
   return Object.fromEntries(Object.entries(users).map(([name, { type, status }]) => [name, { type, status }]))
 }
 
-/**
- * Creates or changes a user.
- * @throws ClientError invalidParameter for a new user without a password
- */
+/** Creates or changes a user. */
 export async function putUser(
   cluster: Cluster,
   address: string,
@@ -75,8 +91,6 @@ export async function putUser(
   const send = (code: number, body: FastJsonObject) =>
     cluster.broker(address, code, { username }, fastJsonBytes(body))
   if (isNew) {
-    if (password === undefined)
-      throw new ClientError('invalidParameter', `users.${username} does not exist yet: add a password`)
     await send(RequestCode.AUTH_CREATE_USER, { password, userType, username })
     if (userStatus === 'enable') return
   }
@@ -116,7 +130,7 @@ export function partsOf(name: string): [string, string] {
 }
 
 function usersOf(body: Buffer): FileUsers {
-  return sorted(
+  return sortedTable(
     objectsOf(body, 'users').map((fields) => [
       fields.text('username', ''),
       {
@@ -144,13 +158,9 @@ function rightsOf(body: Buffer): FileRights {
       ]),
     }))
     const entries = policies.filter(({ isCustom }) => isCustom).flatMap((policy) => policy.entries)
-    return [acl.text('subject', ''), sorted(entries)]
+    return [acl.text('subject', ''), sortedTable(entries)]
   })
-  return sorted(subjects)
-}
-
-function sorted<Value>(entries: readonly (readonly [string, Value])[]): Record<string, Value> {
-  return Object.fromEntries([...entries].toSorted(([one], [other]) => (one < other ? -1 : 1)))
+  return sortedTable(subjects)
 }
 
 /** Reads a body with one object, a list of objects, or nothing. */

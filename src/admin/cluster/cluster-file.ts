@@ -1,92 +1,107 @@
-import { parse, stringify } from 'yaml'
-import { z } from 'zod'
-import { MqError, messageOf } from '../../base/errors.ts'
-import { isDlqTopic, isRetryTopic, isSystemGroup, isSystemTopic } from '../../protocol/model/names.ts'
+import { stringify } from 'yaml'
+import type { WrittenFile } from '../../base/written/text.ts'
+import { readYaml, type YamlValue } from '../../base/written/yaml-value.ts'
+import {
+  checkGroup,
+  checkTopic,
+  isDlqTopic,
+  isRetryTopic,
+  isSystemGroup,
+  isSystemTopic,
+} from '../../protocol/model/names.ts'
 import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
-import { aclShape } from './acl-file.ts'
+import { type FileRights, type FileUsers, readRight, readUser } from './acl-file.ts'
+import { entriesOf, type Named, sortedTable } from './file-entries.ts'
 
-const queues = z.number().int().min(1).max(65_536)
+const QUEUES = { min: 1, max: 65_536 }
 
-const topicShape = z.strictObject({
-  readQueues: queues,
-  writeQueues: queues,
-  perm: z.number().int().min(0).max(7).default(6),
-  order: z.boolean().default(false),
-  attributes: z.record(z.string(), z.string()).default({}),
-})
+export interface FileTopic {
+  readonly readQueues: number
+  readonly writeQueues: number
+  readonly perm: number
+  readonly order: boolean
+  readonly attributes: Readonly<Record<string, string>>
+}
 
-const groupShape = z.strictObject({
-  enable: z.boolean().default(true),
-  broadcast: z.boolean().default(true),
-  orderly: z.boolean().default(false),
-  retryQueues: z.number().int().min(0).max(1024).default(1),
-  retryMax: z.number().int().min(-1).default(16),
-})
-
-const fileShape = z.strictObject({
-  topics: z.record(z.string(), topicShape).default({}),
-  groups: z.record(z.string(), groupShape).default({}),
-  ...aclShape,
-})
+export interface FileGroup {
+  readonly enable: boolean
+  readonly broadcast: boolean
+  readonly orderly: boolean
+  readonly retryQueues: number
+  readonly retryMax: number
+}
 
 /**
  * Topics, groups, users and permissions of a cluster, in the format for `ternmq export`, `diff` and
  * `apply`.
  */
-export type ClusterFile = z.infer<typeof fileShape>
-
-/** @throws MqError invalidParameter with the place in the file and what is wrong there */
-export function parseClusterFile(content: string, name: string): ClusterFile {
-  let value: unknown
-  try {
-    value = parse(content)
-  } catch (cause) {
-    throw new MqError(
-      'invalidParameter',
-      `${name} is not valid YAML: ${messageOf(cause).split('\n')[0]?.replace(/:$/, '')}`,
-      {
-        cause,
-      },
-    )
-  }
-  const result = fileShape.safeParse(value ?? {})
-  if (result.success) return result.data
-  const issues = result.error.issues.map(issueText)
-  throw new MqError('invalidParameter', `${name}: ${issues.join('; ')}. ternmq export prints an example.`)
+export interface ClusterFile {
+  readonly topics: Named<FileTopic>
+  readonly groups: Named<FileGroup>
+  readonly users?: FileUsers | undefined
+  readonly rights?: FileRights | undefined
 }
 
-/** `topics.a: readQueues is missing` */
-function issueText(issue: z.core.$ZodIssue): string {
-  const { code, message, path } = issue
-  const place = path.join('.')
-  if (message.endsWith('received undefined'))
-    return `${path.slice(0, -1).join('.') || 'file'}: ${String(path.at(-1))} is missing`
-  if (code === 'unrecognized_keys') {
-    const keys = `unknown ${issue.keys.length === 1 ? 'key' : 'keys'} ${issue.keys.join(', ')}`
-    return place === ''
-      ? `${keys}. Allowed are ${Object.keys(fileShape.shape).join(', ')}`
-      : `${place}: ${keys}`
+/** Reads the state that a file means for a broker. What an entry does not name stays as it is there. */
+export class WantedCluster {
+  readonly #fields: Record<keyof ClusterFile, YamlValue>
+
+  /** @throws MqError invalidParameter with the place in the file */
+  constructor(file: WrittenFile) {
+    this.#fields = readYaml(file).fields(['topics', 'groups', 'users', 'rights'])
   }
-  if (code === 'invalid_type')
-    return `${place || 'the content'} must be ${typeTexts[issue.expected] ?? issue.expected}`
-  if (code === 'too_small') return `${place} must be at least ${issue.minimum}`
-  if (code === 'too_big') return `${place} must be at most ${issue.maximum}`
-  return `${place || 'file'}: ${message}`
+
+  get hasAcl(): boolean {
+    return (this.#fields.users.given ?? this.#fields.rights.given) !== undefined
+  }
+
+  /** @throws MqError invalidParameter with the place in the file */
+  of(now: ClusterFile): ClusterFile {
+    const { groups, rights, topics, users } = this.#fields
+    return {
+      topics: entriesOf(topics, now.topics, readTopic),
+      groups: entriesOf(groups, now.groups, readGroup),
+      users: users.given && entriesOf(users, now.users, readUser),
+      rights:
+        rights.given && entriesOf(rights, now.rights, (each, known) => entriesOf(each, known, readRight)),
+    }
+  }
 }
 
-/** Types of values, as errors name them. */
-const typeTexts: Readonly<Record<string, string>> = {
-  array: 'a list',
-  boolean: 'true or false',
-  int: 'an integer',
-  number: 'a number',
-  object: 'a table of names and values',
-  record: 'a table of names and values',
-  string: 'a text',
+function readTopic(entry: YamlValue, now: FileTopic | undefined, name: string): FileTopic {
+  if (!now) entry.check(() => checkTopic(name))
+  const { attributes, order, perm, readQueues, writeQueues } = entry.fields([
+    'readQueues',
+    'writeQueues',
+    'perm',
+    'order',
+    'attributes',
+  ])
+  const named = [...attributes.table()].map(([key, value]) => [key, value.text()] as const)
+  return {
+    readQueues: now && !readQueues.given ? now.readQueues : readQueues.integer(QUEUES),
+    writeQueues: now && !writeQueues.given ? now.writeQueues : writeQueues.integer(QUEUES),
+    perm: perm.given?.integer({ min: 0, max: 7 }) ?? now?.perm ?? 6,
+    order: order.given?.flag() ?? now?.order ?? false,
+    attributes: attributes.isNamed || !now ? sortedTable(named) : now.attributes,
+  }
+}
+
+function readGroup(entry: YamlValue, known: FileGroup | undefined, name: string): FileGroup {
+  if (!known) entry.check(() => checkGroup(name))
+  const now = known ?? groupEntry(subscriptionGroupConfig(name))
+  const fields = entry.fields(['enable', 'broadcast', 'orderly', 'retryQueues', 'retryMax'])
+  return {
+    enable: fields.enable.given?.flag() ?? now.enable,
+    broadcast: fields.broadcast.given?.flag() ?? now.broadcast,
+    orderly: fields.orderly.given?.flag() ?? now.orderly,
+    retryQueues: fields.retryQueues.given?.integer({ min: 0, max: 1024 }) ?? now.retryQueues,
+    retryMax: fields.retryMax.given?.integer({ min: -1, max: 2 ** 31 - 1 }) ?? now.retryMax,
+  }
 }
 
 export function clusterFileText(file: ClusterFile): string {
@@ -101,34 +116,30 @@ export function clusterFileOf(
   topics: Iterable<TopicConfig>,
   groups: Iterable<SubscriptionGroupConfig>,
 ): ClusterFile {
-  const byName = <T>([one]: [string, T], [other]: [string, T]): number => (one < other ? -1 : 1)
+  const ofUsers = [...topics].filter(({ topicName }) => !isOwnTopic(topicName))
+  const created = [...groups].filter(({ groupName }) => !isSystemGroup(groupName))
   return {
-    topics: Object.fromEntries(
-      [...topics]
-        .filter(({ topicName }) => !isOwnTopic(topicName))
-        .map((config) => [config.topicName, topicEntry(config)] as [string, ClusterFile['topics'][string]])
-        .toSorted(byName),
-    ),
-    groups: Object.fromEntries(
-      [...groups]
-        .filter(({ groupName }) => !isSystemGroup(groupName))
-        .map((config) => [config.groupName, groupEntry(config)] as [string, ClusterFile['groups'][string]])
-        .toSorted(byName),
-    ),
+    topics: sortedTable(ofUsers.map((config) => [config.topicName, topicEntry(config)])),
+    groups: sortedTable(created.map((config) => [config.groupName, groupEntry(config)])),
   }
 }
 
-/** Topic settings for an entry of the file. */
-export function topicOfEntry(name: string, entry: ClusterFile['topics'][string]): TopicConfig {
-  const { readQueues, writeQueues, perm, order, attributes } = entry
-  const counts = { readQueueNums: readQueues, writeQueueNums: writeQueues }
-  return topicConfig(name, { ...counts, perm, order, attributes: new Map(Object.entries(attributes)) })
+/** The request for an entry of the file. Its attributes are changes, as `+name` and `-name`. */
+export function topicOfEntry(name: string, entry: FileTopic, known = topicConfig(name)): TopicConfig {
+  const { readQueues: readQueueNums, writeQueues: writeQueueNums, perm, order, attributes } = entry
+  const changed = Object.entries(attributes).filter(([key, value]) => known.attributes.get(key) !== value)
+  const removed = [...known.attributes.keys()].filter((key) => !Object.hasOwn(attributes, key))
+  const changes = new Map([
+    ...changed.map(([key, value]) => [`+${key}`, value] as const),
+    ...removed.map((key) => [`-${key}`, ''] as const),
+  ])
+  return { ...known, readQueueNums, writeQueueNums, perm, order, attributes: changes }
 }
 
 /** Group settings for an entry of the file. Settings that the file does not have stay unchanged. */
 export function groupOfEntry(
   name: string,
-  entry: ClusterFile['groups'][string],
+  entry: FileGroup,
   known: SubscriptionGroupConfig = subscriptionGroupConfig(name),
 ): SubscriptionGroupConfig {
   return {
@@ -138,16 +149,18 @@ export function groupOfEntry(
     consumeMessageOrderly: entry.orderly,
     retryQueueNums: entry.retryQueues,
     retryMaxTimes: entry.retryMax,
+    // in a request, these are changes
+    attributes: new Map(),
   }
 }
 
-function topicEntry(config: TopicConfig): ClusterFile['topics'][string] {
+function topicEntry(config: TopicConfig): FileTopic {
   const { readQueueNums, writeQueueNums, perm, order, attributes } = config
   const counts = { readQueues: readQueueNums, writeQueues: writeQueueNums }
-  return { ...counts, perm, order, attributes: Object.fromEntries(attributes) }
+  return { ...counts, perm, order, attributes: sortedTable([...attributes]) }
 }
 
-function groupEntry(config: SubscriptionGroupConfig): ClusterFile['groups'][string] {
+function groupEntry(config: SubscriptionGroupConfig): FileGroup {
   const { consumeEnable, consumeBroadcastEnable, consumeMessageOrderly, retryQueueNums, retryMaxTimes } =
     config
   return {

@@ -22,9 +22,10 @@ import {
   clusterFileOf,
   clusterFileText,
   groupOfEntry,
-  parseClusterFile,
   topicOfEntry,
+  WantedCluster,
 } from '../cluster/cluster-file.ts'
+import { entryOf } from '../cluster/file-entries.ts'
 import { groupsOfBroker } from '../cluster/group-progress.ts'
 import { putTopics } from '../cluster/unread-queues.ts'
 import { flag, required, text } from '../option.ts'
@@ -84,7 +85,7 @@ const apply = verb('', 'apply', {
     const notes: string[] = []
     const rows = await changes(context, input, input.dryRun ? undefined : notes)
     const end = input.dryRun ? 'Nothing was changed.' : `Applied ${counted(rows.length, 'change')}.`
-    return table(rows, COLUMNS, rows.length > 0 ? [...notes, end].join('\n') : undefined)
+    return table(rows, COLUMNS, [...notes, ...(rows.length > 0 ? [end] : [])].join('\n') || undefined)
   },
 })
 
@@ -124,16 +125,24 @@ async function changes(
   notes: string[] | undefined,
 ): Promise<Row[]> {
   const isApplied = notes !== undefined
-  const wanted = parseClusterFile(readFile(input.file).toString(), input.file)
-  const rows: Row[] = []
+  const file = new WantedCluster(readFile(input.file))
+  // a mistake in the file changes no broker
+  const plans: { broker: BrokerAddress; now: Held; acl: Acl | undefined; wanted: ClusterFile }[] = []
   for (const broker of await cluster.masters(input)) {
     const now = await held(cluster, broker.address)
+    const acl = file.hasAcl ? await requireAcl(cluster, broker) : undefined
+    plans.push({ broker, now, acl, wanted: file.of({ ...now.file, ...acl }) })
+  }
+  const rows: Row[] = []
+  for (const { acl, broker, now, wanted } of plans) {
     const topics = compared('topic', now.file.topics, wanted.topics, input.prune)
     const groups = compared('group', now.file.groups, wanted.groups, input.prune)
-    // first, as it fails for a new user without a password
-    const acl = await aclChanges(cluster, broker, { wanted, prune: input.prune, isApplied })
+    const ofAcl = acl
+      ? await aclChanges(cluster, broker, { now: acl, wanted, prune: input.prune, isApplied })
+      : []
+    notes?.push(...keptPasswords(broker, acl, wanted))
     notes?.push(...(await applyTo(cluster, broker, { now, wanted, changed: [...topics, ...groups] })))
-    for (const row of [...topics, ...groups, ...acl]) rows.push({ broker: broker.brokerName, ...row })
+    for (const row of [...topics, ...groups, ...ofAcl]) rows.push({ broker: broker.brokerName, ...row })
   }
   return rows
 }
@@ -152,31 +161,48 @@ function compared(
   prune: boolean,
 ): Change[] {
   const made = Object.entries(wanted).flatMap(([name, entry]): Change[] => {
-    const [before, after] = [JSON.stringify(now[name]), JSON.stringify(entry)]
+    const [before, after] = [JSON.stringify(entryOf(now, name)), JSON.stringify(entry)]
     if (before === after) return []
     return [{ change: before === undefined ? 'create' : 'change', what, name, before, now: after }]
   })
-  const gone = Object.entries(now).filter(([name]) => prune && !(name in wanted))
+  const gone = Object.entries(now).filter(([name]) => prune && !Object.hasOwn(wanted, name))
   return [
     ...made,
     ...gone.map(([name, entry]): Change => ({ change: 'delete', what, name, before: JSON.stringify(entry) })),
   ]
 }
 
-/** Compares users and permissions, if the file has any, and makes the changes. */
+type Acl = NonNullable<Awaited<ReturnType<typeof heldAcl>>>
+
+async function requireAcl(cluster: Cluster, { address, brokerName }: BrokerAddress): Promise<Acl> {
+  const acl = await heldAcl(cluster, address)
+  if (acl) return acl
+  throw new ClientError(
+    'notSupported',
+    `${brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
+  )
+}
+
+/** Brokers do not return passwords, so those of the file cannot be compared. */
+function keptPasswords(
+  { brokerName }: BrokerAddress,
+  now: Acl | undefined,
+  { users = {} }: ClusterFile,
+): string[] {
+  const names = Object.keys(users).filter((name) => users[name]?.password && entryOf(now?.users, name))
+  if (names.length === 0) return []
+  return [
+    `Passwords of existing users on ${brokerName} were not compared or changed: ${names.join(', ')}. To change one, run ternmq acl update-user.`,
+  ]
+}
+
+/** Compares users and permissions, and makes the changes. */
 async function aclChanges(
   cluster: Cluster,
-  { address, brokerName }: BrokerAddress,
-  { wanted, prune, isApplied }: { wanted: ClusterFile; prune: boolean; isApplied: boolean },
+  { address }: BrokerAddress,
+  { now, wanted, prune, isApplied }: { now: Acl; wanted: ClusterFile; prune: boolean; isApplied: boolean },
 ): Promise<Change[]> {
   const { users, rights } = wanted
-  if (!users && !rights) return []
-  const now = await heldAcl(cluster, address)
-  if (!now)
-    throw new ClientError(
-      'notSupported',
-      `${brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
-    )
   const wantedRights = rights && flatRights(rights)
   const ofUsers = users ? compared('user', plainUsers(now.users), plainUsers(users), prune) : []
   const ofRights = wantedRights ? compared('right', flatRights(now.rights), wantedRights, prune) : []
@@ -199,7 +225,7 @@ async function putUsers(
   changed: readonly Change[],
 ): Promise<void> {
   for (const { name: username, change } of changed) {
-    const user = users[username]
+    const user = entryOf(users, username)
     if (user) await putUser(cluster, address, { username, user, isNew: change === 'create' })
   }
 }
@@ -235,7 +261,7 @@ async function applyTo(
     changed.filter((each) => each.what === what && each.change !== 'delete').map(({ name }) => name)
   const topics = named('topic').flatMap((name) => {
     const entry = wanted.topics[name]
-    return entry ? [topicOfEntry(name, entry)] : []
+    return entry ? [topicOfEntry(name, entry, now.topics.get(name))] : []
   })
   const groups = named('group').flatMap((name) => {
     const entry = wanted.groups[name]

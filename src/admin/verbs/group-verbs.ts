@@ -7,7 +7,6 @@ import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import {
-  decodeSubscriptionGroupList,
   encodeSubscriptionGroupConfig,
   encodeSubscriptionGroupList,
   type SubscriptionGroupConfig,
@@ -16,7 +15,7 @@ import {
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { groupExists, groupsOfBroker, mustExist, progressOf } from '../cluster/group-progress.ts'
 import { flag, integer, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
-import { jsonListOf, rowOfBody } from '../output/json-rows.ts'
+import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
 import { done, NothingDeletedError, type Row, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -97,12 +96,9 @@ const createMany = verb('group', 'create-many', {
   positional: ['file'],
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
   async run({ cluster, readFile }, input) {
-    const configs = jsonListOf(readFile(input.file).toString(), {
-      file: input.file,
-      name: 'groupConfigList',
-      decode: decodeSubscriptionGroupList,
-      example: '[{"groupName":"billing","retryMaxTimes":16}]',
-    })
+    // loaded late, as the parser takes longer than most commands
+    const { readGroupList } = await import('../cluster/config-lists.ts')
+    const configs = readGroupList(readFile(input.file))
     const masters = await cluster.masters(input)
     for (const { address } of masters) {
       const body = encodeSubscriptionGroupList(configs)

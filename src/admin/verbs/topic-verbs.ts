@@ -5,15 +5,10 @@ import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
-import {
-  decodeTopicConfigList,
-  decodeTopicConfigTable,
-  type TopicConfig,
-} from '../../protocol/model/topic-config.ts'
+import { decodeTopicConfigTable, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import { flag, oneOf, optionalBoolean, optionalInteger, required, requiredInteger, text } from '../option.ts'
-import { jsonListOf } from '../output/json-rows.ts'
 import { byBrokerAndQueue, counted, localText, namesOf } from '../output/rows.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
@@ -109,12 +104,9 @@ const createMany = verb('topic', 'create-many', {
     flags: { 'f,filename': 'file', 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' },
   },
   async run({ cluster, readFile }, input) {
-    const configs = jsonListOf(readFile(input.file).toString(), {
-      file: input.file,
-      name: 'topicConfigList',
-      decode: decodeTopicConfigList,
-      example: '[{"topicName":"orders","readQueueNums":8,"writeQueueNums":8,"perm":6}]',
-    })
+    // loaded late, as the parser takes longer than most commands
+    const { readTopicList } = await import('../cluster/config-lists.ts')
+    const configs = readTopicList(readFile(input.file))
     const masters = await cluster.masters(input)
     const notes: string[] = []
     const created = new Set<string>()

@@ -1,7 +1,8 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
+import { addressesOf } from '../../base/written/address.ts'
 import type { CommandParts, RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { endpointOf, type RemotingClient } from '../../remoting/remoting-client.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { ServerList } from '../../remoting/server-list.ts'
 import { ClientError } from '../client-error.ts'
 
@@ -73,13 +74,11 @@ export class NamesrvList {
  * @throws MqError invalidParameter when there is none, or one is not `host:port`
  */
 export function namesrvAddresses(given: string | readonly string[]): string[] {
-  const texts = typeof given === 'string' ? given.split(/[;,]/) : given
-  const addresses = [...new Set(texts.map((text) => text.trim()).filter((text) => text !== ''))]
+  const addresses = addressesOf(given)
   if (addresses.length === 0)
     throw new ClientError(
       'invalidParameter',
       'namesrv is empty: set it to the address of a NameServer, such as localhost:9876',
     )
-  for (const address of addresses) endpointOf(address)
   return addresses
 }

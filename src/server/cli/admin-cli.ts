@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
@@ -9,7 +8,9 @@ import { verbsOf } from '../../admin/verb-files.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
+import { readWrittenFile } from '../../base/host/real/written-file.ts'
 import type { Logger } from '../../base/host.ts'
+import { writtenText } from '../../base/written/text.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from './home-dir.ts'
@@ -57,10 +58,10 @@ function processEnvironment(): CliEnvironment {
     write: (text) => process.stdout.write(text),
     writeError: (text) => process.stderr.write(text),
     ask,
-    readFile: (path) => readFileSync(path),
+    readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {
       try {
-        return readFileSync(path)
+        return readWrittenFile(path)
       } catch (error) {
         if (errnoOf(error) === 'ENOENT') return undefined
         throw error
@@ -101,7 +102,7 @@ function securityOf(variables: NodeJS.ProcessEnv): Pick<ConnectOptions, 'accessK
 
 function authoritiesIn(path: string): string {
   try {
-    return readFileSync(path, 'utf8')
+    return writtenText({ path, content: readWrittenFile(path), kind: 'invalidParameter' })
   } catch (cause) {
     throw new MqError(
       'invalidParameter',

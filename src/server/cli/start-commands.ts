@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { flagName } from '../config/config.ts'
-import { refuseForeign, refuseMisspeltPlaces, withPresentNames } from '../config/foreign-settings.ts'
+import { refuseForeign, refuseMisspelt, withPresentNames } from '../config/foreign-settings.ts'
 import {
   isSettingName,
   mainSettings,
@@ -49,7 +49,7 @@ Order of precedence: flag, environment, change at run time, file, default.`
 const HELP_ALL = '--help-all'
 
 /** Where `name=value` was given, for errors. */
-const PLACE_OF_WORDS = 'on the command line'
+const placeOfWords = (): string => 'on the command line'
 
 /** Of the main settings, those that apply to a NameServer without a broker. */
 const mainSettingsOfNamesrv: ReadonlySet<SettingName> = new Set<SettingName>([
@@ -100,7 +100,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     )
     .option(
       '-n, --namesrv <addresses>',
-      'NameServers to register with, host:port joined by ; (same as --namesrv-addr)',
+      'NameServers to register with, host:port joined by ; or , (same as --namesrv-addr)',
     )
     .option('-p, --print-config', 'print all settings as a properties file and exit')
     .option('--insecure-open', 'allow listening beyond loopback without authentication')
@@ -203,9 +203,9 @@ function settingsIn(words: readonly string[]): Record<string, string> {
     const [name = '', value = ''] = word.split(/=(.*)/s, 2)
     texts[settingNameOf(name)] = value
   }
-  refuseForeign(texts, PLACE_OF_WORDS)
+  refuseForeign(texts, placeOfWords)
   const unknown = Object.keys(texts).filter((name) => !isSettingName(name))
-  refuseMisspeltPlaces(unknown, PLACE_OF_WORDS)
+  refuseMisspelt(unknown, placeOfWords)
   const settings: Record<string, string> = {}
   for (const [name, value] of Object.entries(withPresentNames(texts))) {
     // other users of the machine can see the command line

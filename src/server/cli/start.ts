@@ -54,7 +54,12 @@ export async function start(line: CommandLine, parts: Parts & { isPrintOnly: boo
     const host = realHost(log)
     const machine = { hostName: hostname(), isForNewStores: !parts.hasNamesrv }
     const hasBroker = parts.hasBroker && parts.shards === undefined && parts.replicas === undefined
-    const config = await loadConfig(host, { ...line, machine, hasBroker }).catch((error) => {
+    const config = await loadConfig(host, {
+      ...line,
+      machine,
+      hasBroker,
+      isNamesrvOnly: !parts.hasBroker,
+    }).catch((error) => {
       output.setFormat('auto')
       throw error
     })

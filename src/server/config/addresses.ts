@@ -1,8 +1,11 @@
-import { isIP } from 'node:net'
+import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { MqError } from '../../base/errors.ts'
-import type { Endpoint } from '../../base/host.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Endpoint, Host } from '../../base/host.ts'
 import type { Config } from './settings.ts'
+
+/** Longest time for which a start waits for the address of its host name. */
+const LOOKUP_MS_MAX = 3000
 
 const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort'] as const
 type PortName = (typeof PORT_NAMES)[number]
@@ -81,6 +84,44 @@ export function advertisedHost({ bindAddress, brokerIP1 }: Config): string {
     'badSetting',
     `no address for clients was found for bindAddress ${bindAddress}: set brokerIP1`,
   )
+}
+
+/** The address of a broker for clients. */
+export interface Advertised extends Endpoint {
+  /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
+  readonly ip: string
+}
+
+/**
+ * Returns the address of a broker, and looks up its host name.
+ * @throws MqError badSetting
+ */
+export async function advertisedOf(machine: Host, config: Config, port: number): Promise<Advertised> {
+  const host = advertisedHost(config)
+  if (isIP(host) > 0) return { host, port, ip: host }
+  const { bindAddress } = config
+  const isWildcard = bindAddress === '0.0.0.0' || bindAddress === '::'
+  const own = (isWildcard ? outerAddress() : isIP(bindAddress) > 0 && bindAddress) || '127.0.0.1'
+  try {
+    const found = await lookUp(machine, host)
+    return { host, port, ip: found.find((each) => each === own) ?? found.find(isIPv4) ?? found[0] ?? own }
+  } catch (error) {
+    machine.log.warn(
+      { error: messageOf(error) },
+      `${host} has no address on this machine, so ids of messages contain ${own}. If tools cannot reach that, set brokerIP1 to an IP address`,
+    )
+    return { host, port, ip: own }
+  }
+}
+
+function lookUp({ clock, lookup }: Host, name: string): Promise<readonly string[]> {
+  return new Promise((resolve, reject) => {
+    if (!lookup) return resolve([])
+    const timer = clock.after(LOOKUP_MS_MAX, () => reject(new MqError('timeout', 'DNS does not respond')))
+    lookup(name)
+      .finally(() => timer.cancel())
+      .then(resolve, reject)
+  })
 }
 
 /** The first address of this machine that is not internal. */

@@ -10,7 +10,7 @@ import { readConfig } from './config.ts'
 function rollWindowSec(flags: Record<string, string>): number {
   const paths = { file: 'broker.conf', 'run time': 'dynamic.json' }
   const { config } = readConfig({ flags, environment: {}, runTime: {}, file: {}, paths }, silentLog)
-  return brokerSettingsOf(config, { host: '127.0.0.1', port: 10_911 }).timerRollWindowSec
+  return brokerSettingsOf(config, { host: '127.0.0.1', port: 10_911, ip: '127.0.0.1' }).timerRollWindowSec
 }
 
 describe('brokerSettingsOf', () => {

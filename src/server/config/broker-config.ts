@@ -1,10 +1,9 @@
-import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
-import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import { storeFilesPossible } from '../system/open-files.ts'
+import type { Advertised } from './addresses.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { Config } from './settings.ts'
 
@@ -28,11 +27,13 @@ const ROLL_WINDOW_SEC_MIN = 2400
  */
 export function brokerSettingsOf(
   config: Config,
-  advertised: Endpoint,
+  { host, ip, port }: Advertised,
   isSlave = config.brokerRole === 'SLAVE',
 ): BrokerSettings {
-  const storeHost =
-    isIP(advertised.host) > 0 ? advertised : { host: fallbackIp(config), port: advertised.port }
+  const [advertised, storeHost] = [
+    { host, port },
+    { host: ip, port },
+  ]
   return {
     brokerClusterName: config.brokerClusterName,
     brokerName: config.brokerName,
@@ -228,6 +229,3 @@ export function foldersOf(config: Pick<Config, 'acceptOddPaths'>, text: string):
 /**
  * Message ids contain an IP address. If clients use a host name, this is the address listened on.
  */
-function fallbackIp(config: Config): string {
-  return isIP(config.bindAddress) > 0 ? config.bindAddress : '127.0.0.1'
-}

@@ -87,13 +87,13 @@ describe('readConfig', () => {
   it('warns of a secret that looks like a mistake, without showing it', () => {
     const log = new WarningLog()
     const file = { haSecret: 'hidden # of the cluster', initAuthenticationUser: '{"password":"a #b"}' }
-    const { config } = readConfig({ ...nothing, file, lines: { haSecret: 7 } }, log)
+    const { config } = readConfig({ ...nothing, file, places: { haSecret: '7:1' } }, log)
     assert.equal(config.haSecret, 'hidden # of the cluster')
     const backslashes = { haSecret: 'hid\\den', initAuthenticationUser: '{\\"password":"a"}' }
     readConfig({ ...nothing, file: { ...file, haSecret: 'hidden' }, backslashes }, log)
     readConfig({ ...nothing, file: { haSecret: 'hidden#1' } }, log)
     assert.deepEqual(log.warnings, [
-      'haSecret has a #. The text after it is a part of the secret: write comments on their own line (given in broker.conf:7) {"name":"haSecret"}',
+      'haSecret has a #. The text after it is a part of the secret: write comments on their own line (given in broker.conf:7:1) {"name":"haSecret"}',
       'haSecret has a single \\, which is not a part of the secret: write \\\\, or remove it (given in broker.conf) {"name":"haSecret"}',
     ])
   })

@@ -1,7 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
+import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import { clientVariables } from './client-variables.ts'
-import { refuseForeign, refuseMisspeltPlaces } from './foreign-settings.ts'
+import { meantSetting, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
+import { isOfKubernetes } from './kubernetes-variables.ts'
 import {
   hasJoinedLine,
   ODD_PATH_USED,
@@ -28,8 +30,8 @@ export interface GivenSettings {
    * Values of the file as they are written, if they contain a backslash that the format removes.
    */
   readonly backslashes?: Readonly<Record<string, string>>
-  /** Lines of the settings in the file, for errors. */
-  readonly lines?: Readonly<Record<string, number>>
+  /** `line:column` of the settings in the file, for errors. */
+  readonly places?: Readonly<Record<string, string>>
   /** Whether a file or folder exists. Default: none does. */
   readonly isThere?: (path: string) => boolean
   /** Whether paths are those of Windows. Default: true on Windows. */
@@ -47,9 +49,10 @@ export function readConfig(
   given: GivenSettings,
   log: Logger,
 ): { config: Config; sources: ReadonlyMap<SettingName, SettingSource> } {
-  refuseForeign(given.file, `in ${given.paths.file}`)
+  const inFile = (name: string): string => `in ${placeInFile(name, given)}`
+  refuseForeign(given.file, inFile)
   const unknown = Object.keys(given.file).filter((name) => !isSettingName(name))
-  refuseMisspeltPlaces(unknown, `in ${given.paths.file}`)
+  refuseMisspelt(unknown, inFile)
   if (unknown.length > 0)
     log.warn(
       { unknown },
@@ -64,25 +67,26 @@ export function readConfig(
     const { source, value } = readSetting(name, given, log)
     found.set(name, source)
     config[name] = value
+    if (source === 'run time') warnOfChange(name, value, given, log)
   }
   return { config: config as Config, sources: found }
 }
 
-/** An unknown name, with the setting that differs in capitals, separators or one letter only. */
-function withSuggestion(unknown: string): string {
-  const meant = settingNames.find((name) => isClose(name, unknown))
-  return meant === undefined ? unknown : `${unknown} (did you mean ${meant}?)`
+/** RocketMQ writes such a change into the file, so people expect that a later edit of the file counts. */
+function warnOfChange(name: SettingName, value: unknown, given: GivenSettings, log: Logger): void {
+  const [changed, written] = [settingOf(name).print(value), given.file[name]]
+  if (written === undefined || unquoted(written.trim()).toLowerCase() === changed.toLowerCase()) return
+  log.warn(
+    { name },
+    `${name} is ${changed}, as it was changed at run time (${given.paths['run time']}), and not ${written.trim()} as in ${placeInFile(name, given)}. ` +
+      `Correct the file, or run: ternmq broker set ${name} <value>`,
+  )
 }
 
-/** Whether two names differ in capitals, separators and at most one missing letter. */
-function isClose(one: string, other: string): boolean {
-  const plain = (name: string): string => name.replace(/[^A-Za-z\d]/g, '').toLowerCase()
-  const [short = '', long = ''] = [plain(one), plain(other)].toSorted((a, b) => a.length - b.length)
-  if (short === long) return true
-  if (long.length - short.length !== 1) return false
-  let at = 0
-  while (short[at] === long[at]) at++
-  return short.slice(at) === long.slice(at + 1)
+/** An unknown name, with the setting that it probably means. */
+function withSuggestion(unknown: string): string {
+  const meant = meantSetting(unknown)
+  return meant === undefined ? unknown : `${unknown} (did you mean ${meant}?)`
 }
 
 /**
@@ -152,6 +156,7 @@ function meantText(name: SettingName, parsed: string, from: TextSource): string 
  * warning, without the secret.
  */
 function meantSecret(name: SettingName, text: string, { given, source, log }: TextSource): string {
+  if (text.includes(MISREAD)) throw new MqError('badSetting', `${name} cannot be read: ${SAVE_AS_UTF8}`)
   const plain = unquoted(text)
   const warn = (problem: string): void =>
     log?.warn({ name }, `${name} ${problem} (${placeOf(name, source, given)})`)
@@ -207,19 +212,23 @@ function isUsedUnchanged(name: SettingName, text: string, { given, log }: TextSo
 }
 
 /** Describes where a value was given, for errors. */
-function placeOf(name: SettingName, source: SettingSource, { paths, lines }: GivenSettings): string {
+function placeOf(name: SettingName, source: SettingSource, given: GivenSettings): string {
   switch (source) {
     case 'flag':
       return `given by --${flagName(name)}`
     case 'environment':
       return `given by ${environmentNames(name).join(' or ')}`
     case 'run time':
-      return `given in ${paths[source]}`
+      return `given in ${given.paths[source]}`
     case 'file':
-      return `given in ${paths.file}${lines?.[name] === undefined ? '' : `:${lines[name]}`}`
+      return `given in ${placeInFile(name, given)}`
     case 'default':
       return 'the default'
   }
+}
+
+function placeInFile(name: string, { paths, places }: GivenSettings): string {
+  return places?.[name] === undefined ? paths.file : `${paths.file}:${places[name]}`
 }
 
 /**
@@ -252,7 +261,9 @@ export function environmentSettings(
 ): Record<string, string> {
   const found: Record<string, string> = {}
   const given = Object.keys(environment).filter(
-    (name) => name.startsWith('TERNMQ_') || name === 'NAMESRV_ADDR',
+    (name) =>
+      (name.startsWith('TERNMQ_') || name === 'NAMESRV_ADDR') &&
+      !isOfKubernetes(name, environment[name] ?? ''),
   )
   if (given.length === 0) return found
   const known = new Set<string>(Object.values(clientVariables))
@@ -260,21 +271,21 @@ export function environmentSettings(
     for (const variable of environmentNames(name)) {
       known.add(variable)
       const value = environment[variable]
-      if (value !== undefined) found[name] ??= value
+      if (value !== undefined && !isOfKubernetes(variable, value)) found[name] ??= value
     }
   }
   const unknown = given.filter((name) => !known.has(name))
-  for (const name of unknown) refuseForeign({ [name]: environment[name] ?? '' }, `by ${name}`)
-  refuseMisspeltPlaces(unknown, 'in the environment')
+  for (const name of unknown) refuseForeign({ [name]: environment[name] ?? '' }, () => `by ${name}`)
+  refuseMisspelt(unknown, () => 'in the environment')
   if (unknown.length > 0)
     log.warn({ unknown }, `ignored unknown environment variables: ${unknown.map(withVariable).join(', ')}`)
   return found
 }
 
-/** An unknown variable, with the one that differs in separators or one letter only. */
+/** An unknown variable, with the one that it probably means. */
 function withVariable(unknown: string): string {
-  const meant = settingNames.map(environmentName).find((name) => isClose(name, unknown))
-  return meant === undefined ? unknown : `${unknown} (did you mean ${meant}?)`
+  const meant = meantSetting(unknown)
+  return meant === undefined ? unknown : `${unknown} (did you mean ${environmentName(meant)}?)`
 }
 
 /** `brokerIP1` is broker, ip1; `maxHashSlotNum` is max, hash, slot, num. */

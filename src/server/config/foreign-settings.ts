@@ -1,5 +1,7 @@
 import { MqError } from '../../base/errors.ts'
+import { nearestName, plainName } from '../../base/written/nearest-name.ts'
 import { unquoted } from './odd-text.ts'
+import { securityNames, settingNames } from './settings.ts'
 
 /**
  * A setting with which RocketMQ stores data in a place or format that TernMQ does not read, or
@@ -80,6 +82,10 @@ const formerNames: Readonly<Record<string, string>> = {
   mapedFileSizeConsumeQueue: 'mappedFileSizeConsumeQueue',
 }
 
+export function presentNameOf(name: string): string {
+  return Object.hasOwn(formerNames, name) ? (formerNames[name] ?? name) : name
+}
+
 /**
  * Replaces former names of settings by the present ones. If a file has both, the present one is
  * used.
@@ -87,32 +93,44 @@ const formerNames: Readonly<Record<string, string>> = {
 export function withPresentNames(texts: Readonly<Record<string, string>>): Record<string, string> {
   const named: Record<string, string> = {}
   for (const [name, text] of Object.entries(texts)) {
-    const present = Object.hasOwn(formerNames, name) ? formerNames[name] : undefined
-    if (present === undefined) named[name] = text
-    else if (!Object.hasOwn(texts, present)) named[present] = text
+    const present = presentNameOf(name)
+    if (present === name || !Object.hasOwn(texts, present)) named[present] = text
   }
   return named
 }
 
-/** A name without the prefix of variables, capitals and separators. */
-function plainName(name: string): string {
-  return name.replace(/^TERNMQ_|[^A-Za-z\d]/g, '').toLowerCase()
+/** Removes the prefix of variables. */
+function withoutPrefix(name: string): string {
+  return name.replace(/^TERNMQ_/, '')
 }
+
+/** The setting that an unknown key or variable probably means. */
+export function meantSetting(unknown: string): string | undefined {
+  return nearestName(withoutPrefix(unknown), settingNames)
+}
+
+/** Returns where a setting was given, for errors: `in broker.conf:3:1`. */
+type PlaceOf = (name: string) => string
 
 /** Settings for the place of the data. Without them a start would find an empty store. */
 const placeNames = ['storePathRootDir', 'storePathCommitLog', 'readOnlyCommitLogStorePaths']
 
 /**
- * Refuses names that are probably one of these, with other capitals, separators or a prefix.
+ * Refuses names that are probably one of these, also with a prefix, or a setting of security.
  * @param names names that are not settings
- * @param place where they were given, for the error
  * @throws MqError badSetting
  */
-export function refuseMisspeltPlaces(names: readonly string[], place: string): void {
+export function refuseMisspelt(names: readonly string[], placeOf: PlaceOf): void {
   for (const name of names) {
-    const meant = placeNames.find((each) => plainName(name).endsWith(plainName(each)))
+    const nearest = meantSetting(name)
+    const meant =
+      placeNames.find((each) => plainName(name).endsWith(plainName(each))) ??
+      [...placeNames, ...securityNames].find((each) => each === nearest)
     if (meant)
-      throw new MqError('badSetting', `unknown setting ${name}: did you mean ${meant}? (given ${place})`)
+      throw new MqError(
+        'badSetting',
+        `unknown setting ${name}: did you mean ${meant}? (given ${placeOf(name)})`,
+      )
   }
 }
 
@@ -120,17 +138,16 @@ export function refuseMisspeltPlaces(names: readonly string[], place: string): v
  * Refuses settings with which RocketMQ stores data elsewhere, or replicates in another way. A start
  * without them would succeed, but messages or a new master would be missing.
  * @param texts values by name, also with other capitals and separators, or by variable
- * @param place where they were given, for the error
  * @throws MqError badSetting
  */
-export function refuseForeign(texts: Readonly<Record<string, string>>, place: string): void {
+export function refuseForeign(texts: Readonly<Record<string, string>>, placeOf: PlaceOf): void {
   for (const [given, text] of Object.entries(texts)) {
-    const name = foreignNames.find((each) => plainName(each) === plainName(given))
+    const name = foreignNames.find((each) => plainName(each) === plainName(withoutPrefix(given)))
     const foreign = name === undefined ? undefined : foreignSettings[name]
     if (!foreign || foreign.isHarmless(unquoted(text.trim()).toLowerCase())) continue
     throw new MqError(
       'badSetting',
-      `${name}=${text.trim().slice(0, 100)} is not supported: ${foreign.reason}. ${foreign.todo ?? CONVERT} (given ${place})`,
+      `${name}=${text.trim().slice(0, 100)} is not supported: ${foreign.reason}. ${foreign.todo ?? CONVERT} (given ${placeOf(given)})`,
     )
   }
 }

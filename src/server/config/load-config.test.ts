@@ -225,7 +225,7 @@ describe('A settings file', () => {
     const { namesrvAddr, storePathCommitLog } = await read(lists, { name: 'broker.yaml' })
     assert.deepEqual([storePathCommitLog, namesrvAddr], ['/a,/b', 'one:9876;two:9876'])
     await assert.rejects(read('listenPort: [1, 2]\n', { name: 'broker.yaml' }), {
-      message: /must have one value/,
+      message: /must be one value/,
     })
     const yaml = 'brokerName: 007\rstorePathRootDir: 1.10\rlistenPort: 10915\racceptHole: true\r'
     const values = await read(yaml, { name: 'broker.YAML' })

@@ -24,6 +24,8 @@ export interface CommandLine {
   readonly machine?: MachineName | undefined
   /** False for a process without a broker. It gets no warnings about settings of brokers. */
   readonly hasBroker?: boolean
+  /** Whether the command starts no broker, not even in another process. */
+  readonly isNamesrvOnly?: boolean
   /** The operating system, as in `process.platform`, which is the default. */
   readonly platform?: string
 }
@@ -36,7 +38,7 @@ interface GivenRole {
 
 const NO_ROLE: GivenRole = { identity: {}, role: undefined }
 
-const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], lines: {} }
+const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], places: {} }
 
 /**
  * Reads the configuration from all its sources.
@@ -45,8 +47,7 @@ const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], lines: {}
 export async function loadConfig(host: Host, line: CommandLine): Promise<LiveConfig> {
   const { disk, clock } = host
   const isWindows = (line.platform ?? process.platform) === 'win32'
-  const { texts, backslashes, empty, lines } =
-    line.file === undefined ? NO_FILE : await readSettingsFile(line.file)
+  const { texts, backslashes, empty, places } = await fileOf(line)
   const file = { ...texts, ...formerNullFolders(disk, empty) }
   const environment = environmentSettings(line.environment, host.log)
   const given: GivenSettings = {
@@ -55,7 +56,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     runTime: {},
     file,
     backslashes,
-    lines,
+    places,
     paths: { file: line.file ?? '', 'run time': '' },
     isThere: (path) => disk.statSync(path) !== undefined,
     isWindows,
@@ -109,6 +110,16 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     unchanged: (name) => readSetting(name, given).value,
     role,
   })
+}
+
+/** In namesrv.conf, listenPort is the port of the NameServer. In a file that a broker uses too, it is not. */
+async function fileOf(line: CommandLine): Promise<SettingsFile> {
+  const file = line.file === undefined ? NO_FILE : await readSettingsFile(line.file)
+  const { listenPort, ...texts } = file.texts
+  const isShared = Object.keys(texts).some((name) => /^(broker|namesrv(Addr|Port)$)/.test(name))
+  if (!line.isNamesrvOnly || listenPort === undefined || isShared) return file
+  const places = { ...file.places, namesrvPort: file.places.listenPort ?? '' }
+  return { ...file, texts: { ...texts, namesrvPort: listenPort }, places }
 }
 
 /** What a broker is in its group. The group decides that for a member of a Raft group. */

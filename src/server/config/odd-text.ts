@@ -1,3 +1,5 @@
+import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
+
 /** Logged when an existing folder has such a name. */
 export const ODD_PATH_USED = 'using an existing path with an unusual name: rename it and correct the setting'
 
@@ -23,7 +25,7 @@ const VARIABLE = 'variables are not replaced. Write the value'
 const PLACEHOLDER = 'placeholders are not replaced. Write the value'
 
 const rules: readonly Rule[] = [
-  [/\uFFFD/, 'the file is not UTF-8. Save it as UTF-8'],
+  [new RegExp(MISREAD), SAVE_AS_UTF8],
   [/(^|\s)#/, COMMENT],
   [/\$[{(A-Za-z_]/, VARIABLE],
   [/^(null|undefined)$/i, 'this looks like a missing value. Remove the setting'],

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { endpointOf } from '../../remoting/remoting-client.ts'
+import { endpointOf } from '../../base/written/address.ts'
 import { isLoopback } from './addresses.ts'
 import type { Config } from './settings.ts'
 

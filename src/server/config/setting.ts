@@ -1,4 +1,6 @@
 import { MqError } from '../../base/errors.ts'
+import { addressesOf } from '../../base/written/address.ts'
+import { type Bounds, booleanOf, integerOf, wordOf } from '../../base/written/values.ts'
 
 /** A setting. `docs/settings.md`, `--help` and all readers of settings are based on these. */
 export interface Setting<Value> {
@@ -32,18 +34,15 @@ function bad(name: string, expected: string, text: string): MqError {
   return new MqError('badSetting', `${name} must be ${expected}, got "${text.slice(0, 100)}"`)
 }
 
-/** Bounds of a number, inclusive. */
-interface Bounds {
-  readonly min: number
-  readonly max: number
-  readonly unit?: string
-}
-
-export function integer(fallback: number, bounds: Bounds, about: string): Setting<number> {
+export function integer(
+  fallback: number,
+  bounds: Bounds & { readonly unit?: string },
+  about: string,
+): Setting<number> {
   const { min, max, unit } = bounds
   const parse = (name: string, text: string): number => {
-    const value = /^-?\d+$/.test(text) ? Number(text) : Number.NaN
-    if (min <= value && value <= max) return value
+    const value = integerOf(text, bounds)
+    if (value !== undefined) return value
     throw bad(name, `an integer from ${min} to ${max}${unit ? ` (${unit})` : ''}`, text)
   }
   const range = `${min} to ${max}`
@@ -61,7 +60,8 @@ export function integer(fallback: number, bounds: Bounds, about: string): Settin
 
 export function flag(fallback: boolean, about: string): Setting<boolean> {
   const parse = (name: string, text: string): boolean => {
-    if (text === 'true' || text === 'false') return text === 'true'
+    const value = booleanOf(text)
+    if (value !== undefined) return value
     throw bad(name, 'true or false', text)
   }
   return {
@@ -82,7 +82,7 @@ export function word<Word extends string>(
   about: string,
 ): Setting<Word> {
   const parse = (name: string, text: string): Word => {
-    const value = words.find((candidate) => candidate === text)
+    const value = wordOf(text, words)
     if (value !== undefined) return value
     throw bad(name, `one of ${words.join(', ')}`, text)
   }
@@ -121,6 +121,22 @@ export function text(
     parse,
     print: String,
   }
+}
+
+/** Up to `countMax` times `host:port`, or nothing. Several are joined by `;`, also if commas were given. */
+export function addresses(about: string, countMax: number): Setting<string> {
+  const bounds = countMax > 1 ? 'host:port, or several joined by ";" or ","' : 'host:port'
+  const parse = (name: string, given: string): string => {
+    const refusal = bad(name, `${bounds}, such as localhost:9876`, given)
+    try {
+      const list = addressesOf(given)
+      if (list.length <= countMax) return list.join(';')
+    } catch (cause) {
+      refusal.cause = cause
+    }
+    throw refusal
+  }
+  return { ...text('', about), bounds, parse }
 }
 
 /** The name of a file or folder. It may be empty if the default is. */

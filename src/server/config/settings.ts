@@ -1,7 +1,18 @@
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
-import { dynamic, flag, integer, keyPassword, path, type Setting, secret, text, word } from './setting.ts'
+import {
+  addresses,
+  dynamic,
+  flag,
+  integer,
+  keyPassword,
+  path,
+  type Setting,
+  secret,
+  text,
+  word,
+} from './setting.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -13,22 +24,25 @@ const name = {
   pattern: /^[%|a-zA-Z0-9_.-]{1,127}$/,
   expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . -',
 }
-const optionalName = { ...name, pattern: /^[%|a-zA-Z0-9_.-]{0,127}$/ }
+/** Consumers can choose brokers by the part of their names before an @. */
+const brokerName = {
+  pattern: /^[%|@a-zA-Z0-9_.-]{1,127}$/,
+  expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . - @',
+}
+const optionalName = { ...brokerName, pattern: /^[%|@a-zA-Z0-9_.-]{0,127}$/ }
 const member = { pattern: /^([a-zA-Z]\d{1,5})?$/, expected: 'a letter and a number, such as n0' }
 const members = { pattern: /^(\s*[a-zA-Z]\d{1,5}\s*(;|$))*\s*$/, expected: 'names such as n0, joined by ";"' }
 const peers = {
   pattern: /^(\s*[a-zA-Z]\d{1,5}-[^\s;,/]+:\d{1,5}\s*(;|$))*\s*$/,
   expected: 'entries such as n0-host:40911, joined by ";"',
 }
-const address = { pattern: /^(?![^\s:]*:\d*$)\S*$/, expected: 'an address without a port and without spaces' }
-const endpoint = { pattern: /^([^\s;,/]+:\d{1,5})?$/, expected: 'host:port' }
+const address = {
+  pattern: /^([^\s:/,;@]*|\[?[\da-f.]*(:[\da-f.]*){2,}(%[\w.-]+)?\]?)$/i,
+  expected: 'one IP address or host name, without a port',
+}
 const hosts = {
   pattern: /^(([\w.-]+|[\da-fA-F.]*(:[\da-fA-F.]*){2,})([,;\s]+|$))*$/,
   expected: 'names or addresses without ports, joined by commas',
-}
-const addresses = {
-  pattern: /^(\s*[^\s;]+:\d{1,5}\s*(;\s*[^\s;]+:\d{1,5}\s*)*(;\s*)?)?$/,
-  expected: 'host:port, or several joined by ";"',
 }
 
 /**
@@ -42,7 +56,7 @@ export const settings = {
   brokerName: text(
     'broker-a',
     'name of the broker, kept by its store. In a new store, ternmq broker uses the host name',
-    name,
+    brokerName,
   ),
   brokerRole: word(
     'ASYNC_MASTER',
@@ -62,12 +76,15 @@ export const settings = {
   listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
   httpPort: integer(8082, port, 'port of /healthz, /readyz and /metrics. 0: any free port'),
-  namesrvAddr: text('', 'NameServers to register the broker with', addresses),
-  haListenPort: integer(0, port, 'port of a master for its slaves. 0: listenPort + 1'),
-  haMasterAddress: text(
+  namesrvAddr: addresses('NameServers to register the broker with', Number.POSITIVE_INFINITY),
+  kvConfigPath: path(
     '',
+    'file with the keys and values of the NameServer. Empty: namesrv/kvConfig.json in the store',
+  ),
+  haListenPort: integer(0, port, 'port of a master for its slaves. 0: listenPort + 1'),
+  haMasterAddress: addresses(
     "host:port of the master's haListenPort. Empty: the one that the NameServer names. If the master is not registered there, its listenPort must be one lower",
-    endpoint,
+    1,
   ),
   haSecret: secret(
     'secret with which the brokers of a cluster authenticate each other for replication. Not needed on one machine without authentication, ' +
@@ -488,6 +505,12 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   quotas: 'Limits',
   logLevel: 'Operation',
 }
+
+/** The settings without which a broker is less protected. */
+export const securityNames: readonly SettingName[] = [
+  ...settingNames.slice(settingNames.indexOf('authenticationEnabled'), settingNames.indexOf('quotas')),
+  'haSecret',
+]
 
 export function isSettingName(name: string): name is SettingName {
   return Object.hasOwn(settings, name)

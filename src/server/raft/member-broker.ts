@@ -1,5 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host, Logger } from '../../base/host.ts'
+import type { Host, Logger } from '../../base/host.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
@@ -18,6 +18,7 @@ import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { MessageStore } from '../../store/message-store.ts'
+import type { Advertised } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
 import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
@@ -31,7 +32,7 @@ export interface MemberParts extends SharedParts {
   readonly processId: number
   readonly namesrvAddrs: readonly string[]
   /** Address for clients. */
-  readonly advertised: Endpoint
+  readonly advertised: Advertised
   readonly folder: RaftFolder
   /** See `RaftLogParts`. */
   readonly bootId: string

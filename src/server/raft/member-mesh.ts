@@ -1,5 +1,5 @@
 import type { Host } from '../../base/host.ts'
-import { endpointOf } from '../../remoting/remoting-client.ts'
+import { endpointOf } from '../../base/written/address.ts'
 import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'

@@ -14,7 +14,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS } from '../../replication/raft/timing.ts'
-import { advertisedHost, endpointText } from '../config/addresses.ts'
+import { type Advertised, advertisedOf, endpointText } from '../config/addresses.ts'
 import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
 import { listenFor } from '../system/listening.ts'
@@ -63,7 +63,7 @@ export class RunningMember {
   readonly #reservation = new PortReservation()
   /** Undefined while the broker starts again. */
   #member: MemberBroker | undefined
-  #advertised: Endpoint = { host: '', port: 0 }
+  #advertised: Advertised = { host: '', port: 0, ip: '' }
   /** The leader as `#port` knows it. */
   #remote: Remote | undefined
   #restarting: Promise<void> | undefined
@@ -124,10 +124,8 @@ export class RunningMember {
   async start(): Promise<void> {
     const { config, host } = this.#parts
     const { bindAddress, listenPort } = config.values
-    this.#advertised = {
-      host: advertisedHost(config.values),
-      port: await this.#reservation.take(host.net, bindAddress, listenPort),
-    }
+    const ownPort = await this.#reservation.take(host.net, bindAddress, listenPort)
+    this.#advertised = await advertisedOf(host, config.values, ownPort)
     const member = await this.#open()
     this.#member = member
     await this.#reservation.release()

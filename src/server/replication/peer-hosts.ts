@@ -1,6 +1,6 @@
-import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { messageOf } from '../../base/errors.ts'
+import { realLookup } from '../../base/host/real/real-lookup.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 
 /** Shortest time between two look-ups, as strangers can cause them. */
@@ -8,8 +8,6 @@ const LOOKUP_INTERVAL_MS = 1000
 
 /** Returns the addresses of a host name. */
 type Lookup = (name: string) => Promise<readonly string[]>
-
-const systemLookup: Lookup = async (name) => (await lookup(name, { all: true })).map(({ address }) => address)
 
 /**
  * Hosts by name or address. Connections have only addresses, and those of a name can change, for
@@ -27,7 +25,7 @@ export class PeerHosts {
   constructor(
     names: readonly string[],
     parts: { readonly clock: Clock; readonly log: Logger },
-    lookUp: Lookup = systemLookup,
+    lookUp: Lookup = realLookup,
   ) {
     this.#names = new Set(names.map((name) => name.trim().toLowerCase()).filter((name) => name !== ''))
     this.#parts = parts

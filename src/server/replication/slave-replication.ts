@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import { endpointOf } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import { GroupRequests } from '../../gateways/rocketmq/group-requests.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -7,7 +8,6 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
-import { endpointOf } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
 import { TableRequests } from '../../replication/slave/table-requests.ts'

@@ -12,6 +12,7 @@ import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../../protocol/frame/signature.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Config } from '../config/settings.ts'
+import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 
 /** Authentication of requests to this process, and signatures for its own requests. */
@@ -37,6 +38,7 @@ export class Auth {
     if (config.authorizationEnabled && !config.authenticationEnabled) {
       throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
     }
+    warnOfForeignAccounts(host, config)
     const plainAcl = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
     return new Auth({ host, turn, config, dir, plainAcl })
   }

@@ -6,6 +6,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Host } from '../../base/host.ts'
+import { savedForms } from '../../base/written/test-forms.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -175,5 +176,32 @@ describe('PlainAclFile', () => {
       assert.throws(() => ask(RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fields), { kind: 'badSetting' })
     assert.throws(() => ask(RequestCode.DELETE_ACL_CONFIG, { accessKey: 'nobody' }), { kind: 'notFound' })
     assert.equal(setup.text, before)
+  })
+})
+
+describe('plain_acl.yml as people write it', () => {
+  const open = (content: string | Buffer): Promise<PlainAclFile> => {
+    const { disk, host } = new Setup()
+    replaceFileSync(disk, PATH, Buffer.from(content))
+    return PlainAclFile.open(host, PATH)
+  }
+
+  it('has the same accounts however it is saved', async () => {
+    const { accounts } = await open(TEXT)
+    const other = `${TEXT.replace('admin: true', 'admin: True')}dataVersion:\n- counter: 1\n`
+    for (const [form, content] of savedForms(other))
+      assert.deepEqual((await open(content)).accounts, accounts, form)
+  })
+
+  it('is refused with the place of a mistake', async () => {
+    const mistakes: [string, string, RegExp][] = [
+      ['topicPerms', 'topicPerm', /:11:5: accounts\[0\]\.topicPerm is unknown\. Did you mean topicPerms\?/],
+      ['accounts', 'account', /:4:1: account is unknown\. Did you mean accounts\?/],
+      ['admin: true', 'admin: 1', /:15:5: accounts\[1\]\.admin must be true or false/],
+      ['orders=PUB', 'orders=WRITE', /:6:5: account seller1: a permission must be/],
+      ['whiteRemoteAddress:', 'whiteRemoteAddress: *', /:8:25: .* in quotes/],
+    ]
+    for (const [right, wrong, message] of mistakes)
+      await assert.rejects(open(TEXT.replace(right, wrong)), { message })
   })
 })

@@ -4,13 +4,15 @@ import { type PlainAccount, PlainAccounts } from '../../auth/plain-accounts.ts'
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
+import type { YamlValue } from '../../base/written/yaml-value.ts'
 import type { PlainAccountChange, PlainAclPort } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
-import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
+import { EMPTY_ACCOUNT, readPlainAcl } from './plain-acl-format.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 
-type Yaml = typeof import('yaml')
+/** Loaded only if there are accounts: the parser would delay each start. */
+type Yaml = typeof import('../../base/written/yaml-value.ts')
 
 /**
  * plain_acl.yml, the accounts of RocketMQ's ACL 1.0. It is read again when it changes, and written
@@ -28,7 +30,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
 
   /** @throws MqError badSetting when the file is missing or invalid */
   static async open(host: Host, path: string): Promise<PlainAclFile> {
-    return new PlainAclFile(host, path, await import('yaml'))
+    return new PlainAclFile(host, path, await import('../../base/written/yaml-value.ts'))
   }
 
   private constructor(host: Host, path: string, yaml: Yaml) {
@@ -52,7 +54,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     this.#refresh()
     const known = this.accounts.find((account) => account.accessKey === accessKey)
     const given = Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined))
-    const account: PlainAccount = { ...EMPTY, ...known, ...given, accessKey }
+    const account: PlainAccount = { ...EMPTY_ACCOUNT, ...known, ...given, accessKey }
     const others = this.accounts.filter((other) => other !== known)
     this.#write([...others, account], (document) => {
       const index = this.accounts.indexOf(known ?? account)
@@ -112,7 +114,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
   #write(accounts: readonly PlainAccount[], change: (document: Document) => void): void {
     // refuses what would be refused at the next start
     const changed = new PlainAccounts(accounts)
-    const document = this.#parse()
+    const { document } = this.#parse()
     change(document)
     replaceFileSync(this.#host.disk, this.#path, Buffer.from(String(document)))
     this.#accounts = changed
@@ -126,31 +128,24 @@ export class PlainAclFile implements Authority, PlainAclPort {
   }
 
   #read(): PlainAccounts {
-    const table: unknown = this.#parse().toJS()
-    const text = Buffer.from(JSON.stringify(table ?? {}))
-    const fields = JsonFields.ofBody(text, this.#path)
-    if (listOf(fields, 'globalWhiteRemoteAddresses').length > 0) {
+    const { accounts, hasGlobalAddresses } = readPlainAcl(this.#parse())
+    if (hasGlobalAddresses) {
       this.#host.log.warn(
         { path: this.#path },
         'globalWhiteRemoteAddresses has no effect: requests from all addresses must be signed',
       )
     }
-    return new PlainAccounts(fields.raw('accounts') === '' ? [] : fields.objects('accounts', readAccount))
+    return accounts
   }
 
-  /** Keeps every scalar as text, so that a key of digits does not become a number. */
-  #parse(): Document {
+  #parse(): YamlValue {
     const content = this.#content()
     if (!content)
       throw new MqError(
         'badSetting',
         `aclEnable requires the accounts in ${this.#path}, which does not exist: create it or set plainAclFile`,
       )
-    const document = this.#yaml.parseDocument(content.toString(), { schema: 'failsafe' })
-    const [fault] = document.errors
-    if (fault)
-      throw new MqError('badSetting', `${this.#path} is not valid YAML: ${fault.code}`, { cause: fault })
-    return document
+    return this.#yaml.readYaml({ path: this.#path, content, kind: 'badSetting' })
   }
 
   #content(): Buffer | undefined {
@@ -171,33 +166,4 @@ export class PlainAclFile implements Authority, PlainAclPort {
       return messageOf(error)
     }
   }
-}
-
-const EMPTY: PlainAccount = {
-  accessKey: '',
-  secretKey: '',
-  whiteRemoteAddress: '',
-  admin: false,
-  defaultTopicPerm: 'DENY',
-  defaultGroupPerm: 'DENY',
-  topicPerms: [],
-  groupPerms: [],
-}
-
-function readAccount(fields: JsonFields): PlainAccount {
-  return {
-    accessKey: fields.text('accessKey', ''),
-    secretKey: fields.text('secretKey', ''),
-    whiteRemoteAddress: fields.text('whiteRemoteAddress', ''),
-    admin: fields.text('admin', 'false').trim() === 'true',
-    defaultTopicPerm: fields.text('defaultTopicPerm', 'DENY'),
-    defaultGroupPerm: fields.text('defaultGroupPerm', 'DENY'),
-    topicPerms: listOf(fields, 'topicPerms'),
-    groupPerms: listOf(fields, 'groupPerms'),
-  }
-}
-
-/** With the failsafe schema, an empty list is an empty text. */
-function listOf(fields: JsonFields, name: string): string[] {
-  return fields.raw(name) === '' ? [] : fields.texts(name)
 }

@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { testPem, testPemPath } from '../../base/host/test-pem.ts'
+import { savedForms } from '../../base/written/test-forms.ts'
 import { readConfig } from '../config/config.ts'
 import { settings } from '../config/settings.ts'
 import { TlsFiles } from './tls-files.ts'
@@ -57,6 +59,32 @@ describe('TlsFiles', () => {
     assert.deepEqual(setup.logged, [])
     setup.files()
     assert.deepEqual(setup.logged, ['other users can read the private key'])
+  })
+
+  it('are read however they are saved', (t) => {
+    const setup = new Setup(t)
+    for (const [form, content] of savedForms(testPem('server.pem').replace(/^(?=.)/gm, '  '))) {
+      writeFileSync(join(setup.dir, 'server.pem'), content)
+      assert.equal(setup.files().security?.server?.credentials.certificate, testPem('server.pem'), form)
+    }
+  })
+
+  it('are refused with their name and the reason', (t) => {
+    const setup = new Setup(t)
+    const encrypted = { type: 'pkcs8', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' } as const
+    const cases: [string, string | Buffer, RegExp][] = [
+      ['server.pem', '', /tlsServerCertPath .*server\.pem is empty/],
+      ['server.pem', new X509Certificate(testPem('server.pem')).raw, /server\.pem is DER or PFX, not PEM/],
+      ['server.pem', testPem('server.key'), /server\.pem has no certificate.* swapped/],
+      ['server.pem', testPem('server.pem').slice(0, 200), /server\.pem or .* is damaged/],
+      ['server.key', testPem('client.key'), /server\.key is not the key of the first certificate/],
+      ['server.key', createPrivateKey(testPem('server.key')).export(encrypted), /set tlsServerKeyPassword/],
+    ]
+    for (const [name, content, message] of cases) {
+      setup.put('server')
+      writeFileSync(join(setup.dir, name), content)
+      assert.throws(() => setup.files(), { kind: 'badSetting', message })
+    }
   })
 
   it('are read again within ten seconds after a change', async (t) => {
@@ -167,11 +195,11 @@ describe('TlsFiles', () => {
     const refused: readonly (readonly [Record<string, string>, RegExp])[] = [
       [{ tlsServerMode: 'enforcing', tlsServerCertPath: '' }, /enforcing requires tlsServerCertPath/],
       [{ tlsServerNeedClientAuth: 'require' }, /require requires tlsServerTrustCertPath/],
-      [{ tlsServerKeyPath: testPemPath('client.key') }, /invalid certificate or key/],
+      [{ tlsServerKeyPath: testPemPath('client.key') }, /is not the key of/],
       [{ tlsServerKeyPath: join(setup.dir, 'missing') }, /tlsServerKeyPath .*missing does not exist/],
       [
         { tlsServerKeyPath: testPemPath('server-encrypted.key'), tlsServerKeyPassword: 'wrong' },
-        /invalid certificate or key/,
+        /is encrypted/,
       ],
     ]
     for (const [given, message] of refused)

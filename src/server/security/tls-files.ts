@@ -1,10 +1,11 @@
-import { readFileSync, statSync } from 'node:fs'
-import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import { statSync } from 'node:fs'
+import { MqError, messageOf } from '../../base/errors.ts'
 import { secureContextOf } from '../../base/host/real/tls-credentials.ts'
 import type { Clock, Logger, NetSecurity, Timer, TlsCredentials } from '../../base/host.ts'
 import { unquoted } from '../config/odd-text.ts'
 import type { Config } from '../config/settings.ts'
 import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
+import { readPem } from './pem-file.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 
@@ -209,13 +210,32 @@ class CredentialFiles {
 
   #read(): TlsCredentials {
     const { certificate, passphrase, prefix, privateKey, trusted } = this.paths
+    const read = (name: string, path: string, wanted: 'CERTIFICATE' | 'PRIVATE KEY'): string | undefined =>
+      path === '' ? undefined : readPem(`${prefix}${name}`, path, wanted)
     const credentials = {
-      certificate: textOf(`${prefix}CertPath`, certificate),
-      privateKey: textOf(`${prefix}KeyPath`, privateKey),
+      certificate: read('CertPath', certificate, 'CERTIFICATE'),
+      privateKey: read('KeyPath', privateKey, 'PRIVATE KEY'),
       passphrase: passphrase || undefined,
-      trusted: textOf(`${prefix}TrustCertPath`, trusted),
+      trusted: read('TrustCertPath', trusted, 'CERTIFICATE'),
     }
-    return withPassphrase(credentials)
+    try {
+      return withPassphrase(credentials)
+    } catch (error) {
+      throw new MqError('badSetting', this.#problemOf(credentials, messageOf(error)), { cause: error })
+    }
+  }
+
+  /** @param reason the message of OpenSSL */
+  #problemOf({ passphrase, privateKey = '' }: TlsCredentials, reason: string): string {
+    const { paths } = this
+    const [certificate, key] = [
+      `${paths.prefix}CertPath ${paths.certificate}`,
+      `${paths.prefix}KeyPath ${paths.privateKey}`,
+    ]
+    if (/mismatch/.test(reason)) return `${key} is not the key of the first certificate in ${certificate}`
+    if (privateKey.includes('ENCRYPTED'))
+      return `${key} is encrypted: ${passphrase ? 'correct' : 'set'} ${paths.prefix}KeyPassword (${reason})`
+    return `${certificate} or ${key} is damaged: ${reason}`
   }
 
   /** A text that changes when a file does. */
@@ -249,15 +269,5 @@ function stampOf(path: string): string {
   } catch (error) {
     // the next read of the file throws the error
     return messageOf(error)
-  }
-}
-
-function textOf(setting: string, path: string): string | undefined {
-  if (path === '') return undefined
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    const reason = errnoOf(error) === 'ENOENT' ? 'does not exist' : `cannot be read: ${messageOf(error)}`
-    throw new MqError('badSetting', `${setting} ${path} ${reason}`, { cause: error })
   }
 }

@@ -6,6 +6,7 @@ import { NameServer } from '../../nameserver/name-server.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
+import type { Config } from '../config/settings.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */
@@ -78,10 +79,10 @@ export function makeNamesrvGateway({
   mayChangeSettings,
   turn,
 }: SharedParts & { readonly host: Host }): NamesrvGateway {
-  const { bindAddress, brokerClusterName: clusterName, namesrvPort, storePathRootDir } = config.values
+  const { bindAddress, brokerClusterName: clusterName, namesrvPort } = config.values
   const nameServer = new NameServer({
     host,
-    kvConfigPath: `${storePathRootDir}/namesrv/kvConfig.json`,
+    kvConfigPath: kvConfigPathOf(host, config.values),
     mayChangeConfig: mayChangeSettings,
     facts: { listenPort: String(namesrvPort), bindAddress },
   })
@@ -91,4 +92,16 @@ export function makeNamesrvGateway({
     namesrv.protect(auth.authority)
   }
   return namesrv
+}
+
+/** Keys that the store has already are not left behind. */
+function kvConfigPathOf({ disk, log }: Host, { kvConfigPath, storePathRootDir }: Config): string {
+  const inStore = `${storePathRootDir}/namesrv/kvConfig.json`
+  if (kvConfigPath === '') return inStore
+  if (disk.statSync(kvConfigPath) || !disk.statSync(inStore)) return kvConfigPath
+  log.warn(
+    {},
+    `kvConfigPath ${kvConfigPath} does not exist, so ${inStore} is used: stop, and move that file there`,
+  )
+  return inStore
 }

@@ -8,7 +8,7 @@ import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.t
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
-import { advertisedHost, endpointText } from '../config/addresses.ts'
+import { advertisedOf, endpointText } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
@@ -96,7 +96,7 @@ export class RunningBroker {
     refuseMemberStore(host.disk, values.storePathRootDir)
     const port =
       this.#parts.port ?? (await this.#reservation.take(host.net, values.bindAddress, values.listenPort))
-    const advertised = { host: advertisedHost(values), port }
+    const advertised = await advertisedOf(host, values, port)
     const note = new GroupNote(host.disk, values.storePathRootDir)
     const storeSettings = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId })
     const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0)

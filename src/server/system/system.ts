@@ -3,6 +3,7 @@ import type { Endpoint, Host } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import type { Peer } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
+import { addressesOf } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -59,12 +60,6 @@ export class System {
   constructor(options: SystemOptions) {
     const { host, config } = options
     this.#tls = new TlsFiles(config.values, host)
-    const { tlsEnable, tlsServerMode } = config.values
-    if (options.hasBroker && options.hasNamesrv && tlsServerMode === 'enforcing' && !tlsEnable)
-      host.log.warn(
-        {},
-        'the NameServer refuses the plain connection of this broker (tlsServerMode=enforcing): set tlsEnable=true, and tlsClientTrustCertPath for a private authority',
-      )
     const { security } = this.#tls
     this.#options = security ? { ...options, host: { ...host, net: host.net.secured(security) } } : options
     this.#turn = new Turn(host.clock)
@@ -272,7 +267,7 @@ export class System {
   /** NameServers for the brokers of this process: its own, and those of the settings. */
   namesrvAddrs(): string[] {
     const { namesrvAddr } = this.#options.config.values
-    const given = namesrvAddr.split(/[;\s]+/).filter((address) => address !== '')
+    const given = addressesOf(namesrvAddr)
     const own = this.namesrvEndpoint
     if (!own) return given
     const host = own.host === '0.0.0.0' || own.host === '::' ? '127.0.0.1' : own.host

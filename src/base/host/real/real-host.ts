@@ -3,6 +3,7 @@ import type { Host, Logger } from '../../host.ts'
 import { bootId } from './process-table.ts'
 import { RealClock } from './real-clock.ts'
 import { RealDisk } from './real-disk.ts'
+import { realLookup } from './real-lookup.ts'
 import { RealNet } from './real-net.ts'
 import { RealRandom } from './real-random.ts'
 
@@ -13,6 +14,7 @@ export function realHost(log: Logger): Host {
     random: new RealRandom(),
     disk: new RealDisk(),
     net: new RealNet(log),
+    lookup: realLookup,
     log,
     memoryBytes: memoryBytes(),
     bootId: bootId() || undefined,

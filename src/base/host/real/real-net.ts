@@ -29,6 +29,8 @@ export class RealNet implements Net {
   readonly #acceptor: TlsAcceptor | undefined
   readonly #clientTls: ClientTls | undefined
   readonly #platform: string
+  /** Open connections from here, if the listeners have TLS. */
+  readonly #opened = new Set<Socket>()
 
   /**
    * `log` receives errors of connections that could not be accepted.
@@ -51,7 +53,7 @@ export class RealNet implements Net {
     await checkPortIsFree(at, this.#platform)
     return new Promise((resolve, reject) => {
       const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) =>
-        onConnection(this.#acceptor?.accept(socket) ?? plainConnection(socket)),
+        onConnection(this.#acceptor?.accept(socket, () => this.#isOwn(socket)) ?? plainConnection(socket)),
       )
       const onFailure = (error: Error): void => {
         reject(errnoOf(error) === 'EADDRINUSE' ? portTaken(at, error) : error)
@@ -98,11 +100,25 @@ export class RealNet implements Net {
       socket.once('error', onFailure)
       socket.once(tls ? 'secureConnect' : 'connect', () => {
         settled()
+        if (this.#acceptor) this.#opened.add(socket.once('close', () => this.#opened.delete(socket)))
         const connection = new RealConnection(socket, reads)
         socket.off('error', onFailure)
         resolve(connection)
       })
     })
+  }
+
+  /** Whether this is the other end of a connection from here, such as that of a broker to its own NameServer. */
+  #isOwn(accepted: Socket): boolean {
+    const isSame = (one?: string, other?: string): boolean =>
+      one !== undefined && one.replace('::ffff:', '') === other?.replace('::ffff:', '')
+    return [...this.#opened].some(
+      (each) =>
+        each.localPort === accepted.remotePort &&
+        each.remotePort === accepted.localPort &&
+        isSame(each.localAddress, accepted.remoteAddress) &&
+        isSame(each.remoteAddress, accepted.localAddress),
+    )
   }
 }
 

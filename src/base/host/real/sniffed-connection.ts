@@ -11,7 +11,7 @@ const TLS_HANDSHAKE = 0x16
 
 /** How a connection handles its first byte. */
 export interface Sniffing {
-  readonly mayBePlain: boolean
+  mayBePlain(): boolean
   /** Starts the handshake on the socket, and calls `isSecured` after it. */
   secure(connection: SniffedConnection): void
 }
@@ -100,9 +100,10 @@ export class SniffedConnection implements Connection {
     this.#socket.pause()
     if (this.#isEnded) return
     const isTls = chunk[0] === TLS_HANDSHAKE
-    if (isTls || this.#sniffing.mayBePlain) this.#socket.unshift(chunk)
+    const isPlain = !isTls && this.#sniffing.mayBePlain()
+    if (isTls || isPlain) this.#socket.unshift(chunk)
     if (isTls) this.#sniffing.secure(this)
-    else if (this.#sniffing.mayBePlain) this.#begin(this.#plain)
+    else if (isPlain) this.#begin(this.#plain)
     else this.#socket.destroy()
   }
 

@@ -37,11 +37,14 @@ export class TlsAcceptor {
     this.#server.on('tlsClientError', (error, socket) => this.#failed(socket, messageOf(error)))
   }
 
-  /** @param socket a new connection from which nothing has been read */
-  accept(socket: Socket): Connection {
+  /**
+   * @param socket a new connection from which nothing has been read
+   * @param isOwn returns whether this process has opened it. Its bytes then do not leave the machine
+   */
+  accept(socket: Socket, isOwn: () => boolean): Connection {
     const place = placeOf(socket)
     return new SniffedConnection(socket, {
-      mayBePlain: this.#tls.mode === 'permissive',
+      mayBePlain: () => this.#tls.mode === 'permissive' || isOwn(),
       secure: (connection) => {
         this.#handshakes.set(place, connection)
         socket.once('close', () => this.#handshakes.delete(place))

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
-import { endpointOf } from '../../../remoting/remoting-client.ts'
+import { endpointOf } from '../../../base/written/address.ts'
 import { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
 import { ticksOf } from '../timing.ts'
