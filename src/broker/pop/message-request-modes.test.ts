@@ -14,11 +14,17 @@ describe('MessageRequestModes', () => {
     assert.equal(requestModes.of('%RETRY%billing', 'billing').mode, 'PULL', 'retry topics are always pulled')
     assert.throws(() => requestModes.set(setting), { kind: 'topicNotExist' })
     test.topic('orders')
-    assert.throws(() => requestModes.set(setting), { kind: 'groupNotExist' })
-    test.broker.groups.forUse('billing')
     assert.throws(() => requestModes.set({ ...setting, topic: '%RETRY%billing' }), { kind: 'noPermission' })
     requestModes.set(setting)
     assert.deepEqual(requestModes.of('orders', 'billing'), setting)
+    assert.ok(test.broker.groups.get('billing'), 'the group is created')
+    await test.close()
+  })
+
+  it('creates no group if autoCreateSubscriptionGroup is off', async () => {
+    const test = BrokerFixture.open({ settings: { autoCreateSubscriptionGroup: false } })
+    test.topic('orders')
+    assert.throws(() => test.broker.requestModes.set(setting), { kind: 'groupNotExist' })
     await test.close()
   })
 

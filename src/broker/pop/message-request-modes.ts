@@ -54,9 +54,8 @@ export class MessageRequestModes implements MetadataTable {
     const { consumerGroup, topic } = setting
     if (isRetryTopic(topic)) throw new MqError('noPermission', 'retry topic is not allowed to set mode')
     if (!this.#topics.get(topic)) throw new MqError('topicNotExist', `topic[${topic}] not exist`)
-    if (!this.#groups.get(consumerGroup)) {
-      throw new MqError('groupNotExist', `subscription group ${consumerGroup} does not exist`)
-    }
+    // the mode is usually set before the first consumer starts
+    this.#groups.forUse(consumerGroup)
     this.#put(setting)
     this.onChange(encodeMessageRequestMode(setting).toString())
   }
