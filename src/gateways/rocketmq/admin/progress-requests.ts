@@ -111,12 +111,14 @@ function pushReset({ clients }: Broker, calls: ClientCalls, wanted: ResetRequest
 
 function resetOf(request: Request): ResetRequest {
   const offset = request.optionalInteger('offset', -1)
+  const queueId = request.optionalInteger('queueId', -1)
   return {
     group: request.text('group'),
     topic: request.text('topic'),
     timestampMs: request.integer('timestamp'),
-    isForced: request.boolean('isForce'),
-    queueId: request.optionalInteger('queueId', -1),
+    // the Java client sends no isForce with an offset
+    isForced: request.boolean('isForce') || (queueId >= 0 && offset >= 0),
+    queueId,
     offset: offset < 0 ? undefined : offset,
   }
 }

@@ -89,7 +89,13 @@ describe('resetting offsets', () => {
     await assert.rejects(reset(family, { queueId: '2' }), { kind: 'invalidParameter' })
   })
 
-  it('moves only back unless it is forced', async (t) => {
+  it('moves forward to a given offset, also if it is not forced', async (t) => {
+    const { family, test } = await setUp(t)
+    assert.deepEqual(await reset(family, { queueId: '0', offset: '4', isForce: 'false' }), [4])
+    assert.equal(test.broker.offsets.hasReset('billing', 'orders', 0), true)
+  })
+
+  it('moves only back to a time unless it is forced', async (t) => {
     const { family, test } = await setUp(t)
     assert.deepEqual(await reset(family, { timestamp: '-1', isForce: 'false' }), [3, 3])
     assert.equal(test.broker.offsets.hasReset('billing', 'orders', 0), false)
