@@ -19,6 +19,7 @@ describe('listenFor', () => {
       message:
         'port 10911 on 127.0.0.1 is in use, but the broker needs it: stop the program that uses it, or choose another port with --listen-port',
     })
+    await assert.rejects(listenFor(use, { ...at, port: 8082 }, failing('EADDRINUSE')), /RocketMQ's dashboard/)
     await assert.rejects(listenFor(use, at, failing('EACCES')), {
       kind: 'badSetting',
       message: /--listen-port/,
