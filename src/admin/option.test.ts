@@ -16,5 +16,7 @@ it('timeMs reads dates and printed times as local, and ten digits as seconds', (
   assert.equal(timeMs('2026-12-19', 0), Date.UTC(2026, 11, 18, 16))
   for (const text of ['2026-12-18 21:58:23.237', '2026-12-18#21:58:23:237', '2026-12-18T13:58:23.237Z'])
     assert.equal(timeMs(text, 0), Date.UTC(2026, 11, 18, 13, 58, 23, 237), text)
+  assert.equal(timeMs('2026-12-19 9:00 +01:00', 0), Date.UTC(2026, 11, 19, 8))
+  for (const text of ['20261219', '20261219120000']) assert.equal(timeMs(text, 0), Number.NaN)
   for (const text of ['1797630000', '1797630000000']) assert.equal(timeMs(text, 0), 1_797_630_000_000)
 })

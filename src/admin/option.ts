@@ -112,6 +112,8 @@ const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600
  * @returns NaN for a text that is not a time
  */
 export function timeMs(value: string, nowMs: number): number {
+  // a date without dashes would be a time in 1970, or far ahead
+  if (/^20\d\d(0[1-9]|1[0-2])[0-3]\d(\d\d){0,3}$/.test(value)) return Number.NaN
   // as milliseconds, ten digits would be in 1970
   if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
   const [, amount = '0', unit = 's'] = /^(?:now)?(?:-(\d{1,9})([smhd]))?$/.exec(value) ?? []
@@ -119,8 +121,12 @@ export function timeMs(value: string, nowMs: number): number {
     return nowMs - Number(amount) * (UNIT_MS[unit] ?? 0)
   // mqadmin uses 2026-11-26#18:00:00:000, and tables have a space
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T# ](.+))?$/.exec(value) ?? []
+  const isoTime = time
+    .replace(/^\d:/, '0$&')
+    .replace(/:(\d{3})$/, '.$1')
+    .replace(/ (?=[+Z-])/, '')
   // with a time and without a zone, `Date.parse` uses that of this machine
-  return day && isDay(day) ? Date.parse(`${day}T${time.replace(/:(\d{3})$/, '.$1')}`) : Number.NaN
+  return day && isDay(day) ? Date.parse(`${day}T${isoTime}`) : Number.NaN
 }
 
 /** Whether a day exists. `Date.parse` converts 2026-02-30 to March 2. */

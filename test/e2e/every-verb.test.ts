@@ -138,10 +138,7 @@ describe('every verb', () => {
       ['message print orders --from yesterday', /--from: "yesterday" is not a time/],
       ['apply nowhere.yaml', /file nowhere\.yaml does not exist/],
       ['apply list.yaml', /list\.yaml:1:10: this is not valid YAML: .* bracket is not closed/],
-      [
-        'apply wrong.yaml',
-        /wrong\.yaml: topics\.t\.readQueues must be at least 1; topics\.t: writeQueues is missing\. ternmq export/,
-      ],
+      ['apply wrong.yaml', /wrong\.yaml:1:16: topics\.t\.readQueues must be an integer from 1 to 65536/],
       ['topic create-many table.json', /table\.json:1:1: the content must be a list such as \[\{"topicName"/],
       ['transaction resume abc', /ternmq transaction parked/],
       // the unique id of a message

@@ -60,6 +60,10 @@ describe('a cluster file', () => {
     other.files.set('c.yaml', out.replace(/.*message\.type.*\n/, ''))
     assert.equal((await other.json<Change[]>('apply', 'c.yaml')).length, 1)
     assert.deepEqual(await other.json('apply', 'c.yaml'), [])
+    other.files.set('c.yaml', out.replace(/.*\.type.*\n/g, ''))
+    assert.match((await other.run('apply', 'c.yaml')).error, /attributes has no value/)
+    other.files.set('c.yaml', '')
+    assert.match((await other.run('apply', 'c.yaml', '--prune', '--yes')).error, /c\.yaml is empty/)
   })
 
   it('changes nothing if it has a mistake, and names its place', async (t) => {
@@ -84,7 +88,7 @@ describe('a cluster file', () => {
 describe('a list for create-many', () => {
   it('is read however it is saved', async (t) => {
     const cli = await cliOf(t)
-    const text = '[\n\t{"topicName":"orders","readQueueNums":3,"writeQueueNums":3,"order":true}\n]\n'
+    const text = '[\n\t{"topicName":"orders","readQueueNums":3,"writeQueueNums":3,"order":True}\n]\n'
     for (const [form, content] of savedForms(text)) {
       cli.files.set('t.json', content)
       assert.equal((await cli.run('topic', 'create-many', 't.json')).error, '', form)
@@ -99,6 +103,9 @@ describe('a list for create-many', () => {
       (await cli.run('topic', 'create-many', 't.json')).error,
       /t\.json:1:24: \[0\]\.queues is unknown/,
     )
+    const policy = '"groupRetryPolicy":{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[1000]}}'
+    cli.files.set('g.json', `[{"groupName":"007",${policy}}]`)
+    assert.equal((await cli.run('group', 'create-many', 'g.json')).error, '')
     cli.files.set('g.json', '[{"groupName":"g","retryMaxTime":4}]')
     assert.match((await cli.run('group', 'create-many', 'g.json')).error, /Did you mean retryMaxTimes/)
   })

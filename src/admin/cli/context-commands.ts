@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { MqError } from '../../base/errors.ts'
+import { addressesOf } from '../../base/written/address.ts'
 import { table } from '../verb.ts'
 import { printOutput } from './command-output.ts'
 import { readContexts, unknownContext, writeContexts } from './contexts.ts'
@@ -25,12 +26,8 @@ export function addContexts(program: Command, environment: CliEnvironment): void
     .command('add <name> <namesrv>')
     .description('add or change a context')
     .action(async (name: string, namesrv: string) => {
-      const wrong = namesrv.split(';').find((address) => !/^\S+:\d{1,5}$/.test(address))
-      if (wrong !== undefined)
-        throw new MqError(
-          'invalidParameter',
-          `Invalid address "${wrong}": use host:port, such as localhost:9876.`,
-        )
+      if (addressesOf(namesrv).length === 0)
+        throw new MqError('invalidParameter', 'The address is empty: use host:port, such as localhost:9876.')
       const { current, namesrvByName } = await readContexts(environment)
       await writeContexts(environment, {
         current: current ?? name,

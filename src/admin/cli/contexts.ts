@@ -25,7 +25,7 @@ export async function readContexts(environment: CliEnvironment): Promise<Context
     const namesrvByName = new Map([...contexts.table()].map(([name, at]) => [name, at.text()]))
     return { current: current.given?.text(), namesrvByName }
   } catch (cause) {
-    throw new MqError('invalidParameter', `${messageOf(cause)}. Fix or delete this file of contexts.`, {
+    throw new MqError('invalidParameter', `${messageOf(cause)}\n  Fix or delete this file of contexts.`, {
       cause,
     })
   }

@@ -7,6 +7,8 @@ import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from './cluster.ts'
 import { type Named, sortedTable } from './file-entries.ts'
 
+const ACTIONS = ['All', 'Any', 'Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List']
+
 export interface FileUser {
   readonly type: 'Normal' | 'Super'
   readonly status: 'enable' | 'disable'
@@ -40,12 +42,10 @@ export function readUser(entry: YamlValue, now: FileUser | undefined): FileUser 
 /** @param now has what the entry does not name */
 export function readRight(entry: YamlValue, now: FileRight | undefined): FileRight {
   const { actions, decision, from } = entry.fields(['actions', 'decision', 'from'])
-  const textsOf = (list: YamlValue, known: readonly string[] = []): readonly string[] =>
-    list.isNamed ? list.list().map((item) => item.text()) : known
   const right = {
-    actions: textsOf(actions, now?.actions),
+    actions: actions.whole?.list().map((item) => item.word(ACTIONS)) ?? now?.actions ?? [],
     decision: decision.given?.word(['Allow', 'Deny']) ?? now?.decision ?? 'Allow',
-    from: textsOf(from, now?.from),
+    from: from.whole?.list().map((item) => item.text()) ?? now?.from ?? [],
   }
   if (right.actions.length === 0) throw actions.error('must have at least one action, such as [Pub]')
   return right

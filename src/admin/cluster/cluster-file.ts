@@ -55,6 +55,10 @@ export class WantedCluster {
     this.#fields = readYaml(file).fields(['topics', 'groups', 'users', 'rights'])
   }
 
+  get isEmpty(): boolean {
+    return !Object.values(this.#fields).some(({ given }) => given)
+  }
+
   get hasAcl(): boolean {
     return (this.#fields.users.given ?? this.#fields.rights.given) !== undefined
   }
@@ -87,7 +91,7 @@ function readTopic(entry: YamlValue, now: FileTopic | undefined, name: string): 
     writeQueues: now && !writeQueues.given ? now.writeQueues : writeQueues.integer(QUEUES),
     perm: perm.given?.integer({ min: 0, max: 7 }) ?? now?.perm ?? 6,
     order: order.given?.flag() ?? now?.order ?? false,
-    attributes: attributes.isNamed || !now ? sortedTable(named) : now.attributes,
+    attributes: !now || attributes.whole ? sortedTable(named) : now.attributes,
   }
 }
 

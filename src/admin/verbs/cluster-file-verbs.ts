@@ -126,6 +126,12 @@ async function changes(
 ): Promise<Row[]> {
   const isApplied = notes !== undefined
   const file = new WantedCluster(readFile(input.file))
+  // a failed export leaves such a file
+  if (input.prune && file.isEmpty)
+    throw new ClientError(
+      'invalidParameter',
+      `${input.file} is empty. To delete everything, write topics: {} in it.`,
+    )
   // a mistake in the file changes no broker
   const plans: { broker: BrokerAddress; now: Held; acl: Acl | undefined; wanted: ClusterFile }[] = []
   for (const broker of await cluster.masters(input)) {

@@ -2,12 +2,17 @@ import { MqError } from '../errors.ts'
 import type { Endpoint } from '../host.ts'
 import { integerOf } from './values.ts'
 
+/** Pattern for a host name, or an IP address of either version. */
+export const HOST = String.raw`[^\s:/,;@]+|\[?[\da-f]*(?::[\da-f.]*){2,}(?:%[\w.-]+)?\]?`
+
+const ADDRESS = new RegExp(`^(${HOST}):(\\d{1,5})$`, 'i')
+
 /**
  * Parses `host:port`. An IPv6 address may have brackets.
  * @throws MqError invalidParameter
  */
 export function endpointOf(address: string): Endpoint {
-  const [, host = '', portText = ''] = /^([^\s/;,@]+):(\d{1,5})$/.exec(address) ?? []
+  const [, host = '', portText = ''] = ADDRESS.exec(address) ?? []
   const port = integerOf(portText, { min: 0, max: 65_535 })
   if (port !== undefined) return { host: host.replace(/^\[(.*)\]$/, '$1'), port }
   throw new MqError(

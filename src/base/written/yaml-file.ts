@@ -4,6 +4,7 @@ import {
   type ErrorCode,
   isAlias,
   isNode,
+  isScalar,
   type Node,
   parseDocument,
   visit,
@@ -14,16 +15,17 @@ import { placeIn, type WrittenFile, writtenText } from './text.ts'
 /** Steps from the top of a file to a value: two for each table, one for each list. */
 const DEPTH_MAX = 32
 
-export const USE_QUOTES = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
+const USE_QUOTES = 'Put a value that begins with * & ! % @ or `, or contains ": " or " #", in quotes'
 
 /** The messages of the parser can contain secrets. */
 const SYNTAX_PROBLEMS: Readonly<Partial<Record<ErrorCode, string>>> = {
   BAD_ALIAS: `a * or & must be followed by a name. ${USE_QUOTES}`,
   TAB_AS_INDENT: 'the line is indented with a tab. Use spaces',
+  BAD_SCALAR_START: `a value begins with a reserved character. ${USE_QUOTES}`,
   BAD_INDENT: 'the line is indented wrongly, or a bracket is not closed',
   BAD_DQ_ESCAPE: 'a backslash in double quotes must be written twice. Or use single quotes',
   MISSING_CHAR: 'a quote, bracket, comma, colon or space is missing',
-  MULTILINE_IMPLICIT_KEY: 'a colon, or the space after it, is missing',
+  MULTILINE_IMPLICIT_KEY: 'a colon, or an ordinary space after it, is missing',
   BLOCK_AS_IMPLICIT_KEY: `the next line is indented wrongly, or the value has a colon. ${USE_QUOTES}`,
   MULTIPLE_DOCS: 'a second document begins. Remove the ---',
   RESOURCE_EXHAUSTION: 'lists and tables are nested too deeply',
@@ -74,20 +76,30 @@ export class YamlFile {
 
   #findAliases(): void {
     const anchors = new Map<string, Node>()
+    const anchored: Node[] = []
     visit(this.document, {
       Node: (_, node, path) => {
-        const refuse = (problem: string): MqError => this.error(offsetOf(node), problem)
-        if (path.length > DEPTH_MAX) throw refuse('lists and tables are nested too deeply')
-        if (node.tag?.startsWith('!')) throw refuse(`a ! is not a part of the value. ${USE_QUOTES}`)
-        if (!isAlias(node)) {
-          if (node.anchor) anchors.set(node.anchor, node)
-          return
+        if (path.length > DEPTH_MAX) this.#refuse(node, 'lists and tables are nested too deeply')
+        if (node.tag?.startsWith('!')) this.#refuse(node, `a ! is not a part of the value. ${USE_QUOTES}`)
+        if (isAlias(node)) this.#alias(node, anchors.get(node.source), path)
+        else if (node.anchor) {
+          anchors.set(node.anchor, node)
+          anchored.push(node)
         }
-        const target = anchors.get(node.source)
-        if (!target || path.includes(target)) throw refuse(`a * names an earlier value. ${USE_QUOTES}`)
-        this.#aliased.set(node, target)
       },
     })
+    const used = new Set(this.#aliased.values())
+    const unused = anchored.find((node) => isScalar(node) && !used.has(node))
+    if (unused) this.#refuse(unused, `a word after & is not a part of the value. ${USE_QUOTES}`)
+  }
+
+  #alias(node: Alias, target: Node | undefined, path: readonly unknown[]): void {
+    if (!target || path.includes(target)) this.#refuse(node, `a * names an earlier value. ${USE_QUOTES}`)
+    this.#aliased.set(node, target)
+  }
+
+  #refuse(node: Node, problem: string): never {
+    throw this.error(offsetOf(node), problem)
   }
 }
 

@@ -3,10 +3,12 @@ import { MqError } from '../errors.ts'
 import { nearestName } from './nearest-name.ts'
 import { MISREAD, SAVE_AS_UTF8, type WrittenFile } from './text.ts'
 import { type Bounds, booleanOf, integerOf, wordOf } from './values.ts'
-import { offsetOf, USE_QUOTES, YamlFile } from './yaml-file.ts'
+import { offsetOf, YamlFile } from './yaml-file.ts'
 
 const NOTHING = /^(|~|null|Null|NULL)$/
 const NUMBER = /^([-+]?\d+(\.\d*)?(e[-+]?\d+)?|0x[\da-f]+|0o[0-7]+)$/i
+
+const NO_COLON = 'a key needs a colon and a space after it. Put a value with a comma in quotes'
 
 /** Longest name in an error. */
 const NAME_LENGTH_MAX = 100
@@ -58,14 +60,14 @@ export class YamlValue {
     if (isMap(node)) return 'table'
     if (isSeq(node)) return 'list'
     if (!isScalar(node)) return 'nothing'
-    if (node.anchor && node.value === '')
-      throw this.error(`has only a name that begins with &. ${USE_QUOTES}`)
     return node.type === 'PLAIN' && NOTHING.test(String(node.value)) ? 'nothing' : 'text'
   }
 
-  /** Whether the file has its key, also without a value. */
-  get isNamed(): boolean {
-    return this.#node !== undefined
+  /** Like `given`, for a list or table whose key may have lost its items by mistake. */
+  get whole(): YamlValue | undefined {
+    if (this.#node && !this.given)
+      throw this.error('has no value. Write [] or {} to empty it, or remove the key to keep it')
+    return this.given
   }
 
   /** Undefined if its key is missing, or has no value. */
@@ -132,6 +134,8 @@ export class YamlValue {
       const offset = key ? offsetOf(key) : this.#offset
       if (!isScalar(key))
         throw this.#file.error(offset, 'a key must be a name. Put a value with { or [ in quotes')
+      // the key may contain a secret then
+      if (pair.value === null) throw this.#file.error(offset, NO_COLON)
       const name = String(key.value)
       const value = this.#child(name, this.#file.resolve(pair.value), offset)
       if (name.includes(MISREAD)) throw value.error(`cannot be read: ${SAVE_AS_UTF8}`)

@@ -106,7 +106,10 @@ function withoutPrefix(name: string): string {
 
 /** The setting that an unknown key or variable probably means. */
 export function meantSetting(unknown: string): string | undefined {
-  return nearestName(withoutPrefix(unknown), settingNames)
+  const name = withoutPrefix(unknown)
+  return /^(enableauth|authenabled?)$/.test(plainName(name))
+    ? 'authenticationEnabled'
+    : nearestName(name, settingNames)
 }
 
 /** Returns where a setting was given, for errors: `in broker.conf:3:1`. */

@@ -43,7 +43,7 @@ export async function readSettingsFile(path: string): Promise<SettingsFile> {
   }
   const file = { path, content, kind: 'badSetting' } as const
   const text = writtenText(file)
-  return /\.(ya?ml|json)$/i.test(path) || /^\s*\{/.test(text) ? parseYaml(file) : parseProperties(text)
+  return /\.(ya?ml|json)$/i.test(path) || /^\s*\{/.test(text) ? parseYaml(file) : parseProperties(text, path)
 }
 
 /**
@@ -56,7 +56,7 @@ export function settingNameOf(name: string): string {
     : name
 }
 
-async function parseProperties(content: string): Promise<SettingsFile> {
+async function parseProperties(content: string, path: string): Promise<SettingsFile> {
   const { Pair, parseLines } = await import('dot-properties')
   const texts: Record<string, string> = {}
   const backslashes: Record<string, string> = {}
@@ -68,6 +68,13 @@ async function parseProperties(content: string): Promise<SettingsFile> {
     texts[name] = value
     const [begin = 0, , from = 0, end = 0] = line.range ?? []
     places[name] = placeIn(content, begin)
+    // Chinese keyboards type these, and they do not end a key
+    const [, meant = '', separator] = /^([\w.]+)([＝：])/.exec(key) ?? []
+    if (isSettingName(settingNameOf(meant)))
+      throw new MqError(
+        'badSetting',
+        `${meant} is followed by ${separator}: write = instead (given in ${path}:${places[name]})`,
+      )
     const written = content.slice(from, end)
     if (hasLoneBackslash(written)) backslashes[name] = written
     else delete backslashes[name]
@@ -88,8 +95,9 @@ async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
   const places: Record<string, string> = {}
   for (const [key, value] of readYaml(file).table()) {
     const name = settingNameOf(key)
-    if (!value.given) empty.push(name)
-    else [texts[name], places[name]] = [textOf(presentNameOf(name), value), value.place]
+    places[name] = value.place
+    if (value.given) texts[name] = textOf(presentNameOf(name), value)
+    else empty.push(name)
   }
   return { texts: withPresentNames(texts), backslashes: {}, empty, places: withPresentNames(places) }
 }

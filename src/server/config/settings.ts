@@ -1,3 +1,4 @@
+import { HOST } from '../../base/written/address.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
@@ -37,7 +38,7 @@ const peers = {
   expected: 'entries such as n0-host:40911, joined by ";"',
 }
 const address = {
-  pattern: /^([^\s:/,;@]*|\[?[\da-f.]*(:[\da-f.]*){2,}(%[\w.-]+)?\]?)$/i,
+  pattern: new RegExp(`^(${HOST})?$`, 'i'),
   expected: 'one IP address or host name, without a port',
 }
 const hosts = {

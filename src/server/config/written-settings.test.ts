@@ -67,6 +67,10 @@ describe('settings as people write them', () => {
     ['\n  aclEnable=yes', /aclEnable must be true or false, got "yes" \(given in .*broker\.conf:2:3\)/],
     ['namesrvAddr=http://host:9876', /namesrvAddr must be host:port, .* such as localhost:9876/],
     ['namesrvAddr=host:99999', /namesrvAddr must be host:port/],
+    ['namesrvAddr=a:1；b:2', /namesrvAddr must be host:port/],
+    ['haSecret＝hidden', /^haSecret is followed by ＝: write = instead \(given in [^ ]*:1:1\)$/],
+    ['{aclEnable:true}', /:1:2: a key needs a colon and a space/],
+    ['authEnabled=true', /did you mean authenticationEnabled/],
     ['haMasterAddress=a:1;b:2', /haMasterAddress must be host:port/],
     ...['10.0.0.1:10911', '[::1]:10911', 'http://host', 'a,b'].map((value): [string, RegExp] => [
       `bindAddress=0.0.0.0\nbrokerIP1=${value}`,
@@ -86,7 +90,7 @@ describe('settings as people write them', () => {
   it('cause only a warning for other unknown keys, also for those of RocketMQ about security', async () => {
     const keys = [
       ...['authenticationProvider', 'authenticationWhitelist', 'authorizationStrategy', 'aclCacheMaxNum'],
-      ...['tls.test.mode.enable', 'tls.server.authClient', 'tls.config.file', 'traceOn', 'maxMesageSize'],
+      ...['tls.test.mode.enable', 'tls.server.authClient', 'tls.config.file', 'maxMesageSize'],
     ]
     const machine = new Machine()
     await machine.read(keys.map((key) => `${key}=1\n`).join(''))

@@ -3,7 +3,9 @@ import type { Endpoint } from '../../base/host.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
 
-const DASHBOARD_PORT = 8082
+const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
+  [8082, " (RocketMQ's dashboard has this port too)"],
+])
 
 /** Purpose of a port, and its setting. */
 export interface PortUse {
@@ -29,10 +31,9 @@ export async function listenFor<Result>(
   } catch (error) {
     const errno = errnoOf(error)
     if (errno === 'EADDRINUSE' || (error instanceof MqError && error.kind === 'portTaken')) {
-      const user = port === DASHBOARD_PORT ? " (RocketMQ's dashboard has this port too)" : ''
       throw new MqError(
         'portTaken',
-        `port ${port} on ${host} is in use${user}, but ${what} needs it: stop the program that uses it, or choose another port with --${flagName(setting)}`,
+        `port ${port} on ${host} is in use${KNOWN_USERS.get(port) ?? ''}, but ${what} needs it: stop the program that uses it, or choose another port with --${flagName(setting)}`,
         { cause: error },
       )
     }
