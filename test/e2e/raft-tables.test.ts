@@ -141,6 +141,8 @@ describe('after its leader is killed, a Raft group has', () => {
     })
     await group.topic('other', 1, root)
     await group.topic(topic, 1, root)
+    const unsigned = await group.cli.run('broker', 'replication', '--broker', group.follower.address)
+    assert.match(unsigned.error, /Set TERNMQ_ACCESS_KEY/)
     const cli = Object.assign(group.cli, { credentials: root })
     const acl = (...words: string[]): Promise<unknown> =>
       cli.json('acl', ...words, '--broker', group.follower.address)

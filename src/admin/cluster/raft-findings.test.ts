@@ -53,7 +53,10 @@ describe('The findings about a Raft group', () => {
     const members = [member(0), member(1, down), member(2, { isInSync: false, lagBytes: 50, lagMs: 7000 })]
     const outside = report({ name: 'n3', leader: '', term: 0, members: [member(3)] })
     const found = problems(report({ members, reachableCount: 2 }), outside)
-    assert.match(found, /member n1 of b: host1:10911 is down: start it.* remove-member n1 --broker b/)
+    assert.match(found, /member n1 of b: host1:10911 is down: start it/)
+    assert.doesNotMatch(found, /remove-member/)
+    const alone = problems(report({ members: [member(0), member(1, down), member(2)], reachableCount: 2 }))
+    assert.match(alone, /remove-member n1 --broker b/)
     assert.match(found, /member n2 of b: host2:10911 is 50 bytes and 7 s behind the leader/)
     assert.match(found, /member n3 of b: host3:10911 runs, but is not part of the group/)
   })

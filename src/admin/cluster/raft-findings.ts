@@ -48,7 +48,8 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
   const reason = cause === '' ? '' : `: ${cause}`
   const remove = `ternmq broker remove-member ${name} --broker ${group.brokerName}`
   if (role === 'DOWN') {
-    const ifLost = hasLeader(group) ? `. If it will not return, run: ${remove}` : ''
+    const areOthersWell = group.members.every((each) => each === member || each.isInSync)
+    const ifLost = hasLeader(group) && areOthersWell ? `. If it will not return, run: ${remove}` : ''
     const todo = `start it, or open ${raftAddress} for the other members${ifLost}`
     return { what, finding: `${at} is down${reason}`, todo }
   }

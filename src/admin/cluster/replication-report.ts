@@ -34,6 +34,8 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
     const brokerId = isChosenByAddress(broker) ? status.self.brokerId : broker.brokerId
     return { ...broker, brokerId, status, failure: '' }
   } catch (error) {
+    // all brokers would refuse this user
+    if (error instanceof ClientError && /request is not signed/.test(error.message)) throw error
     return { ...broker, status: undefined, failure: `does not respond: ${messageOf(error)}` }
   }
 }

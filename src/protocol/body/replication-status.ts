@@ -32,8 +32,8 @@ export interface ReplicaStatus {
 
 /**
  * What a member of a Raft group is. A `LEARNER` copies the log, and does not vote yet. `JOINING` runs, but
- * is not part of the group yet, and `REMOVED` not any more. `FAULTY` runs, but is refused, or its broker cannot
- * start. `DOWN` has no connection to the member that reports.
+ * is not part of the group yet, and `REMOVED` not any more. `FAULTY` runs, but is refused, or cannot use its
+ * store. `DOWN` has no connection to the member that reports.
  */
 export const MEMBER_ROLES = ['LEADER', 'FOLLOWER', 'LEARNER', 'JOINING', 'REMOVED', 'FAULTY', 'DOWN'] as const
 

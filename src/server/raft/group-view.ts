@@ -216,7 +216,8 @@ export class GroupView {
   }
 
   #roleOf(report: MemberReport, own: MemberReport, { removed, seats }: Roster): MemberStatus['role'] {
-    if (report.standing === 'paused' && report.problem !== '') return 'FAULTY'
+    if (report.standing === 'damaged' || (report.standing === 'paused' && report.problem !== ''))
+      return 'FAULTY'
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
     const seat = seats.find(({ node }) => node === report.node)
     if (!seat) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'

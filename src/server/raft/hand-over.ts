@@ -123,8 +123,9 @@ export class HandOver {
     )[0]
   }
 
-  /** Both must agree. Otherwise, they would hand over to each other for ever. */
+  /** Both must agree, and the other one must have space. Otherwise, they would hand over to each other for ever. */
   #isPreferred({ name, report }: Peer): boolean {
+    if (report?.needsSpace) return false
     const { config } = this.#parts
     const lists = [preferredLeadersOf(config), report?.preferred ?? []]
     return lists.every((list) => this.#rankOf(name, list) < this.#rankOf(config.dLegerSelfId, list))

@@ -93,7 +93,8 @@ export class Leadership {
     const others = this.#parts.peers().filter(({ report }) => report && voters.includes(report.node))
     const full = others.filter(({ report }) => report?.isFull)
     if (full.length === 0 || 1 + others.length - full.length >= majorityOf(voters.length)) return undefined
-    return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed`
+    const down = 1 + others.length < voters.length ? ', and not all members run' : ''
+    return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed${down}`
   }
 
   /** @throws MqError refused, busy */
