@@ -89,6 +89,20 @@ describe('a topic whose number of queues was reduced', () => {
     }
   })
 
+  it('restores them later if the disk fails at the start', async (t) => {
+    const { test } = await shrunk(undefined, { only: [1, 1, 0, 0] })
+    await test.clock.settle()
+    await test.close()
+    const again = BrokerFixture.make({ host: test.host })
+    t.after(() => again.close())
+    again.broker.openStore()
+    const failing = t.mock.method(again.broker.store.queues, 'namesOnDisk', () => assert.fail('EIO'))
+    again.broker.begin()
+    failing.mock.restore()
+    await again.clock.advance(10_000)
+    assert.equal(again.broker.topics.require('grow').readQueueNums, 4)
+  })
+
   it('reopens them for a group whose offset an admin has reset, until it has read them', async (t) => {
     const { test, topic, announced, commit } = await shrunk(t, { only: [1, 1, 1, 1] })
     test.broker.groups.forUse('late')

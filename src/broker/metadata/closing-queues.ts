@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
@@ -38,6 +39,7 @@ export class ClosingQueues {
    */
   readonly #watched = new Set<Topic>()
   #timer: Timer | undefined
+  #hasFailed = false
   #isStopped = false
 
   constructor(parts: ClosingQueuesParts) {
@@ -47,7 +49,7 @@ export class ClosingQueues {
   /** Finds queues that earlier changes have hidden, and handles all changes from now on. */
   start(): void {
     this.#parts.topics.onQueuesReduced = (topic, before) => this.#update(topic, before, before)
-    void this.#findAll()
+    this.#search()
     this.#arm()
   }
 
@@ -84,6 +86,14 @@ export class ClosingQueues {
     return Math.max(last + 1, queues.queues.length)
   }
 
+  #search(): void {
+    this.#hasFailed = false
+    this.#findAll().catch((error) => {
+      this.#hasFailed = true
+      this.#parts.log.warn({ error: messageOf(error) }, 'could not look for hidden queues; retrying')
+    })
+  }
+
   async #findAll(): Promise<void> {
     const { clock, store, topics } = this.#parts
     const slices = new WorkSlices(clock, TOPICS_PER_SLICE)
@@ -98,6 +108,7 @@ export class ClosingQueues {
 
   #arm(): void {
     this.#timer = this.#parts.clock.after(LOOK_INTERVAL_MS, () => {
+      if (this.#hasFailed) this.#search()
       for (const topic of this.#watched) {
         const before = topic.readQueueNums
         unlessUnreadable(() => this.#update(topic, before, before))
