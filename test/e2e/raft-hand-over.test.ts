@@ -102,6 +102,15 @@ describe('the leader of a Raft group', () => {
     full.errors.length = 0
   })
 
+  it('knows the elections before its own restart', async (t) => {
+    const group = await RaftGroup.start(t)
+    for (let round = 0; round < 3; round++) {
+      await group.crashLeader()
+      await group.startAll()
+    }
+    for (const { status } of group.members) assert.ok((status?.raft?.recentElectionCount ?? 0) >= 3)
+  })
+
   it('does not hand over to a member that is down', async (t) => {
     const group = await RaftGroup.start(t)
     const { follower, leader } = group

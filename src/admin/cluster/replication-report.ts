@@ -35,7 +35,8 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
     return { ...broker, brokerId, status, failure: '' }
   } catch (error) {
     // all brokers would refuse this user
-    if (error instanceof ClientError && /request is not signed/.test(error.message)) throw error
+    if (error instanceof ClientError && /request is not signed|signature failed/.test(error.message))
+      throw error
     return { ...broker, status: undefined, failure: `does not respond: ${messageOf(error)}` }
   }
 }

@@ -74,7 +74,7 @@ export interface RaftStatus {
   readonly voterCount: number
   /** Voters that run and are connected to this member, including itself. */
   readonly reachableCount: number
-  /** Changes of the leader that this member has seen since its start, and in the last ten minutes. */
+  /** Changes of the leader that this member has seen since its start, and those of the last ten minutes. */
   readonly electionCount: number
   readonly recentElectionCount: number
   /** All members, by name, including this one. */

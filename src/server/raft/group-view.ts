@@ -14,6 +14,7 @@ import type { MemberBroker } from './member-broker.ts'
 const LAG_MS_MAX = 2000
 
 const RECENT_MS = 600_000
+const ELECTIONS_MAX = 100
 
 interface Parts {
   readonly config: Config
@@ -42,6 +43,11 @@ export class GroupView {
     return this.#term
   }
 
+  /** See `MemberReport`. */
+  get electionAgesMs(): number[] {
+    return this.#recentElections.map((atMs) => Math.round(this.#parts.monoMs() - atMs))
+  }
+
   /** The other member that handles the requests of clients, if there is one. */
   get leader(): Peer | undefined {
     const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
@@ -56,7 +62,11 @@ export class GroupView {
     if (term <= this.#ledTerm) return false
     if (this.#ledTerm > 0) {
       this.#electionCount++
-      this.#electionsMs = [...this.#recentElections, this.#parts.monoMs()]
+      this.#electionsMs = [...this.#recentElections, this.#parts.monoMs()].slice(-ELECTIONS_MAX)
+    } else {
+      const lists = this.#others.map(({ report }) => report?.electionAgesMs ?? [])
+      const [longest = []] = lists.sort((one, other) => other.length - one.length)
+      this.#electionsMs = longest.map((ageMs) => this.#parts.monoMs() - ageMs)
     }
     this.#ledTerm = term
     return true

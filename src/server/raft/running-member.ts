@@ -187,6 +187,7 @@ export class RunningMember {
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
       damagedAt: this.#damagedAt,
+      electionAgesMs: this.#view.electionAgesMs,
       servedMs: Math.round(this.#parts.host.clock.monoMs() - this.#servesSinceMs),
     }
   }

@@ -41,7 +41,7 @@ export function planRetention(
 ): RetentionPlan {
   const free = files.findIndex(({ mayBeDeleted }, index) => !mayBeDeleted || index === files.length - 1)
   const deletable = Math.min(Math.max(free, 0), FILES_PER_RUN)
-  if (settings.isCleanForciblyEnabled && now.usedRatio > settings.cleanForciblyRatio) {
+  if (isNearlyFull(now.usedRatio, settings)) {
     return { count: deletable, reason: 'disk nearly full' }
   }
   const isTime = settings.deleteWhen.includes(now.hour) || now.usedRatio > settings.maxUsedRatio
@@ -49,6 +49,11 @@ export function planRetention(
   const reservedMs = reservedMsOf(settings)
   while (isTime && count < deletable && (files[count]?.ageMs ?? 0) >= reservedMs) count++
   return { count, reason: 'expired' }
+}
+
+/** Whether files must be deleted before they expire. */
+export function isNearlyFull(usedRatio: number, settings: RetentionSettings): boolean {
+  return settings.isCleanForciblyEnabled && usedRatio > settings.cleanForciblyRatio
 }
 
 /** Time after its last write when a log file expires. */

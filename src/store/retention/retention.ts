@@ -8,6 +8,7 @@ import { type AgesNote, readAgesNote, writeAgesNote } from './ages-note.ts'
 import { FileAges } from './file-ages.ts'
 import {
   type FileState,
+  isNearlyFull,
   logSpaceOf,
   planRetention,
   type RetentionPlan,
@@ -28,7 +29,7 @@ const BELIEVED_PART = 1 / 3
  * index files that point only to them.
  */
 export class Retention {
-  /** Whether the disk was so full at the last run that unexpired messages would have to go. */
+  /** Whether the disk was so full at the start or the last run that unexpired messages would have to go. */
   needsSpace = false
   readonly #host: Host
   readonly #log: CommitLog
@@ -79,6 +80,7 @@ export class Retention {
     try {
       this.#agesOf(this.#log.files.starts)
       this.#warnAboutClock(this.#ages?.doubtedMs ?? 0)
+      this.needsSpace = isNearlyFull(this.usedRatio(), this.#settings.retention)
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not read the ages of log files; retrying')
     }

@@ -29,6 +29,8 @@ export interface MemberReport {
   readonly damagedAt: number
   /** How long it has been serving. Meaningless unless it is. */
   readonly servedMs: number
+  /** How long ago the last changes of the leader were. A member that has restarted learns them from the others. */
+  readonly electionAgesMs: readonly number[]
   /** The following are empty unless it is `running`. */
   readonly groupId: string
   readonly node: number
@@ -67,6 +69,7 @@ export const NO_NODE: Omit<
   | 'logEnd'
   | 'damagedAt'
   | 'servedMs'
+  | 'electionAgesMs'
 > = {
   groupId: '',
   node: 0,
@@ -98,6 +101,7 @@ export function decodeReport(content: Buffer): MemberReport {
     logEnd: fields.integer('logEnd'),
     damagedAt: fields.integer('damagedAt'),
     servedMs: fields.integer('servedMs'),
+    electionAgesMs: fields.list('electionAgesMs', Number),
     groupId: fields.text('groupId'),
     node: fields.integer('node'),
     term: fields.integer('term'),
