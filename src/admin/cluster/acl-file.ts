@@ -1,9 +1,9 @@
-import type { YamlValue } from '../../base/written/yaml-value.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type FastJsonObject, readFastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
+import type { YamlValue } from '../yaml/yaml-value.ts'
 import type { Cluster } from './cluster.ts'
 import { type Named, sortedTable } from './file-entries.ts'
 

@@ -1,6 +1,5 @@
 import { stringify } from 'yaml'
 import type { WrittenFile } from '../../base/written/text.ts'
-import { readYaml, type YamlValue } from '../../base/written/yaml-value.ts'
 import {
   checkGroup,
   checkTopic,
@@ -14,6 +13,7 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
+import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 import { type FileRights, type FileUsers, readRight, readUser } from './acl-file.ts'
 import { entriesOf, type Named, sortedTable } from './file-entries.ts'
 

@@ -1,5 +1,4 @@
 import type { WrittenFile } from '../../base/written/text.ts'
-import { readYaml, type YamlValue } from '../../base/written/yaml-value.ts'
 import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
@@ -9,6 +8,7 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { readTopicConfig, type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
+import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 
 /**
  * Reads a list of topics, as for mqadmin updateTopicList.

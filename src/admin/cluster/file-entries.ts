@@ -1,4 +1,4 @@
-import type { YamlValue } from '../../base/written/yaml-value.ts'
+import type { YamlValue } from '../yaml/yaml-value.ts'
 
 /** Entries of a cluster file by their names. */
 export type Named<Entry> = Readonly<Record<string, Entry>>

@@ -4,7 +4,6 @@ import { Elections } from './elections.ts'
 import type { MemberReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
 import { NO_POSITION } from './log/entry.ts'
-import type { RaftLog } from './log/raft-log.ts'
 import { NO_ROSTER, type Seat } from './log/roster.ts'
 
 const seat = (name: string, node: number, isVoter = true): Seat => ({ name, node, address: '', isVoter })
@@ -20,11 +19,18 @@ function indexMin(
   reports: readonly Partial<MemberReport>[],
   reachesAll = true,
 ): number | undefined {
-  const state = { node: 1, term: 5, positionMin: NO_POSITION, isInDoubt: true }
+  const state = {
+    ...{ groupId: 'g', name: 'n0', node: 1, term: 5, vote: 0 },
+    ...{ positionMin: NO_POSITION, isInDoubt: true, unsyncedBoot: undefined },
+  }
   const roster = { ...NO_ROSTER, seats }
   const nothing = (): void => undefined
   new Elections({
-    log: { state, change: (changes: object) => Object.assign(state, changes) } as unknown as RaftLog,
+    log: {
+      state,
+      last: { ...NO_POSITION, logEnd: 0 },
+      change: (changes: object) => void Object.assign(state, changes),
+    },
     logger: { debug: nothing, info: nothing, warn: nothing, error: nothing },
     roster: () => roster,
     peers: () => reports.map((each) => ({ report: { roster, ...each } }) as Peer),

@@ -14,7 +14,7 @@ const HURRY_TICKS = ticksOf(1000)
 const UNFIT_TICKS = ticksOf(3000)
 
 interface Parts {
-  readonly log: RaftLog
+  readonly log: Pick<RaftLog, 'state' | 'last' | 'change'>
   readonly logger: Logger
   readonly roster: () => Roster
   readonly peers: () => readonly Peer[]

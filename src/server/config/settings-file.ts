@@ -1,7 +1,7 @@
+import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
 import { placeIn, type WrittenFile, writtenText } from '../../base/written/text.ts'
-import type { YamlValue } from '../../base/written/yaml-value.ts'
 import { presentNameOf, withPresentNames } from './foreign-settings.ts'
 import { hasLoneBackslash } from './odd-text.ts'
 import { isSettingName, settingOf } from './settings.ts'
@@ -89,7 +89,7 @@ function exported({ key, value }: { key: string; value: string }): { key: string
 }
 
 async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
-  const { readYaml } = await import('../../base/written/yaml-value.ts')
+  const { readYaml } = await import('../../admin/yaml/yaml-value.ts')
   const texts: Record<string, string> = {}
   const empty: string[] = []
   const places: Record<string, string> = {}

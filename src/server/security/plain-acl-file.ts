@@ -1,10 +1,10 @@
 import type { Document } from 'yaml'
+import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import type { Authority, Principal } from '../../auth/authority.ts'
 import { type PlainAccount, PlainAccounts } from '../../auth/plain-accounts.ts'
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
-import type { YamlValue } from '../../base/written/yaml-value.ts'
 import type { PlainAccountChange, PlainAclPort } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
 import { EMPTY_ACCOUNT, readPlainAcl } from './plain-acl-format.ts'
@@ -12,7 +12,7 @@ import { EMPTY_ACCOUNT, readPlainAcl } from './plain-acl-format.ts'
 const CHECK_INTERVAL_MS = 10_000
 
 /** Loaded only if there are accounts: the parser would delay each start. */
-type Yaml = typeof import('../../base/written/yaml-value.ts')
+type Yaml = typeof import('../../admin/yaml/yaml-value.ts')
 
 /**
  * plain_acl.yml, the accounts of RocketMQ's ACL 1.0. It is read again when it changes, and written
@@ -30,7 +30,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
 
   /** @throws MqError badSetting when the file is missing or invalid */
   static async open(host: Host, path: string): Promise<PlainAclFile> {
-    return new PlainAclFile(host, path, await import('../../base/written/yaml-value.ts'))
+    return new PlainAclFile(host, path, await import('../../admin/yaml/yaml-value.ts'))
   }
 
   private constructor(host: Host, path: string, yaml: Yaml) {

@@ -1,5 +1,5 @@
+import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import { type PlainAccount, PlainAccounts } from '../../auth/plain-accounts.ts'
-import type { YamlValue } from '../../base/written/yaml-value.ts'
 
 /** What plain_acl.yml has. */
 export interface PlainAcl {

@@ -1,8 +1,8 @@
 import { type Document, isMap, isScalar, isSeq, type Node } from 'yaml'
-import { MqError } from '../errors.ts'
-import { nearestName } from './nearest-name.ts'
-import { MISREAD, SAVE_AS_UTF8, type WrittenFile } from './text.ts'
-import { type Bounds, booleanOf, integerOf, wordOf } from './values.ts'
+import { MqError } from '../../base/errors.ts'
+import { nearestName } from '../../base/written/nearest-name.ts'
+import { MISREAD, SAVE_AS_UTF8, type WrittenFile } from '../../base/written/text.ts'
+import { type Bounds, booleanOf, integerOf, wordOf } from '../../base/written/values.ts'
 import { offsetOf, YamlFile } from './yaml-file.ts'
 
 const NOTHING = /^(|~|null|Null|NULL)$/

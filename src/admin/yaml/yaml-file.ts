@@ -9,8 +9,8 @@ import {
   parseDocument,
   visit,
 } from 'yaml'
-import { MqError } from '../errors.ts'
-import { placeIn, type WrittenFile, writtenText } from './text.ts'
+import { MqError } from '../../base/errors.ts'
+import { placeIn, type WrittenFile, writtenText } from '../../base/written/text.ts'
 
 /** Steps from the top of a file to a value: two for each table, one for each list. */
 const DEPTH_MAX = 32
