@@ -193,6 +193,9 @@ describe('The commands for a Raft group', () => {
     await broker.stopMember()
     await reports(2, /only 1 of 3 voters can be reached, and 2 are needed/)
     assert.match((await run('broker', 'replication')).out, /broker-a has no leader, .*start the members/)
-    assert.match((await run('topic', 'create', 'orders')).error, /Start the members that are down/)
+    // a request that reaches the last leader before it steps down loses its connection
+    await until(async () =>
+      /Start the members that are down/.test((await run('topic', 'create', 'orders')).error),
+    )
   })
 })
