@@ -67,7 +67,7 @@ describe('a follower in a Raft group', () => {
     assert.equal(group.leader?.broker?.offsets.find('g', 'orders')?.get(0), 2)
   })
 
-  it('loses its connections for clients when the leader no longer hears it', async (t) => {
+  it('loses its connections for clients when it is cut off from the leader', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, { follower }] = [new RaftTool(t), await group.settled(), group]
     await tool.heartbeat(follower, 'a')

@@ -12,7 +12,7 @@ export interface RaftGroup extends RaftStatus {
  */
 export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefined {
   const views = brokers.flatMap(({ status }) => status?.raft ?? [])
-  // a member behind a slow connection hears late that its leader has stepped down
+  // with a slow connection, a member can still report a leader that has stepped down
   const isOutdated = ({ leader, term }: RaftStatus): boolean =>
     views.some((view) => view.name === leader && view.leader !== leader && view.term >= term)
   const [best] = views.toSorted(

@@ -64,7 +64,7 @@ export class GroupView {
       this.#electionCount++
       this.#electionsMs = [...this.#recentElections, this.#parts.monoMs()].slice(-ELECTIONS_MAX)
     } else {
-      const lists = this.#others.map(({ report }) => report?.electionAgesMs ?? [])
+      const lists = this.#otherReports.map(({ electionAgesMs }) => electionAgesMs)
       const [longest = []] = lists.sort((one, other) => other.length - one.length)
       this.#electionsMs = longest.map((ageMs) => this.#parts.monoMs() - ageMs)
     }
@@ -82,8 +82,9 @@ export class GroupView {
   /** Offset from which on the members that copy the log still need it. */
   get neededFrom(): number {
     const seats = this.#parts.member()?.node?.roster.seats ?? []
-    const reports = this.#others.flatMap(({ report }) => report ?? [])
-    const copying = reports.filter(({ isFull, node }) => !isFull && seats.some((seat) => seat.node === node))
+    const copying = this.#otherReports.filter(
+      ({ isFull, node }) => !isFull && seats.some((seat) => seat.node === node),
+    )
     return Math.min(...copying.map(({ logEnd }) => logEnd))
   }
 
@@ -94,7 +95,7 @@ export class GroupView {
   get forcibleEnd(): number {
     const own = this.#parts.report()
     const voters = votersOf(own.roster)
-    const reports = [own, ...this.#others.flatMap(({ report }) => report ?? [])]
+    const reports = [own, ...this.#otherReports]
     const count = reports.filter(({ needsSpace, node }) => needsSpace && voters.includes(node)).length
     return count >= majorityOf(voters.length)
       ? Number.POSITIVE_INFINITY
@@ -166,6 +167,10 @@ export class GroupView {
     return [...this.#parts.peers.values()].filter(({ report }) => report && !this.#isForeign(report))
   }
 
+  get #otherReports(): MemberReport[] {
+    return this.#others.flatMap(({ report }) => report ?? [])
+  }
+
   get #recentElections(): number[] {
     return this.#electionsMs.filter((atMs) => this.#parts.monoMs() - atMs < RECENT_MS)
   }
@@ -177,7 +182,7 @@ export class GroupView {
 
   /** A member whose store is not part of the group knows it only from the others. */
   #bestOf(own: MemberReport): MemberReport {
-    const others = own.roster.seats.length > 0 ? [] : this.#others.flatMap(({ report }) => report ?? [])
+    const others = own.roster.seats.length > 0 ? [] : this.#otherReports
     return others.reduce((best, each) => (each.term > best.term ? each : best), own)
   }
 

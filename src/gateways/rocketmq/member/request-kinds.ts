@@ -22,7 +22,6 @@ const names: Readonly<Record<Exclude<RequestKind, 'table'>, readonly RequestCode
     'GET_BROKER_CONFIG',
     'GET_BROKER_MEMBER_GROUP',
     'GET_BROKER_HA_STATUS',
-
     'TERN_GET_REPLICATION',
     'CLEAN_EXPIRED_CONSUMEQUEUE',
     'DELETE_EXPIRED_COMMITLOG',

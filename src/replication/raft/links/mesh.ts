@@ -79,7 +79,7 @@ export class Mesh {
       if (name !== this.#parts.self.name) this.#keepLinked(this.#peer(name, address), address)
     for (const peer of this.peers.values()) {
       peer.tick()
-      // it turns to the next leader without waiting for a former one that it does not hear
+      // if the connection to a former leader is silent, a member gives up its requests and uses the next leader
       if (peer.isLinked && !peer.isHeard && !this.#parts.events.report().isServing) this.#endRelayed(peer)
       if (!peer.isLinked && !wanted.has(peer.name)) this.peers.delete(peer.name)
     }
