@@ -110,7 +110,7 @@ function loadServer(build) {
     contents: `
       import * as errors from '../../base/errors.js'
       import { loadServer } from 'ternmq:server'
-      export const { start, storeTool } = loadServer(errors)`,
+      export const { shutdown, start, storeTool } = loadServer(errors)`,
     resolveDir: join(path, '..'),
   }))
 }

@@ -23,6 +23,7 @@ const runs = {
     const { loadBundledProgram } = await import('../dist/server/bundled-program.js')
     const store = mkdtempSync(join(tmpdir(), 'ternmq-code-cache-'))
     process.on('exit', () => rmSync(store, { recursive: true, force: true }))
+    process.env.TERNMQ_RUN_DIR = join(store, 'run')
     const { runCli, scripts } = loadBundledProgram(folder)
     const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
     const printed = await printedBy(() => runCli(['start', ...ports, '--store-path-root-dir', store]))

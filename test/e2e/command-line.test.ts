@@ -59,7 +59,7 @@ describe('help', () => {
         return [heading, lines.flatMap((line) => /^ {2}([\w-]+)/.exec(line)?.[1] ?? [])]
       }),
     )
-    assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker'])
+    assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker', 'mqshutdown'])
     const listed = [...(groups.get('Cluster commands:') ?? []), ...(groups.get('RocketMQ only:') ?? [])]
     assert.deepEqual(listed, Object.keys(nouns))
     assert(groups.get('Shortcuts:')?.includes('doctor'))
@@ -281,10 +281,18 @@ describe('ternmq namesrv and ternmq broker', () => {
     assert.match(stdout, /^tlsServerMode=disabled$/m)
   })
 
-  it('explain how to stop them instead of mqshutdown', async (t) => {
-    const { code, stderr } = await new ServerProcess(t, ['mqshutdown', 'broker']).ended
+  it('explain how to stop them', async (t) => {
+    const { code, stderr } = await new ServerProcess(t, ['stop']).ended
     assert.equal(code, 2)
-    assert.match(stderr, /press Ctrl\+C .* kill PID/)
+    assert.match(stderr, /press Ctrl\+C .*kill PID.*mqshutdown broker/)
+  })
+
+  it('accept -m and --enable-proxy of RocketMQ', async (t) => {
+    const { code, stderr, stdout } = await new ServerProcess(t, ['mqbroker', '-m', '--enable-proxy']).ended
+    assert.equal(code, 0)
+    assert.match(stdout, /^flushDiskType=ASYNC_FLUSH$/m)
+    assert.doesNotMatch(stdout, /mappedFileSize/)
+    assert.match(stderr, /^ternmq: ignored --enable-proxy: .*mqproxy/)
   })
 
   it('print the resulting settings', async (t) => {

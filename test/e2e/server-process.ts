@@ -35,7 +35,9 @@ export class ServerProcess {
     args: readonly string[],
     options: { environment?: Record<string, string>; nodeArgs?: readonly string[]; cwd?: string } = {},
   ) {
-    const env = { PATH: process.env.PATH, ...options.environment }
+    // mqshutdown must find only the servers of its own test
+    const runDir = options.environment?.TERNMQ_RUN_DIR ?? testFolder(t)
+    const env = { PATH: process.env.PATH, TERNMQ_RUN_DIR: runDir, ...options.environment }
     this.#child = spawn(process.execPath, [...(options.nodeArgs ?? []), main, ...args], {
       env,
       cwd: options.cwd,
@@ -72,6 +74,10 @@ export class ServerProcess {
       const ended = await Promise.race([more, this.ended])
       if (ended) throw new Error(`the process ended without logging "${text}": ${this.stdout}${this.stderr}`)
     }
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid
   }
 
   signal(signal: NodeJS.Signals): void {

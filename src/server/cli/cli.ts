@@ -66,11 +66,11 @@ async function parse(program: Command, argv: readonly string[], word: string | u
   }
 }
 
-/** RocketMQ's script that stops servers, and what users try instead. */
-const stopWords: ReadonlySet<string> = new Set(['mqshutdown', 'shutdown', 'stop'])
+/** What users try in order to stop a server. */
+const stopWords: ReadonlySet<string> = new Set(['shutdown', 'stop'])
 
 const STOP_HELP =
-  'To stop a server, press Ctrl+C in its terminal, or send it SIGTERM: kill PID. A service is stopped by its manager, for example systemctl stop.'
+  'To stop a server, press Ctrl+C in its terminal, send it SIGTERM (kill PID), or run ternmq mqshutdown broker. A service is stopped by its manager, for example systemctl stop.'
 
 function knownWords(program: Command): string[] {
   return ['help', ...program.commands.flatMap((command) => [command.name(), ...command.aliases()])]

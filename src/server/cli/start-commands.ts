@@ -1,4 +1,4 @@
-import { type Command, Option } from 'commander'
+import { Argument, type Command, Option } from 'commander'
 import { flagName } from '../config/config.ts'
 import { refuseForeign, refuseMisspelt, withPresentNames } from '../config/foreign-settings.ts'
 import {
@@ -10,7 +10,8 @@ import {
   settingOf,
 } from '../config/settings.ts'
 import { settingNameOf } from '../config/settings-file.ts'
-import type { Parts } from './start.ts'
+import type { ServerPart } from './server-records.ts'
+import type { Parts, Printed } from './start.ts'
 
 /** A command that starts a server, unless a verb follows. */
 interface StartCommand {
@@ -48,6 +49,10 @@ Order of precedence: flag, environment, change at run time, file, default.`
 
 const HELP_ALL = '--help-all'
 
+const NO_PROXY =
+  'ignored --enable-proxy: TernMQ has no proxy. Clients with the remoting protocol connect to the NameServer. ' +
+  "For gRPC clients, start RocketMQ's proxy beside the broker: mqproxy -n host:9876"
+
 /** Where `name=value` was given, for errors. */
 const placeOfWords = (): string => 'on the command line'
 
@@ -83,7 +88,20 @@ export function addStartCommands(
     const command = addStart(program, each)
     if (isCalled(each) || word === 'completion') addSettings(command, shown, each.parts)
   }
+  addShutdown(program)
   return startCommands.some(isCalled) && first === word && /^-|=/.test(next) && !isHelpWanted(argv)
+}
+
+function addShutdown(program: Command): void {
+  program
+    .command('mqshutdown')
+    .description('stop your brokers or NameServers on this machine')
+    .addArgument(new Argument('<part>', 'what to stop').choices(['broker', 'namesrv']))
+    .addHelpText(
+      'after',
+      '\nThe command waits until they have ended. A process of ternmq start has both parts.',
+    )
+    .action(async (part: ServerPart) => (await import('./server-parts.ts')).shutdown(part))
 }
 
 function isHelpWanted(argv: readonly string[]): boolean {
@@ -103,9 +121,12 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
       'NameServers to register with, host:port joined by ; or , (same as --namesrv-addr)',
     )
     .option('-p, --print-config', 'print all settings as a properties file and exit')
+    .option('-m, --print-main-config', 'like -p, for the main settings only')
     .option('--insecure-open', 'allow listening beyond loopback without authentication')
     .addHelpText('after', HELP_END)
   if (alias !== name) command.alias(alias)
+  // the quick start of RocketMQ 5 has it
+  if (parts.hasBroker) command.addOption(new Option('--enable-proxy').hideHelp())
   if (parts.hasNamesrv && parts.hasBroker)
     command
       .option(
@@ -126,6 +147,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     const other = words.find((each) => !each.includes('='))
     if (other !== undefined) command.error(unknownVerb(command, other))
     const options = { ...command.parent?.opts(), ...own }
+    if (options.enableProxy === true) process.stderr.write(`ternmq: ${NO_PROXY}\n`)
     const { start } = await import('./server-parts.ts')
     return start(
       {
@@ -138,10 +160,15 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
         ...parts,
         shards: typeof options.shards === 'string' ? options.shards : undefined,
         replicas: typeof options.replicas === 'string' ? options.replicas : undefined,
-        isPrintOnly: options.printConfig === true,
+        printed: printedBy(options),
       },
     )
   })
+}
+
+function printedBy({ printConfig, printMainConfig }: Record<string, unknown>): Printed {
+  if (printConfig === true) return 'all'
+  return printMainConfig === true ? 'main' : undefined
 }
 
 /** `ternmq broker` starts a broker; `ternmq broker list` runs a verb. */

@@ -1,9 +1,13 @@
 import { hostname } from 'node:os'
+import { resolve } from 'node:path'
 import { pino } from 'pino'
+import { messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
+import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
 import type { Host, Logger } from '../../base/host.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
+import { isSettingName, mainSettings } from '../config/settings.ts'
 import { type HttpServer, loadHttpPackages, type Serving, startHttp } from '../http/http.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
 import type { Supervisor } from '../system/supervisor.ts'
@@ -12,6 +16,7 @@ import type { System } from '../system/system.ts'
 import { homeDir } from './home-dir.ts'
 import { LogOutput } from './log-output.ts'
 import { endWithoutTerminal, hasLostTerminal, ProcessStop } from './process-stop.ts'
+import { recordsDirOf, ServerRecords } from './server-records.ts'
 import { startFailureText } from './start-failure.ts'
 import { reportStart } from './start-report.ts'
 
@@ -30,6 +35,9 @@ export interface Parts {
   readonly replicas?: string | undefined
 }
 
+/** The settings to print instead of a start. */
+export type Printed = 'all' | 'main' | undefined
+
 /** Servers to stop with the process, as far as they have started. */
 interface Running {
   system?: System
@@ -41,9 +49,9 @@ interface Running {
  * Starts the servers of a process and prints their addresses. If the start fails, prints the reason
  * on standard error and ends the process with exit code 1.
  */
-export async function start(line: CommandLine, parts: Parts & { isPrintOnly: boolean }): Promise<void> {
+export async function start(line: CommandLine, parts: Parts & { printed: Printed }): Promise<void> {
   // with --print-config, standard output contains only the properties file
-  const stream = parts.isPrintOnly ? process.stderr : process.stdout
+  const stream = parts.printed ? process.stderr : process.stdout
   const output = new LogOutput((text) => stream.write(text), stream.isTTY)
   output.hold()
   const log = pino({ level: 'info', base: null }, output)
@@ -68,7 +76,7 @@ export async function start(line: CommandLine, parts: Parts & { isPrintOnly: boo
     const { brokerName, dLegerSelfId, enableDLegerCommitLog } = config.values
     // the brokers of a supervisor write to one output, so each adds its name
     if (process.send) log.setBindings({ brokerName, ...(enableDLegerCommitLog && { self: dLegerSelfId }) })
-    if (parts.isPrintOnly) await printConfig(config)
+    if (parts.printed) await printConfig(config, parts.printed)
     else await startParts({ host, line, config, log, output, parts, running })
   } catch (error) {
     fail(error)
@@ -111,6 +119,8 @@ async function startParts(all: Starting): Promise<void> {
     values.enableDLegerCommitLog ? values.raftLingerMs : 0,
   )
   stop.listen()
+  // a supervisor stops its brokers itself
+  if (!process.send) recordServer(all)
   process.on('SIGHUP', () => {
     if (!hasLostTerminal()) return system.reload()
     // writing to a closed terminal is an error
@@ -144,6 +154,29 @@ async function startParts(all: Starting): Promise<void> {
   if (process.connected && values.enableDLegerCommitLog) log.info({ broker, http }, 'listening')
   else reportStart(started, log, output.isText)
   if (process.connected) reportToSupervisor(system)
+}
+
+/** Lets `ternmq mqshutdown` find this process. A server also runs without that, as in a read-only container. */
+function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv } }: Starting): void {
+  const records = new ServerRecords(new RealLockWorld(), recordsDirOf(process.env))
+  const parts = [...(hasNamesrv ? ['namesrv'] : []), ...(hasBroker ? ['broker'] : [])]
+  const names = parts.map((part) => (part === 'broker' ? `broker ${values.brokerName}` : 'NameServer'))
+  const note = (error: unknown): void =>
+    log.debug({ error: messageOf(error) }, 'could not update the list of servers for mqshutdown')
+  const noting = (work: () => void): void => {
+    try {
+      work()
+    } catch (error) {
+      note(error)
+    }
+  }
+  noting(() => {
+    const about = `${names.join(' and ')} in ${resolve(values.storePathRootDir)}`
+    const remove = records.add({ parts, about })
+    process.once('exit', () => noting(remove))
+    // removes the records of killed servers
+    records.running().catch(note)
+  })
 }
 
 /** Warns about settings with which clients cannot find the server. */
@@ -216,10 +249,13 @@ function reportToSupervisor(system: System): void {
 }
 
 /** Prints a properties file that `-c` can read. */
-async function printConfig(config: LiveConfig): Promise<void> {
+async function printConfig(config: LiveConfig, printed: Printed): Promise<void> {
   const { stringify } = await import('dot-properties')
   const format = { keySep: '=', latin1: false, lineWidth: null }
-  process.stdout.write(`${stringify(Object.entries(config.properties()), format)}\n`)
+  const entries = Object.entries(config.properties()).filter(
+    ([name]) => printed === 'all' || (isSettingName(name) && mainSettings.has(name)),
+  )
+  process.stdout.write(`${stringify(entries, format)}\n`)
 }
 
 function fail(error: unknown): void {

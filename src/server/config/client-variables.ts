@@ -6,4 +6,5 @@ export const clientVariables = {
   accessKey: 'TERNMQ_ACCESS_KEY',
   secretKey: 'TERNMQ_SECRET_KEY',
   tls: 'TERNMQ_TLS',
+  runDir: 'TERNMQ_RUN_DIR',
 } as const
