@@ -100,4 +100,9 @@ export interface StoreTool {
   rebuild(dir: string): Promise<RebuildReport>
   /** Copies a store of DLedger to a new one of a single broker. Takes both locks itself. */
   convert(conversion: Conversion, notify: (text: string) => void): Promise<ConversionReport>
+  /**
+   * Adds the accounts of the files in a folder to a plain_acl.yml. The broker may be running.
+   * @returns the access keys of those that it did not have
+   */
+  copyAccounts(dir: string, path: string): Promise<string[]>
 }

@@ -262,8 +262,37 @@ const copyRights = verb('acl', 'copy-rights', {
   run: ({ cluster }, { subjects: names, ...way }) => copy(cluster, { ...way, names }, rightsCopy),
 })
 
+const copyAccounts = verb('acl', 'copy-accounts', {
+  about:
+    "add the accounts in RocketMQ's folder conf/acl to plain_acl.yml (ACL 1.0); run it as the broker's user",
+  options: {
+    dir: required('folder', 'folder with .yml files of accounts'),
+    file: required('path', 'plainAclFile of the broker, which may be running'),
+  },
+  positional: ['dir', 'file'],
+  isLocal: true,
+  async run({ store }, { dir, file }) {
+    const accounts = await store.copyAccounts(dir, file)
+    const text =
+      accounts.length > 0 ? `Added ${accounts.join(', ')} to ${file}.` : `${file} already has all accounts.`
+    return done(text, { accounts: accounts.length })
+  },
+})
+
 export const aclVerbs: readonly Verb[] = [
-  ...[createUser, updateUser, deleteUser, users, grant, change, revoke, list, copyUsers, copyRights],
+  ...[
+    createUser,
+    updateUser,
+    deleteUser,
+    users,
+    grant,
+    change,
+    revoke,
+    list,
+    copyUsers,
+    copyRights,
+    copyAccounts,
+  ],
 ].map((each): Verb => ({ ...each, needs, needsCodes: ['notSupported', 'refused'] }))
 
 /** Request codes for copying users, or permissions. */

@@ -18,6 +18,7 @@ import { WINDOWS_SIZES } from '../config/file-sizes.ts'
 import { isMemberStore, raftFolder } from '../config/replica-folder.ts'
 import { LedgerConversion, ledgerLogOf } from '../dledger/ledger-conversion.ts'
 import { ledgerFolders } from '../dledger/ledger-store.ts'
+import { copyAccounts } from '../security/foreign-accounts.ts'
 import { moveMisplaced } from './misplaced-files.ts'
 import { setAsideMessages } from './set-aside.ts'
 
@@ -43,6 +44,11 @@ export function storeTool(host: Host): StoreTool {
         log = undefined
         taken.release()
       }
+    },
+    copyAccounts: (dir, path) => {
+      // other users of this machine may not read the secrets
+      process.umask(0o077)
+      return copyAccounts(host, dir, path)
     },
     check: (dir) => inspectorOf(dir).inspect(),
     dump: (dir, from, visit) =>

@@ -10,6 +10,7 @@ import { savedForms } from '../../base/written/test-forms.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { copyAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 
 const PATH = '/plain_acl.yml'
@@ -198,10 +199,80 @@ describe('plain_acl.yml as people write it', () => {
       ['topicPerms', 'topicPerm', /:11:5: accounts\[0\]\.topicPerm is unknown\. Did you mean topicPerms\?/],
       ['accounts', 'account', /:4:1: account is unknown\. Did you mean accounts\?/],
       ['admin: true', 'admin: 1', /:15:5: accounts\[1\]\.admin must be true or false/],
-      ['orders=PUB', 'orders=WRITE', /:6:5: account seller1: a permission must be/],
+      ['orders=PUB', 'orders=WRITE', /:12:9: account seller1: a permission must be/],
+      ['Perm: DENY', 'Perm: NONE', /:10:5: account seller1: a permission must be/],
       ['whiteRemoteAddress:', 'whiteRemoteAddress: *', /:8:25: .* in quotes/],
     ]
     for (const [right, wrong, message] of mistakes)
       await assert.rejects(open(TEXT.replace(right, wrong)), { message })
+  })
+})
+
+describe('a change of plain_acl.yml', () => {
+  const SHARED = `accounts:
+  - &first
+    accessKey: seller1 # the shop
+    # changed each year
+    secretKey: &secret abcdefgh # by Kim
+    groupPerms:
+    topicPerms: &perms
+      - orders=PUB # new ones
+      # never
+      - payroll=DENY
+  - accessKey: seller2
+    secretKey: *secret
+    topicPerms: *perms
+  - <<: *first
+    accessKey: seller3
+`
+
+  it('keeps the comments in the account, and puts secrets of digits in quotes', async () => {
+    const setup = new Setup(SHARED)
+    const file = await setup.open()
+    file.put('seller1', { secretKey: '0012345678', topicPerms: ['orders=SUB', 'payroll=DENY', 'a=PUB'] })
+    file.put('12345678', { secretKey: '1.100000', admin: true })
+    assert.match(
+      setup.text,
+      /seller1 # the shop\n +# changed each year\n +secretKey: "0012345678" # by Kim\n/,
+    )
+    assert.match(setup.text, /- orders=SUB # new ones\n +# never\n +- payroll=DENY\n +- a=PUB\n/)
+    assert.match(setup.text, /accessKey: "12345678"\n +secretKey: "1.100000"\n.*\n +admin: true\n/)
+  })
+
+  it('leaves the other accounts as they are, although they share values by aliases', async () => {
+    const { accounts } = await new Setup(SHARED).open()
+    for (const { accessKey } of accounts) {
+      const [changed, deleted] = [new Setup(SHARED), new Setup(SHARED)]
+      const change = { secretKey: 'new secret', topicPerms: ['b=SUB'], groupPerms: ['g=SUB'] }
+      ;(await changed.open()).put(accessKey, change)
+      const expected = accounts.map((each) => (each.accessKey === accessKey ? { ...each, ...change } : each))
+      assert.deepEqual((await changed.open()).accounts, expected)
+      ;(await deleted.open()).delete(accessKey)
+      const others = accounts.filter((each) => each.accessKey !== accessKey)
+      assert.deepEqual((await deleted.open()).accounts, others)
+    }
+  })
+
+  it('overwrites a file that is mounted into a container', async () => {
+    const setup = new Setup()
+    const file = await setup.open()
+    setup.disk.fail(({ kind }) => kind === 'rename', 'EBUSY')
+    file.delete('seller1')
+    assert.match(setup.text, /accessKey: operator[^#]*admin: true\n$/)
+    assert.equal((await setup.open()).accounts.length, 1)
+  })
+
+  it('can copy the accounts of conf/acl, unless they contradict it', async () => {
+    const setup = new Setup()
+    setup.disk.mkdirSync('/acl')
+    replaceFileSync(setup.disk, '/acl/a.yml', Buffer.from(SHARED))
+    await assert.rejects(copyAccounts(setup.host, '/acl', PATH), {
+      message: /seller1 differs in .* \/acl\/a\.yml/,
+    })
+    assert.equal(setup.text, TEXT)
+    setup.disk.unlinkSync(PATH)
+    assert.deepEqual(await copyAccounts(setup.host, '/acl', PATH), ['seller1', 'seller2', 'seller3'])
+    assert.deepEqual(await copyAccounts(setup.host, '/acl', PATH), [])
+    assert.deepEqual((await setup.open()).accounts, (await new Setup(SHARED).open()).accounts)
   })
 })

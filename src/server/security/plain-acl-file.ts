@@ -1,8 +1,9 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Document } from 'yaml'
 import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import type { Authority, Principal } from '../../auth/authority.ts'
 import { type PlainAccount, PlainAccounts } from '../../auth/plain-accounts.ts'
-import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
+import { readFile, replaceUserFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { PlainAccountChange, PlainAclPort } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
@@ -12,7 +13,8 @@ import { EMPTY_ACCOUNT, readPlainAcl } from './plain-acl-format.ts'
 const CHECK_INTERVAL_MS = 10_000
 
 /** Loaded only if there are accounts: the parser would delay each start. */
-type Yaml = typeof import('../../admin/yaml/yaml-value.ts')
+type Yaml = Pick<typeof import('../../admin/yaml/yaml-value.ts'), 'readYaml'> &
+  typeof import('./plain-acl-edit.ts')
 
 /**
  * plain_acl.yml, the accounts of RocketMQ's ACL 1.0. It is read again when it changes, and written
@@ -30,7 +32,8 @@ export class PlainAclFile implements Authority, PlainAclPort {
 
   /** @throws MqError badSetting when the file is missing or invalid */
   static async open(host: Host, path: string): Promise<PlainAclFile> {
-    return new PlainAclFile(host, path, await import('../../admin/yaml/yaml-value.ts'))
+    const { readYaml } = await import('../../admin/yaml/yaml-value.ts')
+    return new PlainAclFile(host, path, { readYaml, ...(await import('./plain-acl-edit.ts')) })
   }
 
   private constructor(host: Host, path: string, yaml: Yaml) {
@@ -55,14 +58,15 @@ export class PlainAclFile implements Authority, PlainAclPort {
     const known = this.accounts.find((account) => account.accessKey === accessKey)
     const given = Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined))
     const account: PlainAccount = { ...EMPTY_ACCOUNT, ...known, ...given, accessKey }
-    const others = this.accounts.filter((other) => other !== known)
-    this.#write([...others, account], (document) => {
-      const index = this.accounts.indexOf(known ?? account)
-      const texts = { ...account, admin: String(account.admin) }
-      if (index >= 0) document.setIn(['accounts', index], document.createNode(texts))
-      else if (this.accounts.length > 0) document.addIn(['accounts'], document.createNode(texts))
-      else document.set('accounts', document.createNode([texts]))
-    })
+    if (!known) {
+      this.#write([...this.accounts, account], (document) => this.#yaml.addAccount(document, account))
+      return
+    }
+    const index = this.accounts.indexOf(known)
+    this.#write(
+      this.accounts.map((other) => (other === known ? account : other)),
+      (document) => this.#yaml.changeAccount(document, index, { before: known, after: account }),
+    )
   }
 
   delete(accessKey: string): void {
@@ -71,7 +75,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     if (index < 0) throw new MqError('notFound', `account ${accessKey.slice(0, 100)} does not exist`)
     this.#write(
       this.accounts.filter((_, other) => other !== index),
-      (document) => document.deleteIn(['accounts', index]),
+      (document) => this.#yaml.deleteAccount(document, index),
     )
   }
 
@@ -116,9 +120,14 @@ export class PlainAclFile implements Authority, PlainAclPort {
     const changed = new PlainAccounts(accounts)
     const { document } = this.#parse()
     change(document)
-    replaceFileSync(this.#host.disk, this.#path, Buffer.from(String(document)))
+    const content = Buffer.from(this.#yaml.textOf(document))
+    if (!isDeepStrictEqual(readPlainAcl(this.#parse(content)).accounts.accounts, accounts))
+      throw new MqError(
+        'badSetting',
+        `${this.#path} cannot be changed by a request, because its accounts are an alias: edit the file`,
+      )
+    replaceUserFileSync(this.#host.disk, this.#path, content)
     this.#accounts = changed
-    this.#accounts = this.#read()
     this.#stamp = this.#readStamp()
     this.#changed()
   }
@@ -138,8 +147,7 @@ export class PlainAclFile implements Authority, PlainAclPort {
     return accounts
   }
 
-  #parse(): YamlValue {
-    const content = this.#content()
+  #parse(content: Buffer | undefined = this.#content()): YamlValue {
     if (!content)
       throw new MqError(
         'badSetting',

@@ -45,7 +45,15 @@ function readAccount(entry: YamlValue): PlainAccount {
     topicPerms: linesOf(fields.topicPerms),
     groupPerms: linesOf(fields.groupPerms),
   }
-  entry.check(() => new PlainAccounts([account]))
+  const { accessKey, secretKey } = account
+  // one value at a time, so that an error has its line
+  const check = (value: YamlValue, part: Partial<PlainAccount>): unknown =>
+    value.check(() => new PlainAccounts([{ ...EMPTY_ACCOUNT, accessKey, secretKey, ...part }]))
+  check(entry, {})
+  for (const key of ['whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm'] as const)
+    check(fields[key], { [key]: account[key] })
+  for (const key of ['topicPerms', 'groupPerms'] as const)
+    for (const line of fields[key].list()) if (line.given) check(line, { [key]: [line.text()] })
   return account
 }
 
