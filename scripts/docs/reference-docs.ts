@@ -36,7 +36,7 @@ export function settingsDoc(): string {
     `4. file given with \`-c\`: \`${example}=1073741824\`. A file that ends in \`.yaml\`, \`.yml\` or \`.json\` is read as YAML`,
     '5. default',
     '',
-    'Settings that RocketMQ has too have the same names there. An unknown key in the file causes a warning and has no effect, unless it looks like a setting for security or for the place of the data: that is refused. With an unknown flag or an invalid value, the broker does not start. Quotes around a value are removed. A YAML key without a value is ignored. [Files](files.md) has the rules for encodings and values.',
+    'Settings that RocketMQ has too have the same names there. An unknown key in the file causes a warning and has no effect, unless it looks like a setting for security or for the place of the data: that is refused. With an unknown flag or an invalid value, the broker does not start. Quotes around a value are removed. A YAML key without a value is ignored, but a setting for security is refused. [Files](files.md) has the rules for encodings and values.',
     '',
     '`ternmq broker -c broker.conf --print-config` prints the settings that would be used.',
     '',

@@ -1,5 +1,6 @@
 import { MqError } from '../base/errors.ts'
-import { type Bounds, booleanOf, integerOf, wordOf } from '../base/written/values.ts'
+import { type AmountBounds, amountForm, amountOf, durationMsOf } from '../base/written/amounts.ts'
+import { booleanOf, wordOf } from '../base/written/values.ts'
 
 /** An option of a verb. Command line, REST and docs are based on these. */
 export interface Option<Value> {
@@ -47,17 +48,17 @@ export function flag(about: string): Option<boolean> {
   return { about, form: '', isRequired: false, fallback: false, parse }
 }
 
-export function integer(fallback: number, bounds: Bounds, about: string): Option<number> {
+export function integer(fallback: number, bounds: AmountBounds, about: string): Option<number> {
   return { ...integerOption(bounds, about), fallback, isRequired: false }
 }
 
 /** An optional integer. */
-export function optionalInteger(bounds: Bounds, about: string): Option<number | undefined> {
+export function optionalInteger(bounds: AmountBounds, about: string): Option<number | undefined> {
   return { ...integerOption(bounds, about), isRequired: false }
 }
 
 /** A required integer. */
-export function requiredInteger(bounds: Bounds, about: string): Option<number> {
+export function requiredInteger(bounds: AmountBounds, about: string): Option<number> {
   return integerOption(bounds, about)
 }
 
@@ -105,8 +106,6 @@ export function moment(about: string, words: readonly string[] = []): Option<str
   return { about: `${about} (${TIME_FORMS})`, form: '<time>', isRequired: false, fallback: undefined, parse }
 }
 
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-
 /**
  * Converts a value of `moment` to milliseconds since 1970.
  * @returns NaN for a text that is not a time
@@ -116,9 +115,9 @@ export function timeMs(value: string, nowMs: number): number {
   if (/^20\d\d(0[1-9]|1[0-2])[0-3]\d(\d\d){0,3}$/.test(value)) return Number.NaN
   // as milliseconds, ten digits would be in 1970
   if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
-  const [, amount = '0', unit = 's'] = /^(?:now)?(?:-(\d{1,9})([smhd]))?$/.exec(value) ?? []
-  if (value !== '' && /^(?:now)?(?:-\d{1,9}[smhd])?$/.test(value))
-    return nowMs - Number(amount) * (UNIT_MS[unit] ?? 0)
+  if (value === 'now') return nowMs
+  const [, ago] = /^(?:now)?-(.{1,12})$/.exec(value) ?? []
+  if (ago !== undefined) return nowMs - Math.round(durationMsOf(ago) ?? Number.NaN)
   // mqadmin uses 2026-11-26#18:00:00:000, and tables have a space
   const [, day, time = '00:00'] = /^(\d{4}-\d\d-\d\d)(?:[T# ](.+))?$/.exec(value) ?? []
   const isoTime = time
@@ -136,11 +135,11 @@ function isDay(text: string): boolean {
   return Date.parse(`${text}T00:00:00Z`) <= lastDayMs
 }
 
-function integerOption({ min, max }: Bounds, about: string): Option<number> {
+function integerOption(bounds: AmountBounds, about: string): Option<number> {
   const parse = (name: string, value: string): number => {
-    const number = integerOf(value, { min, max })
+    const number = amountOf(value, bounds)
     if (number !== undefined) return number
-    throw bad(name, `an integer from ${min} to ${max}`, value)
+    throw bad(name, amountForm(value, bounds), value)
   }
   return { about, form: '<n>', isRequired: true, fallback: undefined, parse }
 }

@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import { booleanOf, integerOf } from '../base/written/values.ts'
 import { javaPropertiesText, parseJavaProperties } from '../protocol/bytes/java-properties.ts'
 
 /** A setting of the NameServer that can be changed at run time. */
@@ -114,8 +115,8 @@ export class NamesrvConfig {
 
 function flag(fallback: boolean, about: string): Setting<boolean> {
   const parse = (name: string, text: string): boolean => {
-    const word = text.toLowerCase()
-    if (word === 'true' || word === 'false') return word === 'true'
+    const value = booleanOf(text)
+    if (value !== undefined) return value
     throw new MqError('badSetting', `${name} must be true or false, got "${text.slice(0, 80)}"`)
   }
   return { fallback, about, parse }
@@ -123,8 +124,8 @@ function flag(fallback: boolean, about: string): Setting<boolean> {
 
 function integer(fallback: number, min: number, max: number, about: string): Setting<number> {
   const parse = (name: string, text: string): number => {
-    const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN
-    if (min <= value && value <= max) return value
+    const value = integerOf(text, { min, max })
+    if (value !== undefined) return value
     throw new MqError(
       'badSetting',
       `${name} must be an integer from ${min} to ${max}, got "${text.slice(0, 80)}"`,

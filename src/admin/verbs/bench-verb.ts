@@ -29,9 +29,9 @@ const bench = verb('', 'bench', {
   options: {
     topic: required('topic', 'a topic for this test only. Its messages are not deleted'),
     rate: integer(1000, { min: 1, max: 1_000_000 }, 'messages per second, also while the cluster is slow'),
-    seconds: integer(10, { min: 1, max: 3600 }, 'duration of the measurement'),
-    warmSeconds: integer(2, { min: 0, max: 600 }, 'seconds before the measurement starts'),
-    size: integer(128, { min: 1, max: 4_194_304 }, 'bytes per message'),
+    seconds: integer(10, { min: 1, max: 3600, unit: 's' }, 'duration of the measurement'),
+    warmSeconds: integer(2, { min: 0, max: 600, unit: 's' }, 'seconds before the measurement starts'),
+    size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
     inFlight: integer(
       4096,
       { min: 1, max: 100_000 },

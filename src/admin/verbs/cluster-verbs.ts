@@ -56,7 +56,7 @@ const probe = verb('cluster', 'probe', {
   options: {
     cluster: choice.cluster,
     count: integer(100, COUNT, 'messages per broker'),
-    size: integer(128, { min: 1, max: 4_194_304 }, 'bytes per message'),
+    size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
   },
   mqadmin: {
     name: 'clusterRT',
@@ -151,7 +151,7 @@ const metrics = verb('cluster', 'metrics', {
 const watch = verb('cluster', 'watch', {
   about: 'report lagging groups repeatedly until Ctrl+C',
   options: {
-    intervalSeconds: integer(60, { min: 1, max: 86_400 }, 'seconds between two reports'),
+    intervalSeconds: integer(60, { min: 1, max: 86_400, unit: 's' }, 'seconds between two reports'),
     min: integer(1, { min: 1, max: Number.MAX_SAFE_INTEGER }, 'smallest lag that is reported, in messages'),
     times: optionalInteger(COUNT, 'stop after this many reports'),
     cluster: choice.cluster,

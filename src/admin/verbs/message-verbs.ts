@@ -338,7 +338,7 @@ const probe = verb('message', 'probe', {
   options: {
     topic,
     count: integer(10, COUNT, 'messages'),
-    size: integer(128, { min: 1, max: 4_194_304 }, 'bytes per message'),
+    size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
   },
   positional: ['topic'],
   mqadmin: [

@@ -58,7 +58,7 @@ const top = verb('', 'top', {
   about: 'show rates of brokers and their busiest topics until Ctrl+C',
   empty: 'No topics exist.',
   options: {
-    intervalSeconds: integer(2, { min: 1, max: 3600 }, 'seconds between two updates'),
+    intervalSeconds: integer(2, { min: 1, max: 3600, unit: 's' }, 'seconds between two updates'),
     times: optionalInteger(COUNT, 'stop after this many updates'),
     topics: integer(15, { min: 1, max: 1000 }, 'number of topics'),
   },

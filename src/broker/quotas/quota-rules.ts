@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { sizeBytesOf } from '../../base/written/amounts.ts'
 
 /** Direction that a quota limits: messages from producers, or messages to consumers. */
 export type QuotaDirection = 'send' | 'pull'
@@ -25,9 +26,7 @@ export interface QuotaRule extends QuotaRate {
 
 const RULES_MAX = 1000
 
-const UNIT_BYTES: Readonly<Record<string, number>> = { B: 1, KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 }
-
-const RULE = /^(send|pull) (client|group|topic):(\S{1,255})((?: \d{1,15}(?:B|KiB|MiB|GiB)?\/s){1,2})$/
+const RULE = /^(send|pull) (client|group|topic):(\S{1,255})((?: [\w.]{1,18}\/s){1,2})$/
 
 /**
  * Parses rules such as `send topic:orders 1000/s 4MiB/s; send client:* 200/s; pull group:billing
@@ -76,9 +75,9 @@ function parseRule(text: string): QuotaRule {
 function ratesOf(texts: readonly string[]): QuotaRate | undefined {
   const rate: { messages?: number; bytes?: number } = {}
   for (const text of texts) {
-    const [, digits, unit] = /^(\d+)(B|KiB|MiB|GiB)?\/s$/.exec(text) ?? []
-    const value = Number(digits) * (unit === undefined ? 1 : (UNIT_BYTES[unit] ?? Number.NaN))
-    const what = unit === undefined ? 'messages' : 'bytes'
+    const amount = text.slice(0, -'/s'.length)
+    const what = /^\d+$/.test(amount) ? 'messages' : 'bytes'
+    const value = what === 'messages' ? Number(amount) : (sizeBytesOf(amount) ?? 0)
     if (!(value >= 1) || rate[what] !== undefined) return undefined
     rate[what] = value
   }

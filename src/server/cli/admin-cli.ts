@@ -11,6 +11,7 @@ import { realHost } from '../../base/host/real/real-host.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
 import type { Logger } from '../../base/host.ts'
 import { writtenText } from '../../base/written/text.ts'
+import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from './home-dir.ts'
@@ -96,7 +97,7 @@ function securityOf(variables: NodeJS.ProcessEnv): Pick<ConnectOptions, 'accessK
   return {
     ...(accessKey && { accessKey }),
     ...(secretKey && { secretKey }),
-    ...(tls && tls !== 'false' && { tls: tls === 'true' ? true : { ca: authoritiesIn(tls) } }),
+    ...(tls && { tls: booleanOf(tls) ?? { ca: authoritiesIn(tls) } }),
   }
 }
 

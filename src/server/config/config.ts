@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import { clientVariables } from './client-variables.ts'
-import { meantSetting, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
+import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { isOfKubernetes } from './kubernetes-variables.ts'
 import {
   hasJoinedLine,
@@ -13,7 +13,14 @@ import {
   windowsPath,
   withSlashes,
 } from './odd-text.ts'
-import { type Config, isSettingName, type SettingName, settingNames, settingOf } from './settings.ts'
+import {
+  type Config,
+  isSettingName,
+  type SettingName,
+  securityNames,
+  settingNames,
+  settingOf,
+} from './settings.ts'
 
 /** Where a value was given, for docs and errors. */
 export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'default'
@@ -32,6 +39,10 @@ export interface GivenSettings {
   readonly backslashes?: Readonly<Record<string, string>>
   /** `line:column` of the settings in the file, for errors. */
   readonly places?: Readonly<Record<string, string>>
+  /** Keys of the file without a value. */
+  readonly empty?: readonly string[]
+  /** Keys of the file that an earlier line gives another value, with the `line:column` of that. */
+  readonly repeated?: Readonly<Record<string, string>>
   /** Whether a file or folder exists. Default: none does. */
   readonly isThere?: (path: string) => boolean
   /** Whether paths are those of Windows. Default: true on Windows. */
@@ -51,7 +62,7 @@ export function readConfig(
 ): { config: Config; sources: ReadonlyMap<SettingName, SettingSource> } {
   const inFile = (name: string): string => `in ${placeInFile(name, given)}`
   refuseForeign(given.file, inFile)
-  const unknown = Object.keys(given.file).filter((name) => !isSettingName(name))
+  const unknown = [...Object.keys(given.file), ...(given.empty ?? [])].filter((name) => !isSettingName(name))
   refuseMisspelt(unknown, inFile)
   if (unknown.length > 0)
     log.warn(
@@ -68,8 +79,28 @@ export function readConfig(
     found.set(name, source)
     config[name] = value
     if (source === 'run time') warnOfChange(name, value, given, log)
+    if (source === 'default') refuseEmpty(name, given)
   }
+  warnOfRepeated(given, log)
   return { config: config as Config, sources: found }
+}
+
+/** The default of such a setting leaves the broker open, so it is not what an empty value means. */
+function refuseEmpty(name: SettingName, given: GivenSettings): void {
+  if (!given.empty?.includes(name) || !securityNames.includes(name)) return
+  throw new MqError(
+    'badSetting',
+    `${name} has no value: give it one, or remove the line. Put a value that begins with # in quotes (given in ${placeInFile(name, given)})`,
+  )
+}
+
+/** The last line counts, as in RocketMQ. The values can be secrets. */
+function warnOfRepeated(given: GivenSettings, log: Logger): void {
+  for (const [name, place] of Object.entries(given.repeated ?? {}))
+    log.warn(
+      { name },
+      `${name} has different values in ${given.paths.file}:${place} and ${placeInFile(presentNameOf(name), given)}. The later one counts: remove one of the lines`,
+    )
 }
 
 /** RocketMQ writes such a change into the file, so people expect that a later edit of the file counts. */

@@ -47,16 +47,15 @@ const NO_FILE: SettingsFile = { texts: {}, backslashes: {}, empty: [], places: {
 export async function loadConfig(host: Host, line: CommandLine): Promise<LiveConfig> {
   const { disk, clock } = host
   const isWindows = (line.platform ?? process.platform) === 'win32'
-  const { texts, backslashes, empty, places } = await fileOf(line)
-  const file = { ...texts, ...formerNullFolders(disk, empty) }
+  const { texts, ...written } = await fileOf(line)
+  const file = { ...texts, ...formerNullFolders(disk, written.empty) }
   const environment = environmentSettings(line.environment, host.log)
   const given: GivenSettings = {
     flags: line.flags,
     environment,
     runTime: {},
     file,
-    backslashes,
-    places,
+    ...written,
     paths: { file: line.file ?? '', 'run time': '' },
     isThere: (path) => disk.statSync(path) !== undefined,
     isWindows,

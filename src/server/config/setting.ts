@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { addressesOf } from '../../base/written/address.ts'
-import { type Bounds, booleanOf, integerOf, wordOf } from '../../base/written/values.ts'
+import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
+import { booleanOf, wordOf } from '../../base/written/values.ts'
 
 /** A setting. `docs/settings.md`, `--help` and all readers of settings are based on these. */
 export interface Setting<Value> {
@@ -34,16 +35,12 @@ function bad(name: string, expected: string, text: string): MqError {
   return new MqError('badSetting', `${name} must be ${expected}, got "${text.slice(0, 100)}"`)
 }
 
-export function integer(
-  fallback: number,
-  bounds: Bounds & { readonly unit?: string },
-  about: string,
-): Setting<number> {
+export function integer(fallback: number, bounds: AmountBounds, about: string): Setting<number> {
   const { min, max, unit } = bounds
   const parse = (name: string, text: string): number => {
-    const value = integerOf(text, bounds)
+    const value = amountOf(text, bounds)
     if (value !== undefined) return value
-    throw bad(name, `an integer from ${min} to ${max}${unit ? ` (${unit})` : ''}`, text)
+    throw bad(name, amountForm(text, bounds), text)
   }
   const range = `${min} to ${max}`
   return {

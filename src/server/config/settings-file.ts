@@ -13,6 +13,8 @@ export interface SettingsFile {
   readonly backslashes: Readonly<Record<string, string>>
   /** Settings of a YAML file without a value. They count as not given. */
   readonly empty: readonly string[]
+  /** Keys of a properties file that an earlier line gives another value, with the `line:column` of that. */
+  readonly repeated?: Readonly<Record<string, string>>
   /** `line:column` of each setting, for errors. */
   readonly places: Readonly<Record<string, string>>
 }
@@ -61,10 +63,13 @@ async function parseProperties(content: string, path: string): Promise<SettingsF
   const texts: Record<string, string> = {}
   const backslashes: Record<string, string> = {}
   const places: Record<string, string> = {}
+  const repeated: Record<string, string> = {}
   for (const line of parseLines(content, true)) {
     if (!(line instanceof Pair)) continue
     const { key, value } = exported(line)
     const name = settingNameOf(key)
+    if (Object.hasOwn(texts, name) && texts[name]?.trim() !== value.trim())
+      repeated[name] = places[name] ?? ''
     texts[name] = value
     const [begin = 0, , from = 0, end = 0] = line.range ?? []
     places[name] = placeIn(content, begin)
@@ -79,7 +84,13 @@ async function parseProperties(content: string, path: string): Promise<SettingsF
     if (hasLoneBackslash(written)) backslashes[name] = written
     else delete backslashes[name]
   }
-  return { texts: withPresentNames(texts), backslashes, empty: [], places: withPresentNames(places) }
+  return {
+    texts: withPresentNames(texts),
+    backslashes,
+    empty: [],
+    repeated,
+    places: withPresentNames(places),
+  }
 }
 
 /** Removes `export` from `export name=value`: the file may also be used by shells. */
@@ -97,7 +108,7 @@ async function parseYaml(file: WrittenFile): Promise<SettingsFile> {
     const name = settingNameOf(key)
     places[name] = value.place
     if (value.given) texts[name] = textOf(presentNameOf(name), value)
-    else empty.push(name)
+    else empty.push(presentNameOf(name))
   }
   return { texts: withPresentNames(texts), backslashes: {}, empty, places: withPresentNames(places) }
 }

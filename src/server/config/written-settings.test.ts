@@ -97,6 +97,37 @@ describe('settings as people write them', () => {
     assert.match(machine.warnings.join(), /maxMesageSize \(did you mean maxMessageSize\?\)/)
   })
 
+  it('may have sizes and durations with a unit', async () => {
+    const config = await read('maxMessageSize=1.5 MiB\nfileReservedTime=7d\nsyncFlushTimeout=2s')
+    assert.deepEqual(
+      [config.maxMessageSize, config.fileReservedTime, config.syncFlushTimeout],
+      [1_572_864, 168, 2000],
+    )
+    await assert.rejects(read('maxMessageSize=4MB'), { message: /units B, KiB, MiB, GiB, got "4MB"/ })
+    await assert.rejects(read('fileReservedTime=90m'), { message: /an integer from 0 to \d+ \(h\)/ })
+    await assert.rejects(read('listenPort=1s'), { message: /an integer from 0 to 65535, got/ })
+  })
+
+  it('are checked in YAML although they have no value', async () => {
+    await assert.rejects(read('aclEnabled:', 'b.yaml'), { message: /did you mean aclEnable\?/ })
+    await assert.rejects(read('\nhaSecret: #abc', 'b.yaml'), {
+      message: /^haSecret has no value: .*b\.yaml:2:1/,
+    })
+    const environment = { TERNMQ_HA_SECRET: 'from the environment' }
+    assert.equal((await read('haSecret:', 'b.yaml', { environment })).haSecret, 'from the environment')
+    const machine = new Machine()
+    await machine.read('brokerName:\nmapedFileSizeCommitLog:\nmaxMesageSize:', 'b.yaml')
+    assert.match(machine.warnings.join(), /^[^,]*yaml: maxMesageSize \(did you mean maxMessageSize\?\)$/)
+  })
+
+  it('cause a warning if a key is repeated with another value', async () => {
+    const machine = new Machine()
+    const { brokerName } = await machine.read('brokerName=a\nlistenPort=1000\nlistenPort=1000 \nbrokerName=b')
+    assert.equal(brokerName, 'b')
+    assert.equal(machine.warnings.length, 1)
+    assert.match(machine.warnings.join(), /brokerName has different values in .*conf:1:1 and .*conf:4:1/)
+  })
+
   it('do not include the variables of Kubernetes for services', async () => {
     const environment = {
       ...{ TERNMQ_NAMESRV_PORT: 'tcp://10.0.0.1:9876', TERNMQ_NAMESRV_SERVICE_HOST: '10.0.0.1' },
@@ -157,7 +188,7 @@ describe('settings as people write them', () => {
     warnOfForeignAccounts(host, await read('aclEnable=true\nauthenticationEnabled=true'))
     assert.match(
       warnings.join(),
-      /conf\/acl \(shop\.yml\) are not read.*config\/users are not read.*copyUser/,
+      /conf\/acl \(shop\.yml\) are not read.*acl copy-accounts conf\/acl .*config\/users are not read.*copyUser/,
     )
   })
 })

@@ -1,9 +1,8 @@
 import { MqError } from '../../base/errors.ts'
+import { durationMsOf } from '../../base/written/amounts.ts'
 
 /** RocketMQ's default of `messageDelayLevel`. */
 export const DELAY_LEVELS_DEFAULT = '1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h'
-
-const unitMs: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /** Delays of messages by level. Levels begin at 1. */
 export class DelayLevels {
@@ -28,9 +27,9 @@ export class DelayLevels {
 }
 
 function delayMsOf(text: string): number {
-  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
-  const ms = Number(count) * (unitMs[unit] ?? Number.NaN)
-  if (!Number.isSafeInteger(ms))
+  // RocketMQ, which may open the store with the same file, has no other forms
+  const ms = /^\d+[smhd]$/.test(text) ? durationMsOf(text) : undefined
+  if (ms === undefined || !Number.isSafeInteger(ms))
     throw new MqError(
       'badSetting',
       `messageDelayLevel: "${text}" is not a delay. Use a whole number with s, m, h or d, such as 30s`,
