@@ -43,7 +43,7 @@ export const clientsDoc: readonly string[] = [
   '| Python, `rocketmq` (C++ client `librocketmq` 1.2) | 0.4.4 | works |',
   '| Rust, `rocketmq-client-rust` | 1.0.0 | sends and push consumers work; the rest was not tested |',
   '| `mqadmin`, `rocketmq-tools` | 5.5.0 | works, see [below](#mqadmin) |',
-  '| | 4.9.8 | works, except `clusterList`, which ends with a NullPointerException |',
+  '| | 4.9.8 | works |',
   '| gRPC clients: `rocketmq-client-java`, `rocketmq-client-nodejs`, `rocketmq-python-client`, `rocketmqpy`, `dpyrocketmq` | all | not supported: TernMQ has no gRPC proxy yet |',
   '| `rocketmq-client-python`, `apache-rocketmq` (npm) | 2.0.0 | not tested: they require a `librocketmq` that must be installed separately |',
   '| connectors: Flink, Spark, Storm, Canal, Filebeat, Logstash, Fluentd and others | | not tested. TernMQ has none of its own |',

@@ -23,6 +23,10 @@ export interface BrokerSettings {
   readonly brokerPermission: number
   readonly autoCreateTopicEnable: boolean
   readonly autoCreateSubscriptionGroup: boolean
+  /** Whether groups named CID_RMQ_SYS_... are created even if others are not. Default: true. */
+  readonly enableCreateSysGroup?: boolean
+  /** Whether topics may have the message type MIXED. Default: true. */
+  readonly enableMixedMessageType?: boolean
   readonly defaultTopicQueueNums: number
   /**
    * Maximum number of topics that clients may create by sending. Topics created by an admin do not

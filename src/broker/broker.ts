@@ -266,7 +266,10 @@ export class Broker {
   /** Connects the parts that depend on clients, groups and queue locks. */
   #followClients(addWork: (callback: () => void) => void): void {
     const { clients, consumerFilters, previousHolders, groups, locks, members } = this
-    clients.onSubscribed = (group, subscriptions) => consumerFilters.register(group, subscriptions)
+    clients.onSubscribed = (group, subscriptions) => {
+      consumerFilters.register(group, subscriptions)
+      this.pulls.subscribed()
+    }
     clients.onGroupChanged = (group) => {
       // deferred, so that a joining member is not notified of its own change
       addWork(() => {

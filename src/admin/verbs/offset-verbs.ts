@@ -208,7 +208,7 @@ async function move(
 ): Promise<Output> {
   const moved = new Map<string, number>()
   for (const { address } of brokers) {
-    const request = { ...fields, isForce: true }
+    const request = { ...fields, isForce: true, isKnownGroup: true }
     const { body } = await cluster.broker(address, RequestCode.INVOKE_BROKER_TO_RESET_OFFSET, request)
     if (body.length === 0) continue
     for (const [{ brokerName, queueId }, now] of decodeOffsetTable(body))

@@ -29,7 +29,10 @@ const create = verb('topic', 'create', {
     ...choice,
     queues: optionalInteger(QUEUES, 'queues per broker (default for a new topic: 8)'),
     readQueues: optionalInteger(QUEUES, 'queues that consumers read, if the number differs'),
-    writeQueues: optionalInteger(QUEUES, 'queues that producers send to, if the number differs'),
+    writeQueues: optionalInteger(
+      { ...QUEUES, min: 0 },
+      'queues that producers send to, if the number differs',
+    ),
     perm: optionalInteger(PERM, 'permissions. 4: read, 2: write, 6: both (default for a new topic: 6)'),
     order: optionalBoolean('whether clients use a fixed list of queues, for ordered messages'),
     attributes: text('attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),

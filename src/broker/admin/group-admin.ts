@@ -37,7 +37,7 @@ export class GroupAdmin {
   config(name: string): SubscriptionGroupConfig {
     const config = this.#broker.groups.get(name)
     if (config) return config
-    if (!this.#broker.settings.autoCreateSubscriptionGroup)
+    if (!this.#broker.groups.mayCreate(name))
       throw new MqError('groupNotExist', `subscription group ${name} does not exist`)
     checkGroup(name)
     return subscriptionGroupConfig(name)

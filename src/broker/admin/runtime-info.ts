@@ -83,6 +83,8 @@ function gets({ counters }: Broker): Pairs {
     ['getMissTps', ratesText(missed)],
     ['getTotalTps', ratesText(all)],
     ['getTransferredTps', ratesText(rates('fetched'))],
+    // the spelling of RocketMQ 4, which its mqadmin reads
+    ['getTransferedTps', ratesText(rates('fetched'))],
     ['getMessageEntireTimeMax', String(counters.loadMsMax)],
   ]
 }

@@ -32,6 +32,12 @@ export class TopicAdmin {
         return known === undefined || known.isSystem || !isSameTopic(config, known.config)
       })
     if (changed.length > 0) topics.putAll(changed)
+    const reserving = changed.find(({ attributes }) => attributes.has('reserve.time'))
+    if (reserving)
+      this.#broker.host.log.warn(
+        { topic: reserving.topicName },
+        'the attribute reserve.time has no effect: all topics keep their messages for fileReservedTime',
+      )
   }
 
   /**
@@ -109,18 +115,27 @@ export class TopicAdmin {
 
   #configOf(wanted: TopicConfig): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
-    checkQueueNums('readQueueNums', readQueueNums)
-    checkQueueNums('writeQueueNums', writeQueueNums)
+    checkQueueNums('readQueueNums', readQueueNums, 1)
+    // without write queues, producers leave the broker while consumers finish
+    checkQueueNums('writeQueueNums', writeQueueNums, 0)
     if (!isValidPermission(perm))
       throw new MqError('invalidParameter', `perm must be from 0 to 7, got ${perm}`)
+    if (
+      wanted.attributes.get('+message.type') === 'MIXED' &&
+      this.#broker.settings.enableMixedMessageType === false
+    )
+      throw new MqError(
+        'invalidParameter',
+        'MIXED message type is not supported: enableMixedMessageType is off',
+      )
     const current = this.#broker.topics.get(topicName)?.config.attributes
     return { ...wanted, attributes: alterAttributes(topicAttributeRules, current, wanted.attributes) }
   }
 }
 
-function checkQueueNums(name: string, value: number): void {
-  if (value >= 1 && value <= TOPIC_QUEUES_MAX) return
-  throw new MqError('invalidParameter', `${name} must be from 1 to ${TOPIC_QUEUES_MAX}, got ${value}`)
+function checkQueueNums(name: string, value: number, min: number): void {
+  if (value >= min && value <= TOPIC_QUEUES_MAX) return
+  throw new MqError('invalidParameter', `${name} must be from ${min} to ${TOPIC_QUEUES_MAX}, got ${value}`)
 }
 
 function isSameTopic(config: TopicConfig, known: TopicConfig): boolean {

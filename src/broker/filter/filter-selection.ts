@@ -108,9 +108,13 @@ export class FilterSelection {
 
   #requireSupport(expressionType: string): void {
     if (expressionType === ExpressionType.SQL92 && this.#settings.enablePropertyFilter) return
+    const todo =
+      expressionType === ExpressionType.SQL92
+        ? 'set enablePropertyFilter=true at the broker'
+        : 'use TAG or SQL92'
     throw new MqError(
       'filterNotSupported',
-      `The broker does not support consumer to filter message by ${expressionType}`,
+      `The broker does not support consumer to filter message by ${expressionType}: ${todo}`,
     )
   }
 }

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import type { Clock } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import { Language } from '../../protocol/frame/language.ts'
@@ -28,6 +28,7 @@ interface Parts {
   readonly addWork: (callback: () => void) => void
   readonly settings: BrokerSettings
   readonly clock: Clock
+  readonly log: Logger
   readonly clients: ClientRegistry
   readonly groups: SubscriptionGroupTable
   readonly topics: TopicTable
@@ -78,8 +79,18 @@ export class GroupMembers {
    * @throws MqError invalidParameter, busy
    */
   heartbeat(client: Client, data: HeartbeatData): boolean {
-    const { clients, clock } = this.#parts
-    return clients.heartbeat(client, data, clock.nowMs(), (consumer) => this.#mayConsume(consumer))
+    const { clients, clock, log } = this.#parts
+    const refusals: MqError[] = []
+    const needsSubscriptions = clients.heartbeat(client, data, clock.nowMs(), (consumer) =>
+      this.#mayConsume(consumer, refusals),
+    )
+    const [first] = refusals
+    if (first)
+      log.warn(
+        { from: client.address, count: refusals.length, error: first.message },
+        'skipped groups of a heartbeat that cannot be created; their consumers get no messages',
+      )
+    return needsSubscriptions
   }
 
   /**
@@ -301,10 +312,17 @@ export class GroupMembers {
   }
 
   /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */
-  #mayConsume({ groupName, unitMode }: ConsumerData): boolean {
-    const { groups, retry, settings } = this.#parts
-    if (!groups.get(groupName) && !settings.autoCreateSubscriptionGroup) return false
-    retry.retryTopic(groups.forUse(groupName), unitMode)
+  #mayConsume({ groupName, unitMode }: ConsumerData, refusals: MqError[]): boolean {
+    const { groups, retry } = this.#parts
+    if (!groups.get(groupName) && !groups.mayCreate(groupName)) return false
+    try {
+      retry.retryTopic(groups.forUse(groupName), unitMode)
+    } catch (error) {
+      // one group must not keep the other groups of the client from consuming
+      if (!(error instanceof MqError)) throw error
+      refusals.push(error)
+      return false
+    }
     return true
   }
 }

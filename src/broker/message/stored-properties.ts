@@ -13,17 +13,15 @@ const EMPTY: Buffer = Buffer.alloc(0)
 const UNIQUE_KEY_BYTES_MAX = 80
 
 /**
- * Space that every new message must leave for more properties, in bytes and in number. Delays,
- * retries and dead letters add properties, and the message must still fit into a record (R14, issue
- * apache/rocketmq#4226).
+ * Space for more properties. Delays and transactions add some, and the message must still fit into
+ * a record (R14, issue apache/rocketmq#4226). Every new message must leave the number, and those
+ * that are diverted the bytes too.
  */
 const HEAD_ROOM_BYTES = 1024
 const HEAD_ROOM_COUNT = 20
 
-/**
- * Maximum size of the properties of a new message, including those that the broker adds at once.
- */
-export const INCOMING_PROPERTIES_BYTES_MAX = PROPERTIES_BYTES_MAX - HEAD_ROOM_BYTES
+/** Maximum size of the properties of a delayed or transactional message, including those that every message gets. */
+export const DIVERTED_PROPERTIES_BYTES_MAX = PROPERTIES_BYTES_MAX - HEAD_ROOM_BYTES
 
 /** Maximum number of properties of a new message. */
 export const INCOMING_PROPERTIES_MAX = PROPERTIES_MAX - HEAD_ROOM_COUNT
@@ -152,7 +150,7 @@ export class StoredProperties {
     this.at = SHARED_AT - (isOpen ? 1 : 0)
     this.end = this.#joinedEnd
     this.#isJoined = true
-    return this.#isJoinable && end - at + this.end - this.at <= INCOMING_PROPERTIES_BYTES_MAX
+    return this.#isJoinable && end - at + this.end - this.at <= PROPERTIES_BYTES_MAX
   }
 
   /**
@@ -193,7 +191,7 @@ export class StoredProperties {
     if (scan.layout !== this.#plainLayout) this.#amend(uniqueKey)
     this.separate()
     this.end = this.#putOwn(this.end)
-    this.#checkSize(isStoredAgain ? PROPERTIES_BYTES_MAX : INCOMING_PROPERTIES_BYTES_MAX)
+    this.#checkSize(PROPERTIES_BYTES_MAX)
     if (isStoredAgain) return
     this.#checkCount()
     if (scan.layout !== this.#numbersLayout) {
@@ -203,7 +201,7 @@ export class StoredProperties {
     if (this.#hasNumbers) checkNumbers(scan)
   }
 
-  /** Replaces the values of some properties, and removes others. Call it after `finish`. */
+  /** Replaces the values of some properties, and removes others. */
   set(pairs: readonly (readonly [string, string])[], drop: Iterable<string> = []): void {
     const { scan, buffer } = this
     scan.read(buffer, 0, this.end)

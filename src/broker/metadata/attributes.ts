@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { javaInteger } from '../message/number-properties.ts'
 
 /** Rules for an attribute. */
 interface AttributeRule {
@@ -20,15 +21,26 @@ export const topicAttributeRules: AttributeRules = {
   'message.type': {
     isChangeable: true,
     faultOf: wordFault(
-      ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'MIXED'],
-      ['PRIORITY', 'LITE'],
+      ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION', 'PRIORITY', 'MIXED'],
+      ['LITE'],
     ),
   },
-  'reserve.time': { isChangeable: true, faultOf: () => 'is not supported: all topics share one log' },
+  // without effect, as in RocketMQ without tiered storage: all topics share one log
+  'reserve.time': changeable(integerFault(-1)),
+  'lite.topic.expiration': changeable(integerFault(-1, 43_200)),
 }
 
-/** Attributes of consumer groups. RocketMQ has none yet. */
-export const groupAttributeRules: AttributeRules = {}
+/** Attributes of consumer groups (RocketMQ's SubscriptionGroupAttributes). Those for lite topics have no effect. */
+export const groupAttributeRules: AttributeRules = {
+  'priority.factor': changeable(integerFault(0, 100)),
+  'lite.bind.topic': changeable(textFault),
+  'lite.sub.model': changeable(wordFault(['Shared', 'Exclusive'], [])),
+  'lite.sub.reset.offset.exclusive': changeable(booleanFault),
+  'lite.sub.reset.offset.unsubscribe': changeable(booleanFault),
+  'lite.sub.client.quota': changeable(integerFault(-1)),
+  'lite.sub.client.max.event.cnt': changeable(integerFault(10)),
+  'lite.sub.wildcard': changeable(textFault),
+}
 
 /**
  * Parses the changes of a request, `+name=value,-name`, into signed names and values. The value is
@@ -91,6 +103,30 @@ function checkChange(
   }
   const wrong = rule.faultOf(value)
   if (wrong !== undefined) throw fault(name, wrong)
+}
+
+function changeable(faultOf: AttributeRule['faultOf']): AttributeRule {
+  return { isChangeable: true, faultOf }
+}
+
+/** @param max default: that of Java's long */
+function integerFault(min: number, max?: number): AttributeRule['faultOf'] {
+  const range = max === undefined ? `of ${min} or more` : `from ${min} to ${max}`
+  return (value) => {
+    const number = javaInteger(value)
+    if (number >= min && number <= (max ?? 2 ** 63)) return undefined
+    return `must be an integer ${range}, got "${value.slice(0, 40)}"`
+  }
+}
+
+function booleanFault(value: string): string | undefined {
+  return wordFault(['true', 'false'], [])(value.toLowerCase())
+}
+
+function textFault(value: string): string | undefined {
+  return /^\P{Cc}{1,255}$/u.test(value)
+    ? undefined
+    : 'must have 1 to 255 characters, without control characters'
 }
 
 function wordFault(

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/host.ts'
 import { prettyFastJsonBytes, writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonBody } from '../../protocol/json/json-fields.ts'
 import { DATA_VERSION_ZERO, type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
-import { checkGroup, SystemGroup } from '../../protocol/model/names.ts'
+import { checkGroup, hasSystemPrefix, SystemGroup } from '../../protocol/model/names.ts'
 import {
   decodeSubscriptionGroupConfig,
   decodeSubscriptionGroupTable,
@@ -69,7 +69,7 @@ export class SubscriptionGroupTable implements MetadataTable {
   forUse(name: string): SubscriptionGroupConfig {
     const known = this.#groups.get(name)
     if (known) return known
-    if (!this.#settings.autoCreateSubscriptionGroup) {
+    if (!this.mayCreate(name)) {
       throw new MqError(
         'groupNotExist',
         `subscription group ${name} does not exist, and autoCreateSubscriptionGroup is off: create the group first`,
@@ -85,6 +85,12 @@ export class SubscriptionGroupTable implements MetadataTable {
     this.put(config)
     this.#autoCreatedCount++
     return config
+  }
+
+  /** Whether the settings let a client create this group by using it. */
+  mayCreate(name: string): boolean {
+    const { autoCreateSubscriptionGroup, enableCreateSysGroup = true } = this.#settings
+    return autoCreateSubscriptionGroup || (enableCreateSysGroup && hasSystemPrefix(name))
   }
 
   all(): SubscriptionGroupConfig[] {

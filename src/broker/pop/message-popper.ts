@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { popHandleText, popOriginOf } from '../../protocol/message/pop-handle.ts'
-import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
+import { PROPERTIES_BYTES_MAX, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
@@ -406,8 +406,14 @@ export class MessagePopper {
         queueId,
         queueOffset,
       })
+      const property = `${PropertyName.POP_CK}\u0001${handle}\u0002`
+      // clients make the handle themselves for a message that has the name of the retry topic
+      const hasRoom =
+        record.propertiesEnd - record.propertiesAt + Buffer.byteLength(property) < PROPERTIES_BYTES_MAX
       rewritten.push(
-        rewriteRecord(record, pop.topic.queues.topicBytes, `${PropertyName.POP_CK}\u0001${handle}\u0002`),
+        hasRoom
+          ? rewriteRecord(record, pop.topic.queues.topicBytes, property)
+          : bytes.subarray(at, at + record.bytes),
       )
     }
     result.bodies.splice(place.startIndex, 1, ...rewritten)

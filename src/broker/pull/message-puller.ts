@@ -178,6 +178,13 @@ export class MessagePuller {
     }
   }
 
+  /** Whether a pull uses a subscription that no heartbeat has brought yet. */
+  lacksHeartbeat({ group, hasSubscription, subVersion, topic }: PullRequest): boolean {
+    if (hasSubscription) return false
+    const subscription = this.#clients.consumerGroup(group)?.subscription(topic)
+    return !subscription || Number(subscription.subVersion) < subVersion
+  }
+
   /** Reads messages for a pull. The messages and offsets are in the store's `reader`. */
   read(pull: Pull): PullStatus {
     const { isSlave, slaveReadEnable } = this.#settings

@@ -4,7 +4,7 @@ import { MqError } from '../../base/errors.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
 import { BrokerFixture, testHost, testSettings } from '../test-kit/broker-fixture.ts'
-import { PLAIN_PULL } from './message-puller.ts'
+import { PLAIN_PULL, type PullRequest } from './message-puller.ts'
 import { messagesOf, type PullWaiter } from './pulls.ts'
 
 /** Opens a broker with a topic of one queue, and collects the results of pulls. */
@@ -171,5 +171,50 @@ describe('Pulls of a group that is far behind', () => {
       }
       assert.deepEqual(next, slaveReadEnable ? [2, 0, 0] : [0, 0, 0])
     }
+  })
+})
+
+describe('a pull that overtakes its heartbeat', () => {
+  function early(t: TestContext) {
+    const { test, told } = setUp(t)
+    const pull = (connectionId: number, changes: Partial<PullRequest> = {}, waitMs = 15_000): void => {
+      const peer = { id: connectionId, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} }
+      const place = { topic: 'orders', queueId: 0, queueOffset: 0, countMax: 32, bytesMax: 1e6 }
+      test.broker.pulls.pull({ ...PLAIN_PULL, ...place, connectionId, group: 'g', ...changes }, waitMs, {
+        peer,
+        pulled: (_, status) => told.push(`${connectionId} ${status}`),
+        failed: ({ kind }) => told.push(`${connectionId} ${kind}`),
+      })
+    }
+    return { test, told, pull }
+  }
+
+  it('is served when the heartbeat arrives, without its old commit', async (t) => {
+    const { test, told, pull } = early(t)
+    await test.send({ topic: 'orders' })
+    pull(1, { subVersion: 1, commitOffset: 0 })
+    pull(2, { subVersion: 2 })
+    test.consume('other', ['orders'])
+    await test.clock.settle()
+    assert.deepEqual(told, [])
+    test.broker.offsets.of('g', 'orders').commit(0, 1)
+    test.consume('g', ['orders'])
+    await test.clock.settle()
+    assert.deepEqual(told, ['1 FOUND'])
+    assert.equal(test.broker.offsets.of('g', 'orders').get(0), 1)
+    await test.clock.advance(500)
+    assert.deepEqual(told, ['1 FOUND', '2 subscriptionNotLatest'])
+  })
+
+  it('is refused at once if it may not wait or too many do, and ends with its connection or the broker', async (t) => {
+    const { test, told, pull } = early(t)
+    assert.throws(() => pull(1, {}, 0), { kind: 'subscriptionNotExist' })
+    for (let count = 0; count < 1024; count++) pull(1)
+    assert.throws(() => pull(1), { kind: 'subscriptionNotExist' })
+    pull(2)
+    test.broker.connectionClosed(1)
+    test.broker.refuseWaiting()
+    await test.clock.advance(1000)
+    assert.deepEqual(told, ['2 busy'])
   })
 })

@@ -9,6 +9,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { DeferredPulls } from './deferred-pulls.ts'
 import type { MessagePuller, Pull, PullRequest, PullStatus } from './message-puller.ts'
 import { type HeldPull, PullHold } from './pull-hold.ts'
 
@@ -20,6 +21,12 @@ const WAIT_MS_MAX = 60_000
  * master.
  */
 const NOT_COPIED_MS = 1000
+
+/**
+ * How long a pull waits for the heartbeat with its subscription. The Java client sends its first
+ * pulls some milliseconds before that, and pauses for one to three seconds if they are refused.
+ */
+const HEARTBEAT_WAIT_MS = 500
 
 /**
  * The messages found by a pull, and the limits of the queue. Valid until `PullWaiter.pulled`
@@ -65,6 +72,8 @@ interface Parts {
   readonly counters: BrokerCounters
   readonly stats: BrokerStats
   readonly puller: MessagePuller
+  /** See `Turn.addWork`. */
+  readonly addWork: (callback: () => void) => void
   /** Whether this slave is connected to its master. */
   readonly isMasterUp: () => boolean
 }
@@ -77,11 +86,15 @@ export class Pulls {
   readonly #parts: Parts
   readonly #hold = new PullHold<Waiting>()
   readonly #timer: DeadlineTimer
+  /** Pulls that have overtaken their heartbeat. */
+  readonly #early: DeferredPulls
+  #isReleasing = false
   #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
+    this.#early = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
     parts.arrivals.listen((queue) => {
       for (const held of this.#hold.arrived(queue)) this.#attempt(held.waiting, held.deadlineMs)
     })
@@ -94,6 +107,37 @@ export class Pulls {
    */
   pull(request: PullRequest, waitMs: number, waiter: PullWaiter): void {
     if (this.#isStopped) throw shuttingDown()
+    try {
+      this.#begin(request, waitMs, waiter)
+    } catch (error) {
+      if (waitMs <= 0 || !isAboutSubscription(error) || !this.#awaitsHeartbeat(request, waitMs, waiter))
+        throw error
+    }
+  }
+
+  /** Called when a heartbeat has brought subscriptions. Pulls may be waiting for them. */
+  subscribed(): void {
+    if (this.#early.isEmpty || this.#isReleasing) return
+    this.#isReleasing = true
+    this.#parts.addWork(() => {
+      this.#isReleasing = false
+      this.#early.release(({ request }) => !this.#parts.puller.lacksHeartbeat(request))
+    })
+  }
+
+  #awaitsHeartbeat(request: PullRequest, waitMs: number, waiter: PullWaiter): boolean {
+    const resume = (): void => {
+      try {
+        // the client may have committed a later offset meanwhile
+        this.#begin({ ...request, commitOffset: -1 }, Math.max(waitMs - HEARTBEAT_WAIT_MS, 0), waiter)
+      } catch (error) {
+        waiter.failed(asMqError(error))
+      }
+    }
+    return this.#early.add({ request, resume, refuse: () => waiter.failed(shuttingDown()) })
+  }
+
+  #begin(request: PullRequest, waitMs: number, waiter: PullWaiter): void {
     const { clock, puller, settings } = this.#parts
     const pull = puller.begin(request)
     if (waitMs <= 0) {
@@ -112,6 +156,7 @@ export class Pulls {
    */
   forget(connectionId: number): void {
     this.#hold.connectionClosed(connectionId)
+    this.#early.forget(connectionId)
   }
 
   /**
@@ -122,6 +167,7 @@ export class Pulls {
   stop(): void {
     this.#isStopped = true
     this.#timer.cancel()
+    this.#early.stop()
     for (const { waiting } of this.#hold.releaseAll()) waiting.waiter.failed(shuttingDown())
   }
 
@@ -201,6 +247,17 @@ export class Pulls {
     for (const { waiting } of due) this.#attempt(waiting, undefined)
     return this.#hold.nextDueMs
   }
+}
+
+function isAboutSubscription(error: unknown): boolean {
+  return (
+    error instanceof MqError &&
+    (error.kind === 'subscriptionNotExist' || error.kind === 'subscriptionNotLatest')
+  )
+}
+
+function asMqError(error: unknown): MqError {
+  return error instanceof MqError ? error : new MqError('internal', messageOf(error), { cause: error })
 }
 
 /** Whether the client has read all messages, so that it can wait for the next one. */

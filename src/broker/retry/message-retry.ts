@@ -109,13 +109,13 @@ export class MessageRetry {
   }
 
   /**
-   * Returns a retry or dead-letter topic for a client that sends to it. The group must exist;
-   * otherwise clients could create any topic with such a name.
-   * @throws MqError groupNotExist
+   * Returns a retry or dead-letter topic for a client that sends to it. Creates the group if
+   * clients may do so.
+   * @throws MqError groupNotExist, invalidParameter
    */
   topicForSend(name: string): Topic {
     const group = groupOfTopic(name) ?? ''
-    const config = this.#requireGroup(group)
+    const config = this.#groups.forUse(group)
     return name === dlqTopicOf(group) ? this.deadLetterTopic(group) : this.retryTopic(config)
   }
 
@@ -139,15 +139,19 @@ export class MessageRetry {
     if (!message || isForbiddenToSend(message.topic)) return 'notFound'
     const { delayLevel, reconsumeTimesMax = group.retryMaxTimes } = given
     const decision = decideRetry({ reconsumeTimes: message.reconsumeTimes, reconsumeTimesMax, delayLevel })
-    const changes = decision.isDead
-      ? this.#deadLetterChanges(message, given.group, decision)
-      : this.#retryChanges(message, retryTopic, group, decision)
-    await this.#copy(bytes, given.physicalOffset, changes)
+    const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
+    // a message without room for the properties of a retry must not be sent back for ever (R14)
+    const isDead = !retry || !this.#copier.fits(this.#scanned(bytes, given.physicalOffset), retry)
+    await this.#copy(
+      bytes,
+      given.physicalOffset,
+      isDead ? this.#deadLetterChanges(message, given.group, decision) : retry,
+    )
     const topic = message.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
     const offsets = this.#offsets.of(given.group, topic)
     this.#stats.sentBack(offsets)
-    if (decision.isDead) this.#stats.deadLettered(offsets)
-    return decision.isDead ? 'deadLetter' : 'retry'
+    if (isDead) this.#stats.deadLettered(offsets)
+    return isDead ? 'deadLetter' : 'retry'
   }
 
   /**
@@ -159,7 +163,7 @@ export class MessageRetry {
     const { topic, reconsumeTimes, reconsumeTimesMax } = message
     if (!topic?.isRetry) return undefined
     const group = groupOfTopic(topic.name) ?? ''
-    const { retryMaxTimes } = this.#requireGroup(group)
+    const { retryMaxTimes } = this.#groups.forUse(group)
     // a group that locks queues consumes in order: it has already retried locally, and this message
     // has failed for good
     const isOrdered = this.#locks.isHolding(group, this.#clock.nowMs())
@@ -176,13 +180,6 @@ export class MessageRetry {
       }),
     ])
     return { topic: this.deadLetterTopic(group).queues, queueId: 0 }
-  }
-
-  /** @throws MqError groupNotExist */
-  #requireGroup(name: string): SubscriptionGroupConfig {
-    const group = this.#groups.get(name)
-    if (group) return group
-    throw new MqError('groupNotExist', `subscription group ${name} does not exist`)
   }
 
   #retryChanges(
@@ -215,6 +212,7 @@ export class MessageRetry {
       queueId: 0,
       reconsumeTimes,
       preparedTransactionOffset: 0,
+      isSetOptional: true,
       set: new Map([
         ...historyOf(message),
         // a level left from an earlier delay must not delay the dead letter
@@ -227,10 +225,14 @@ export class MessageRetry {
     }
   }
 
+  #scanned(bytes: Buffer, physicalOffset: number): RecordScan {
+    this.#record.read(bytes, 0, bytes.length, physicalOffset)
+    return this.#record
+  }
+
   async #copy(bytes: Buffer, physicalOffset: number, changes: CopyChanges): Promise<void> {
     const outcome = await appendOutcome((waiter) => {
-      this.#record.read(bytes, 0, bytes.length, physicalOffset)
-      this.#copier.copy(this.#record, { ...changes, waitsForDisk: true }, waiter, 0)
+      this.#copier.copy(this.#scanned(bytes, physicalOffset), { ...changes, waitsForDisk: true }, waiter, 0)
     })
     if (outcome === 'notWritable')
       throw new MqError('notWritable', this.#store.refusal ?? 'the log is not writable')

@@ -1,10 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import { BatchWalk } from '../../protocol/message/message-batch.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
-import { INCOMING_PROPERTIES_BYTES_MAX } from '../message/stored-properties.ts'
 import { mayNeedCheck } from './batched-requests.ts'
 import type { MessageSender } from './message-sender.ts'
 
@@ -86,8 +86,8 @@ export class BatchSender {
     const { maxMessageSize } = this.#settings
     if (end - at > maxMessageSize) {
       throw new MqError(
-        'badBody',
-        `the batch has ${end - at} bytes, more than maxMessageSize ${maxMessageSize}`,
+        'messageIllegal',
+        `the batch has ${end - at} bytes, more than maxMessageSize ${maxMessageSize}: send it in parts`,
       )
     }
     sender.properties.share()
@@ -107,7 +107,7 @@ export class BatchSender {
       const propertiesBytes = walk.propertiesEnd - walk.propertiesAt
       if (walk.bodyEnd === walk.bodyAt)
         throw new MqError('badBody', 'a message of the batch has an empty body')
-      if (propertiesBytes + addedBytes > INCOMING_PROPERTIES_BYTES_MAX) {
+      if (propertiesBytes + addedBytes > PROPERTIES_BYTES_MAX) {
         throw new MqError(
           'messageIllegal',
           `a message of the batch has too many properties: ${propertiesBytes} bytes`,

@@ -1,5 +1,6 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
@@ -16,6 +17,8 @@ export interface CopyChanges {
   readonly drop?: ReadonlySet<string>
   /** Properties that are set in the copy. They replace those of the record. */
   readonly set?: ReadonlyMap<string, string>
+  /** Whether the copy is stored without `set` if a record has no room for it. */
+  readonly isSetOptional?: boolean
   readonly reconsumeTimes?: number
   readonly preparedTransactionOffset?: number
   /** Transaction state of the copy (bits of `MessageSysFlag`). */
@@ -52,7 +55,7 @@ export class MessageCopier {
    * @throws MqError notWritable, busy, messageIllegal
    */
   copy(record: RecordScan, changes: CopyChanges, waiter: AppendWaiter | undefined, token: number): number {
-    this.#copyProperties(record, changes)
+    if (!this.fits(record, changes) && changes.isSetOptional) this.#copyProperties(record, {})
     const draft = this.#draft
     const { buffer } = record
     draft.queue = this.#store.queues.queue(changes.topic, changes.queueId)
@@ -84,7 +87,13 @@ export class MessageCopier {
     return this.#store.append(draft, waiter, token)
   }
 
-  #copyProperties(record: RecordScan, { drop, set }: CopyChanges): void {
+  /** Whether a record has room for the properties of the copy. */
+  fits(record: RecordScan, changes: CopyChanges): boolean {
+    this.#copyProperties(record, changes)
+    return this.#properties.end <= PROPERTIES_BYTES_MAX
+  }
+
+  #copyProperties(record: RecordScan, { drop, set }: Pick<CopyChanges, 'drop' | 'set'>): void {
     const scan = this.#scan
     const properties = this.#properties
     scan.read(record.buffer, record.propertiesAt, record.propertiesEnd)

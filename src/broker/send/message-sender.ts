@@ -18,7 +18,11 @@ import type { FirstMessage } from '../dedup/first-message.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
-import { INCOMING_PROPERTIES_MAX, StoredProperties } from '../message/stored-properties.ts'
+import {
+  DIVERTED_PROPERTIES_BYTES_MAX,
+  INCOMING_PROPERTIES_MAX,
+  StoredProperties,
+} from '../message/stored-properties.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { checkBatched, refuseBatched } from './batched-requests.ts'
@@ -125,9 +129,15 @@ export class MessageSender {
       else this.#first = this.dedup.find(message, this.properties)
       if (this.#first) return
     }
+    const bytes = this.properties.end
     for (const divert of this.diverters) {
       this.#diversion ??= divert(message, this.properties)
     }
+    if (bytes > DIVERTED_PROPERTIES_BYTES_MAX && this.#diversion?.countedFor && !isStoredAgain)
+      throw new MqError(
+        'messageIllegal',
+        `the message properties have ${bytes} bytes, but a delayed or transactional message may have at most ${DIVERTED_PROPERTIES_BYTES_MAX}`,
+      )
   }
 
   /**

@@ -81,3 +81,22 @@ describe('Sends', () => {
     assert.equal(results[1]?.physicalOffsets[0], results[0]?.physicalOffsets[1])
   })
 })
+
+describe('a send to the retry or dead-letter topic of an unknown group', () => {
+  it('creates the group if clients may do so', (t) => {
+    for (const autoCreateSubscriptionGroup of [true, false]) {
+      const test = BrokerFixture.open({ settings: { autoCreateSubscriptionGroup } })
+      t.after(() => test.close())
+      for (const [topic, group] of [
+        ['%RETRY%a', 'a'],
+        ['%DLQ%b', 'b'],
+      ] as const) {
+        const find = (): string =>
+          test.broker.sends.topicFor(topic, () => assert.fail('needs no template')).name
+        if (autoCreateSubscriptionGroup)
+          assert.deepEqual([find(), test.broker.groups.get(group)?.groupName], [topic, group])
+        else assert.throws(find, { kind: 'groupNotExist' })
+      }
+    }
+  })
+})

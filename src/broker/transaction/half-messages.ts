@@ -11,6 +11,9 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { MessageSender } from '../send/message-sender.ts'
 import { type HalfMessage, halfMessageOf } from './half-message.ts'
 
+const DESTINATION = [PropertyName.REAL_TOPIC, PropertyName.REAL_QID]
+const WAITING = [[PropertyName.WAIT, 'true']] as const
+
 /** Request of a producer to end a transaction (END_TRANSACTION). */
 export interface EndRequest {
   readonly group: string
@@ -125,6 +128,9 @@ export class HalfMessages {
     const sender = this.#sender
     sender.properties.begin()
     sender.properties.add(buffer, propertiesAt, propertiesEnd)
+    // a copy for a check does not wait for the disk, but the committed message must
+    const isCopy = record.preparedTransactionOffset > 0
+    sender.properties.set(isCopy ? WAITING : [], DESTINATION)
     sender.prepare(message, true)
     sender.send(message, waiter, token)
   }

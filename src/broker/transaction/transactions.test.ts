@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { decodeMessage, encodeMessage } from '../../protocol/message/message-codec.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { TestTransactions, TX_GROUP } from './test-transactions.ts'
 
@@ -26,7 +27,23 @@ describe('Transactions', () => {
     assert.equal(message?.preparedTransactionOffset, half.physicalOffset)
     assert.equal(message?.properties.get('TAGS'), 'A')
     assert.equal(message?.properties.get('__transactionId__'), 'key-m')
-    assert.equal(message?.properties.get('REAL_TOPIC'), 'orders')
+    assert.deepEqual(
+      ['REAL_TOPIC', 'REAL_QID'].filter((name) => message?.properties.has(name)),
+      [],
+    )
+    await tx.close()
+  })
+
+  it('send checks without the CRC of the record, and commit checked messages with WAIT', async () => {
+    const tx = TestTransactions.open({ store: { appendsCrc: true } })
+    await tx.prepare('m')
+    await tx.rounds(1)
+    const [check] = tx.checks
+    assert.ok(check)
+    assert.equal(encodeMessage(check.message).includes('__CRC32#'), false)
+    assert.equal(decodeMessage(encodeMessage(check.message)).topic, 'orders')
+    await tx.commit(tx.checked(0), { isFromCheck: true })
+    assert.equal((await tx.test.messages('orders', 1))[0]?.properties.get('WAIT'), 'true')
     await tx.close()
   })
 

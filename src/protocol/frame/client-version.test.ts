@@ -32,6 +32,6 @@ describe('ClientVersion', () => {
 
   it('has the names of the releases in its table', () => {
     for (const [name, ordinal] of Object.entries(ClientVersion)) assert.equal(versionName(ordinal), name)
-    assert.equal(versionName(BROKER_VERSION), 'V5_5_1')
+    assert.equal(versionName(BROKER_VERSION), 'V5_5_0')
   })
 })

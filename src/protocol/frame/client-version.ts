@@ -17,14 +17,13 @@ export const ClientVersion = {
   V5_3_3: 479,
   /** First release whose brokers do not send `brokerVersion` in their runtime info. */
   V5_5_0: 513,
-  V5_5_1: 515,
 } as const
 
 /**
  * Version that TernMQ sends in headers, registrations and runtime info. Consumers and tools enable
  * features depending on it.
  */
-export const BROKER_VERSION = ClientVersion.V5_5_1
+export const BROKER_VERSION = ClientVersion.V5_5_0
 
 /** The first ordinals are irregular: 3.0.0 had alpha and beta releases, some without a snapshot. */
 const earliest = [

@@ -115,7 +115,12 @@ export function checkTopicToSend(topic: string): void {
  * (`CID_RMQ_SYS_*`).
  */
 export function isSystemGroup(group: string): boolean {
-  return predefinedGroups.has(group) || group.startsWith(SYSTEM_GROUP_PREFIX)
+  return predefinedGroups.has(group) || hasSystemPrefix(group)
+}
+
+/** Whether a group belongs to RocketMQ's own components, such as its proxy. */
+export function hasSystemPrefix(group: string): boolean {
+  return group.startsWith(SYSTEM_GROUP_PREFIX)
 }
 
 /** Whether a topic contains retry messages of a group, including those of pop consumers. */

@@ -25,6 +25,7 @@ const ROLL_WINDOW_SEC_MIN = 2400
  * The settings of the broker core. Changes at run time are visible in them, so do not copy them.
  * @param isSlave whether the broker accepts no messages, whatever its role is
  */
+// biome-ignore lint/complexity/noExcessiveLinesPerFunction: one entry per setting
 export function brokerSettingsOf(
   config: Config,
   { host, ip, port }: Advertised,
@@ -51,6 +52,12 @@ export function brokerSettingsOf(
     autoCreateTopicEnable: config.autoCreateTopicEnable,
     get autoCreateSubscriptionGroup() {
       return config.autoCreateSubscriptionGroup
+    },
+    get enableCreateSysGroup() {
+      return config.enableCreateSysGroup
+    },
+    get enableMixedMessageType() {
+      return config.enableMixedMessageType
     },
     defaultTopicQueueNums: config.defaultTopicQueueNums,
     autoCreatedTopicsMax: config.autoCreatedTopicsMax,

@@ -237,6 +237,12 @@ export const settings = {
     'create a topic when a client sends to it. Off on a broker that other machines can reach (bindAddress), unless it is set',
   ),
   autoCreateSubscriptionGroup: dynamic(flag(true, 'create a group when a client consumes with it')),
+  enableCreateSysGroup: dynamic(
+    flag(true, 'create groups named CID_RMQ_SYS_... even if autoCreateSubscriptionGroup is off'),
+  ),
+  enableMixedMessageType: dynamic(
+    flag(true, 'allow topics with message.type=MIXED. RocketMQ has false as its default'),
+  ),
   autoCreatedTopicsMax: integer(
     10_000,
     { min: 0, max: 1_000_000 },

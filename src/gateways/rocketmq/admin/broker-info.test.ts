@@ -47,7 +47,7 @@ describe('brokerInfoHandlers', () => {
     const info = await runtimeInfoOf(family)
     const { store } = test.broker
     const expected: Record<string, string> = {
-      brokerVersionDesc: 'V5_5_1',
+      brokerVersionDesc: 'V5_5_0',
       bootTimestamp: String(startMs),
       runtime: '[ 0 days, 1 hours, 1 minutes, 1 seconds ]',
       putMessageTimesTotal: '20',

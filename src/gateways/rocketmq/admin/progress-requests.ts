@@ -60,10 +60,9 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
   return {
     [RequestCode.INVOKE_BROKER_TO_RESET_OFFSET]: (request) => {
       const wanted = resetOf(request)
-      // tools send the request to every broker that has the topic, even if the group has not used
-      // this one yet
-      broker.topics.require(wanted.topic)
-      broker.groups.forUse(wanted.group)
+      // TernMQ's command line sets this for a group that exists, if only on another broker
+      if (request.boolean('isKnownGroup') && broker.topics.get(wanted.topic))
+        broker.groups.forUse(wanted.group)
       const table = reset.plan(wanted)
       if (broker.settings.useServerSideResetOffset ?? true) reset.apply(wanted, table)
       else {

@@ -103,15 +103,16 @@ describe('resetting offsets', () => {
     assert.equal(test.broker.offsets.hasReset('billing', 'orders', 0), true)
   })
 
-  it('requires an existing topic, and a group that exists or may be created', async (t) => {
+  it('requires an existing topic, and a group that exists, if only on another broker', async (t) => {
     const { family, test } = await setUp(t)
     await assert.rejects(reset(family, { topic: 'nothing', group: 'nobody' }), { kind: 'topicNotExist' })
     const fields = { topic: 'orders', group: 'nobody', timestamp: '0', isForce: 'true' }
     const preview = ask(family, RequestCode.TERN_PREVIEW_OFFSET_RESET, { fields })
     await assert.rejects(preview, { kind: 'groupNotExist' })
+    await assert.rejects(reset(family, { group: 'nobody', timestamp: '0' }), { kind: 'groupNotExist' })
     assert.equal(test.broker.groups.get('nobody'), undefined)
-    assert.deepEqual(await reset(family, { group: 'nobody', timestamp: '0' }), [0, 0])
-    assert.ok(test.broker.groups.get('nobody'), 'created, as by other requests')
+    assert.deepEqual(await reset(family, { group: 'nobody', timestamp: '0', isKnownGroup: 'true' }), [0, 0])
+    assert.ok(test.broker.groups.get('nobody'))
     await assert.rejects(reset(family, { timestamp: 'yesterday' }), { kind: 'invalidParameter' })
   })
 

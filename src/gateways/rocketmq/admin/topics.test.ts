@@ -56,6 +56,23 @@ describe('topicHandlers', () => {
     assert.deepEqual(await configOf(family, 'orders'), { ...made, order: false, writeQueueNums: 2, perm: 4 })
   })
 
+  it('accepts no write queues, and the attributes of RocketMQ 5.5', async (t) => {
+    const { family } = setUp(t)
+    await create(family, { writeQueueNums: '0', attributes: '+message.type=MIXED,+reserve.time=24' })
+    const { attributes, writeQueueNums } = await configOf(family, 'orders')
+    assert.deepEqual([writeQueueNums, ...attributes.values()], [0, 'MIXED', '24'])
+    await assert.rejects(
+      create(family, { attributes: '+reserve.time=-2' }),
+      /must be an integer of -1 or more/,
+    )
+    const strict = BrokerFixture.open({ settings: { enableMixedMessageType: false } })
+    t.after(() => strict.close())
+    await assert.rejects(
+      create(topicHandlers(strict.broker), { attributes: '+message.type=MIXED' }),
+      /enableMixedMessageType/,
+    )
+  })
+
   it('reports an invalid configuration and creates no topic', async (t) => {
     const { family, test } = setUp(t)
     const faults: [Record<string, string>, string, RegExp][] = [
@@ -65,7 +82,7 @@ describe('topicHandlers', () => {
       [{ topic: 'TestCluster' }, 'invalidParameter', /conflicts with a system topic/],
       [{ topic: 'rmq_sys_own' }, 'invalidParameter', /conflicts with a system topic/],
       [{ readQueueNums: '0' }, 'invalidParameter', /readQueueNums must be from 1 to 65536, got 0/],
-      [{ writeQueueNums: '65537' }, 'invalidParameter', /writeQueueNums must be from 1 to 65536/],
+      [{ writeQueueNums: '65537' }, 'invalidParameter', /writeQueueNums must be from 0 to 65536/],
       [{ readQueueNums: 'four' }, 'invalidParameter', /readQueueNums must be an integer/],
       [{ perm: '8' }, 'invalidParameter', /perm must be from 0 to 7, got 8/],
       [{ topicFilterType: 'ODD' }, 'invalidParameter', /SINGLE_TAG or MULTI_TAG/],

@@ -4,9 +4,8 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 
-function heartbeat(clientID: string): Buffer {
+function heartbeat(clientID: string, groups = ['billing']): Buffer {
   const consumer = {
-    groupName: 'billing',
     consumeType: 'CONSUME_PASSIVELY',
     messageModel: 'CLUSTERING',
     unitMode: false,
@@ -15,10 +14,49 @@ function heartbeat(clientID: string): Buffer {
       { topic: 'orders', subString: '*', tagsSet: [], codeSet: [], subVersion: 1, expressionType: 'TAG' },
     ],
   }
-  return Buffer.from(JSON.stringify({ clientID, producerDataSet: [], consumerDataSet: [consumer] }))
+  return Buffer.from(
+    JSON.stringify({
+      clientID,
+      producerDataSet: [],
+      consumerDataSet: groups.map((groupName) => ({ ...consumer, groupName })),
+    }),
+  )
 }
 
 describe('clients at the RocketMQ gateway', () => {
+  for (const [what, settings, groups, members] of [
+    ['an invalid name', {}, ['a b', 'billing'], ['billing']],
+    [
+      'too many groups',
+      { autoCreatedGroupsMax: 1 },
+      ['one', 'two', 'TOOLS_CONSUMER'],
+      ['one', 'TOOLS_CONSUMER'],
+    ],
+    [
+      'a broker that creates system groups only',
+      { autoCreateSubscriptionGroup: false },
+      ['one', 'CID_RMQ_SYS_x'],
+      ['CID_RMQ_SYS_x'],
+    ],
+    [
+      'a broker that creates no groups',
+      { autoCreateSubscriptionGroup: false, enableCreateSysGroup: false },
+      ['CID_RMQ_SYS_x'],
+      [],
+    ],
+  ] as const)
+    it(`join the other groups of a heartbeat in spite of ${what}`, async (t) => {
+      const gateway = await TestGateway.open({ settings })
+      t.after(() => gateway.close())
+      const client = await gateway.connect()
+      const { response } = await client.ask(RequestCode.HEART_BEAT, {}, { body: heartbeat('c', [...groups]) })
+      assert.equal(response?.code, ResponseCode.SUCCESS)
+      assert.deepEqual(
+        gateway.test.broker.clients.consumerGroups.map(({ name }) => name),
+        members,
+      )
+    })
+
   it('are notified when other clients join or leave their group', async (t) => {
     const gateway = await TestGateway.open()
     t.after(() => gateway.close())
