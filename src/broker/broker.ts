@@ -25,6 +25,7 @@ import { SubscriptionGroupTable } from './metadata/subscription-group-table.ts'
 import { TableCopies } from './metadata/table-copies.ts'
 import { TopicTable } from './metadata/topic-table.ts'
 import { ConsumerOffsets } from './offsets/consumer-offsets.ts'
+import { DeletedUnread } from './offsets/deleted-unread.ts'
 import { OffsetChanges } from './offsets/offset-changes.ts'
 import { OffsetQueries } from './offsets/offset-queries.ts'
 import { settleOffsetsAhead } from './offsets/offsets-ahead.ts'
@@ -205,6 +206,9 @@ export class Broker {
     })
     this.pulls = new Pulls({ ...core, puller: this.puller, isMasterUp })
     this.queries = new OffsetQueries({ ...core, readersAhead })
+    const deletedUnread = new DeletedUnread({ ...core, queries: this.queries })
+    // the offsets of a slave are behind those of its master
+    store.onDeleted = async () => (settings.isSlave ? undefined : deletedUnread.check())
     this.members = new GroupMembers({
       ...core,
       commitGuard: this.commitGuard,

@@ -3,7 +3,8 @@ import { describe, it } from 'node:test'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
-import { TEST_START_MS, testHost, testSettings } from '../store/test-kit/test-store.ts'
+import { silentLog, TEST_START_MS, testHost, testSettings } from '../store/test-kit/test-store.ts'
+import { ConsumeProgress } from './admin/consume-progress.ts'
 import { BrokerFixture } from './test-kit/broker-fixture.ts'
 
 const MINUTE_MS = 60_000
@@ -120,5 +121,39 @@ describe('messages that wait while their log files expire', () => {
     await deleteAll(test)
     assert(test.broker.store.log.minOffset > 0)
     await test.close()
+  })
+})
+
+describe('unread messages that expire', () => {
+  it('are logged once for each group that has missed some, and are no lag', async () => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const warned: object[] = []
+    const warn = (fields: object, text: string): unknown => text.startsWith('unread') && warned.push(fields)
+    const host = testHost(new FaultyDisk({ clock }), clock, { ...silentLog, warn })
+    const test = BrokerFixture.open({
+      host,
+      store: { commitLogFileBytes: 1024 * 1024, retention: retentionOf(1) },
+    })
+    test.topic('orders', 1)
+    test.topic('others', 1)
+    const expire = async (): Promise<void> => {
+      await fill(test)
+      await clock.advance(2 * MINUTE_MS)
+      await deleteAll(test)
+    }
+    for (let i = 0; i < 5; i++) await test.send({ topic: 'orders', body: 'old' })
+    test.broker.offsets.of('slow', 'orders').commit(0, 2)
+    test.broker.offsets.of('fast', 'orders').commit(0, 5)
+    await expire()
+    const before = test.broker.store.log.minOffset
+    await expire()
+    assert(test.broker.store.log.minOffset > before)
+    assert.deepEqual(warned, [{ group: 'slow', topic: 'orders', messages: 3 }])
+    await test.send({ topic: 'orders', body: 'new' })
+    const { offsetTable } = await new ConsumeProgress(test.broker).ofGroup('slow', [], 'orders')
+    assert.deepEqual(
+      [...offsetTable.values()].map((each) => each.brokerOffset - each.consumerOffset),
+      [1],
+    )
   })
 })

@@ -104,6 +104,8 @@ export class MessageStore {
    * that waits for its delivery, or any later offset if there is none. Set by the broker.
    */
   waitingFrom: (minOffset: number) => Promise<number> = async (minOffset) => minOffset
+  /** Called after old messages were deleted. Set by the broker. */
+  onDeleted: () => Promise<void> = async () => undefined
   /**
    * Decides when messages that this machine has are confirmed. Set before `open` if slaves copy the
    * log. Default: at once.
@@ -186,6 +188,7 @@ export class MessageStore {
       syncWriteBytesMax: settings.syncWriteBytesMax,
       undurableBytesMax: Math.min(UNDURABLE_BYTES_MAX, host.memoryBytes * UNDURABLE_MEMORY_PART),
       onArrival: (queue) => this.onArrival(queue),
+      onExtendFailed: (error) => this.#watch.extendFailed(error),
       onWriteFailed: (error) => {
         // earlier written data may be lost too, and the next datasync may be long in coming
         if (this.log.isSuspect) this.#checkpointer.mark.set(this.log.durableEnd)
@@ -218,6 +221,7 @@ export class MessageStore {
       forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       afterDeletion: () => checkpointer.roomMade(),
+      deleted: () => this.onDeleted(),
     })
     this.#unsaved = new UnsavedCopy(disk, `${rootDir}/ternmq`)
     this.#rewriter = new LogRewriter(host, log, this.#unsaved)

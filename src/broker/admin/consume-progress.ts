@@ -177,7 +177,8 @@ export class ConsumeProgress {
   #wrapper(queue: MessageQueue, offsets: GroupTopicState | undefined): OffsetWrapper {
     const { queries, store } = this.#broker
     const brokerOffset = queries.max(queue)
-    const consumerOffset = offsets?.get(queue.queueId) ?? 0
+    // the group continues after deleted messages, so they are no lag
+    const consumerOffset = Math.max(offsets?.get(queue.queueId) ?? 0, queries.min(queue))
     const pulled = Math.min(offsets?.pulled(queue.queueId) ?? 0, brokerOffset)
     return {
       brokerOffset,

@@ -55,6 +55,7 @@ export class AppendPipeline {
   readonly #undurableBytesMax: number
   readonly #onArrival: (queue: ConsumeQueue) => void
   readonly #onWriteFailed: (error: unknown) => void
+  readonly #onExtendFailed: (error: unknown) => void
   readonly #pending = new PendingAppends()
   readonly #touched: ConsumeQueue[] = []
   #durability: Durability | undefined
@@ -87,6 +88,8 @@ export class AppendPipeline {
     undurableBytesMax: number
     onArrival: (queue: ConsumeQueue) => void
     onWriteFailed: (error: unknown) => void
+    /** Called when the next file of the log cannot be created. */
+    onExtendFailed: (error: unknown) => void
   }) {
     this.#log = parts.log
     this.#queues = parts.queues
@@ -99,6 +102,7 @@ export class AppendPipeline {
     this.#undurableBytesMax = parts.undurableBytesMax
     this.#onArrival = parts.onArrival
     this.#onWriteFailed = parts.onWriteFailed
+    this.#onExtendFailed = parts.onExtendFailed
   }
 
   /** Begins at the end found by recovery. */
@@ -228,7 +232,7 @@ export class AppendPipeline {
     try {
       this.#reservedEnd = this.#log.reserve(bytes) + bytes
     } catch (error) {
-      throw asRefusal(error)
+      throw this.#asRefusal(error)
     }
   }
 
@@ -323,7 +327,7 @@ export class AppendPipeline {
     try {
       return this.#log.append(draft)
     } catch (error) {
-      throw asRefusal(error)
+      throw this.#asRefusal(error)
     }
   }
 
@@ -331,8 +335,14 @@ export class AppendPipeline {
     try {
       this.#log.appendBytes(bytes, at, end)
     } catch (error) {
-      throw asRefusal(error)
+      throw this.#asRefusal(error)
     }
+  }
+
+  #asRefusal(error: unknown): unknown {
+    if (error instanceof MqError) return error
+    this.#onExtendFailed(error)
+    return new MqError('notWritable', `could not extend the log: ${messageOf(error)}`, { cause: error })
   }
 
   /** Checks whether this machine may add records of its own. */
@@ -472,9 +482,4 @@ export class AppendPipeline {
 /** Whether writing is forbidden because another process uses the store. */
 function isRefusal(error: unknown): error is MqError {
   return error instanceof MqError && error.kind === 'notWritable'
-}
-
-function asRefusal(error: unknown): unknown {
-  if (error instanceof MqError) return error
-  return new MqError('notWritable', `could not extend the log: ${messageOf(error)}`, { cause: error })
 }

@@ -47,6 +47,17 @@ describe('DiskWatch', () => {
     assert.deepEqual(lines, [`rejecting messages: ${refusal}`, ACCEPTED])
   })
 
+  it('reports a limit of the size of files, which no later message can pass', async () => {
+    const { test, disk, lines } = await opened()
+    disk.fail(({ path, kind }) => path.startsWith('/log') && kind === 'truncate', 'EFBIG')
+    const body = Buffer.alloc(Math.floor(test.store.settings.commitLogFileBytes * 0.6))
+    await test.send({ topic: 'T', body })
+    await assert.rejects(async () => test.send({ topic: 'T', body }), { message: /EFBIG/ })
+    await test.host.clock.advance(1000)
+    assert.match(test.store.refusal ?? '', /allows no file of \d+ bytes .*ulimit -f/)
+    assert.deepEqual(lines, [`rejecting messages: ${test.store.refusal}`])
+  })
+
   it('accepts messages while the device of the queues is full, although its file system has space', async () => {
     const { test, disk, lines } = await opened()
     const end = disk.fail(({ kind, path }) => kind === 'datasync' && path.includes('consumequeue'), 'ENOSPC')

@@ -31,6 +31,8 @@ export class DiskWatch {
   #timer: Timer | undefined
   /** Whether the log says that messages are rejected. */
   #isRefusalLogged = false
+  /** Set for good when the system allows no file of the size of those of the log. */
+  #sizeRefusal: string | undefined
 
   /**
    * @param parts `newestLogDir`: folder of the log's last file; `onChange`: called whenever
@@ -53,7 +55,7 @@ export class DiskWatch {
 
   /** Why messages are rejected; undefined while there is space. */
   get refusal(): string | undefined {
-    return this.#gate.refusal
+    return this.#sizeRefusal ?? this.#gate.refusal
   }
 
   /** Frees the reserve if the disk is full, because the start must write some data. */
@@ -73,6 +75,14 @@ export class DiskWatch {
   /** Called after a failed write of the log. Rejects messages from now on if the disk is full. */
   writeFailed(error: unknown): void {
     if (isDiskFull(error)) this.#refuse(this.#newestLogDir())
+  }
+
+  /** Called when the next file of the log could not be created. The next check reports the result. */
+  extendFailed(error: unknown): void {
+    if (errnoOf(error) !== 'EFBIG') return
+    this.#sizeRefusal =
+      `the system allows no file of ${this.#settings.commitLogFileBytes} bytes (mappedFileSizeCommitLog): ` +
+      'raise ulimit -f or use another file system, and restart the broker'
   }
 
   /**
@@ -126,7 +136,7 @@ export class DiskWatch {
 
   /** Logs when a refusal begins or ends, and calls `onChange` each time. */
   #report(): void {
-    const { refusal } = this.#gate
+    const { refusal } = this
     if (this.#isRefusalLogged !== (refusal !== undefined)) {
       this.#isRefusalLogged = refusal !== undefined
       if (refusal === undefined) this.#host.log.info({}, 'the disk has space again; accepting messages')

@@ -41,6 +41,7 @@ export class Retention {
   readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
   readonly #afterDeletion: () => void
+  readonly #deleted: () => Promise<void>
   #ages: FileAges | undefined
   #noted: AgesNote | undefined
   #timer: Timer | undefined
@@ -63,6 +64,8 @@ export class Retention {
     beforeDeletion: (minOffset: number) => void
     /** Called after files were deleted. */
     afterDeletion: () => void
+    /** See `MessageStore.onDeleted`. */
+    deleted: () => Promise<void>
   }) {
     this.#host = parts.host
     this.#log = parts.log
@@ -74,6 +77,7 @@ export class Retention {
     this.#forcibleEnd = parts.forcibleEnd
     this.#beforeDeletion = parts.beforeDeletion
     this.#afterDeletion = parts.afterDeletion
+    this.#deleted = parts.deleted
   }
 
   start(): void {
@@ -173,6 +177,7 @@ export class Retention {
     const queueFiles = await this.#queues.deleteBefore(this.#log.minOffset)
     await this.#index?.deleteBefore(this.#log.minOffset)
     logger.info({ logFiles: deleted, queueFiles, minOffset: this.#log.minOffset }, 'deleted old messages')
+    await this.#deleted()
     return deleted
   }
 

@@ -1,0 +1,57 @@
+import type { Clock, Logger } from '../../base/host.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
+import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
+import type { OffsetQueries } from './offset-queries.ts'
+
+interface Parts {
+  readonly clock: Clock
+  readonly log: Logger
+  readonly offsets: ConsumerOffsets
+  readonly queries: OffsetQueries
+}
+
+/** Warns of groups that had not consumed the messages of deleted log files. */
+export class DeletedUnread {
+  readonly #parts: Parts
+  /** Sum of the first offsets of the queues at the last warning. It grows when a topic loses messages. */
+  readonly #warnedAt = new WeakMap<GroupTopicState, number>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Called after log files were deleted. */
+  async check(): Promise<void> {
+    const { clock, log, offsets } = this.#parts
+    const slices = new WorkSlices(clock)
+    for (const state of [...offsets.all()]) {
+      const { group, topic } = state
+      let [messages, minSum] = [0, 0]
+      for (const queueId of state.offsets.keys()) {
+        if (slices.isDue()) await slices.pause()
+        const committed = state.get(queueId)
+        const min = committed === undefined || state.isDeleted ? 0 : this.#min(topic, queueId)
+        messages += Math.max(0, min - (committed ?? 0))
+        minSum += min
+      }
+      if (messages === 0 || this.#warnedAt.get(state) === minSum) continue
+      this.#warnedAt.set(state, minSum)
+      log.warn(
+        { group, topic, messages },
+        `unread messages were deleted: group ${group} has missed ${messages} of topic ${topic}. ` +
+          'Start its consumers or raise fileReservedTime. Delete the group if it is no longer used',
+      )
+    }
+  }
+
+  /** 0 for a queue that cannot be read, which the store has logged. */
+  #min(topic: string, queueId: number): number {
+    try {
+      return this.#parts.queries.min({ topic, queueId })
+    } catch (error) {
+      if (error instanceof UnreadableQueueError) return 0
+      throw error
+    }
+  }
+}
