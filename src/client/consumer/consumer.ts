@@ -292,7 +292,7 @@ export class Consumer {
   }
 
   #subscribe(topic: string, filter: Filter | undefined): void {
-    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host.clock.nowMs()))
+    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host))
   }
 
   #openSession(): PullSession {

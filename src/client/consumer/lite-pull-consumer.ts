@@ -161,7 +161,7 @@ export class LitePullConsumer {
   async subscribe(topic: string, filter?: Filter, options?: AbortOptions): Promise<void> {
     const signal = signalOf(options)
     if (this.#subscriptions.size > 0) throw this.#mixed()
-    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host.clock.nowMs()))
+    this.#rebalancer.subscribe(subscriptionTo(topic, filter, this.#instance.host))
     await abortable(
       this.#start().then(() => this.#rebalancer.changed()),
       signal,
@@ -191,7 +191,7 @@ export class LitePullConsumer {
     let isDone = true
     for (const topic of topics) {
       const ofTopic = queues.filter((queue) => queue.topic === topic)
-      const subscription = subscriptionTo(topic, filter, this.#instance.host.clock.nowMs())
+      const subscription = subscriptionTo(topic, filter, this.#instance.host)
       if (ofTopic.length > 0) this.#subscriptions.set(topic, subscription)
       else this.#subscriptions.delete(topic)
       isDone = (await this.#assigned.assign(subscription, ofTopic)) && isDone

@@ -120,7 +120,7 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     this.#options = options
     this.#instance = instance
     this.#requests = new PopCalls(instance)
-    this.#subscription = subscriptionTo(topic, filter, instance.host.clock.nowMs())
+    this.#subscription = subscriptionTo(topic, filter, instance.host)
     this.#invisibleMs = invisibleMs
     this.#isFromEnd = from === 'latest'
     this.#onClosed = onClosed
@@ -227,7 +227,10 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     this.forget(message)
   }
 
-  /** Removes a message from the open ones without a request to the broker. */
+  /**
+   * Removes a message from the open ones without a request to the broker.
+   * @internal
+   */
   forget(message: ReceivedMessage): void {
     this.#held.delete(message)
   }
@@ -282,7 +285,10 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
     }
   }
 
-  /** Called when an operator requests the state of this client. */
+  /**
+   * Called when an operator requests the state of this client.
+   * @internal
+   */
   runningInfo(isVerbose: boolean): ConsumerRunningInfo {
     const data = this.consumerData()
     const { concurrency, retriesMax: maxReconsumeTimes = 16 } = {

@@ -17,7 +17,9 @@ const returned = [PropertyName.REPLY_TO_CLIENT, PropertyName.CORRELATION_ID, Pro
 
 /** Whether the sender of a message waits for a reply. */
 export function isRequest(message: ReceivedMessage): boolean {
-  return message.properties.has(PropertyName.REPLY_TO_CLIENT)
+  const { properties } = message
+  // a reply has the address of its request too
+  return properties.has(PropertyName.REPLY_TO_CLIENT) && properties.get(PropertyName.MSG_TYPE) !== 'reply'
 }
 
 /**

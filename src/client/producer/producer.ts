@@ -269,7 +269,10 @@ export class Producer {
     return abortable(brokers.recall(address, { producerGroup: this.group, topic, recallHandle }), signal)
   }
 
-  /** Sends a message with further properties. Called by the other producers of the client. */
+  /**
+   * Sends a message with further properties. Called by the other producers of the client.
+   * @internal
+   */
   sendWith(
     message: Message,
     options: SendOptions,

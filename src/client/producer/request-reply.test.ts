@@ -31,6 +31,7 @@ describe('request and reply', () => {
       ['x!', 'y!', 'z!'],
     )
     assert.equal(replies[0]?.properties.get('a'), 'b')
+    assert.deepEqual(replies.map(isRequest), [false, false, false])
     const [reply] = shop.broker.requestsOf(RequestCode.SEND_REPLY_MESSAGE_V2)
     assert(reply)
     const properties = parseProperties(reply.text('i'))

@@ -5,6 +5,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { parseProperties } from '../../protocol/message/message-properties.ts'
 import { parseSequence, SEQUENCE, type SequenceMark } from '../../protocol/message/sequence-mark.ts'
 import { TestCluster } from '../test-kit/test-cluster.ts'
+import type { QueueSelector } from './queue-choice.ts'
 import { SequencedProducer } from './sequenced-producer.ts'
 
 const { SEND_MESSAGE_V2 } = RequestCode
@@ -37,6 +38,22 @@ describe('SequencedProducer', () => {
         [3, 2],
         [3, 2],
       ],
+    )
+  })
+
+  it('accepts each way to choose the queue', async () => {
+    const { cluster } = await setUp(4)
+    const producer = new SequencedProducer((await cluster.client()).producer(), 'p')
+    const select: QueueSelector = (queues) => queues[1] ?? assert.fail()
+    const queueIds: number[] = []
+    for (const choice of [{ queueIndex: 3 }, { hashKey: 'a' }, { select }])
+      queueIds.push(
+        (await cluster.result(producer.send({ topic: 'orders', body: 'x' }, choice))).queue.queueId,
+      )
+    assert.deepEqual(queueIds, [3, 1, 1])
+    assert.deepEqual(
+      marksAt(cluster).map((mark) => mark?.number),
+      [1, 1, 2],
     )
   })
 

@@ -1,10 +1,11 @@
 import { SEQUENCE, sequenceText, UNSURE_MAX } from '../../protocol/message/sequence-mark.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import { check, invalid, isRecord, messageQueue } from '../checks.ts'
+import { invalid, isRecord } from '../checks.ts'
 import type { Message } from '../message/message.ts'
 import { checkMessage } from '../message/prepared-message.ts'
 import type { SendResult } from '../message/send-result.ts'
 import type { Producer, SendOptions } from './producer.ts'
+import { type QueueSelector, selectorOf } from './queue-choice.ts'
 
 /** A sequence number, and the text that its message carries. */
 interface Taken {
@@ -69,14 +70,15 @@ export class SequencedProducer {
   async send(message: Message, options: SendOptions = {}): Promise<SendResult> {
     checkMessage(message)
     if (!isRecord(options)) throw invalid('options', { expected: 'an object' }, options)
-    if (options.queue !== undefined) check('queue', options.queue, messageQueue)
-    const queue = options.queue ?? (await this.#nextQueue(message.topic, options))
+    const select = selectorOf(options)
+    const { hashKey, queueIndex, select: _, ...others } = options
+    const queue = options.queue ?? (await this.#nextQueue(message, select, options))
     const sequence = this.#sequenceOf(queue)
     const taken = sequence.take()
     const numbered = { ...message, properties: { ...message.properties, [SEQUENCE]: taken.text } }
     let isStored = false
     try {
-      const result = await this.#producer.send(numbered, { ...options, queue })
+      const result = await this.#producer.send(numbered, { ...others, queue })
       isStored = true
       return result
     } finally {
@@ -88,9 +90,13 @@ export class SequencedProducer {
     await this.#producer.close()
   }
 
-  async #nextQueue(topic: string, options: SendOptions): Promise<MessageQueue> {
-    const queues = await this.#producer.queues(topic, options)
-    return queues[this.#sentCount++ % queues.length] as MessageQueue
+  async #nextQueue(
+    message: Message,
+    select: QueueSelector | undefined,
+    options: SendOptions,
+  ): Promise<MessageQueue> {
+    const queues = await this.#producer.queues(message.topic, options)
+    return select?.(queues, message) ?? (queues[this.#sentCount++ % queues.length] as MessageQueue)
   }
 
   #sequenceOf({ brokerName, queueId, topic }: MessageQueue): QueueSequence {

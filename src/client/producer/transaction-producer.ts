@@ -164,7 +164,10 @@ export class TransactionProducer implements TransactionChecker {
     return { ...stored, transactionId, ...result }
   }
 
-  /** Called when the broker checks a transaction. */
+  /**
+   * Called when the broker checks a transaction.
+   * @internal
+   */
   async checked(message: ReceivedMessage, request: CheckRequest): Promise<void> {
     let outcome: TransactionOutcome = 'unknown'
     try {

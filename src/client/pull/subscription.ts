@@ -1,3 +1,4 @@
+import type { Host } from '../../base/host.ts'
 import type { ConsumeFromWhere } from '../../protocol/body/heartbeat-data.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import {
@@ -29,9 +30,24 @@ export interface Subscription {
   readonly data: SubscriptionData
 }
 
+/** A tag that looks like a pattern, a list or SQL. It is not refused, because a message can have any tag. */
+const ODD_TAG = /[*,|<>=]|&&|\s(AND|OR|IN|IS|BETWEEN)\s/
+
+function oddTagText(tag: string): string {
+  return (
+    `the filter selects only messages whose tag is exactly ${JSON.stringify(tag)}. ` +
+    'Separate tags by ||, use * alone for all messages, and write conditions as sql`...`'
+  )
+}
+
 /** @throws ClientError invalidParameter, subscriptionParseFailed */
-export function subscriptionTo(topic: string, filter: Filter | undefined, nowMs: number): Subscription {
+export function subscriptionTo(
+  topic: string,
+  filter: Filter | undefined,
+  { clock, log }: Pick<Host, 'clock' | 'log'>,
+): Subscription {
   checkTopicName(topic)
+  const nowMs = clock.nowMs()
   if (filter !== undefined) check('filter', filter, FILTER_RULE)
   try {
     if (filter instanceof SqlFilter) {
@@ -39,6 +55,8 @@ export function subscriptionTo(topic: string, filter: Filter | undefined, nowMs:
       return { topic, filter: parseTagExpression(undefined), data }
     }
     const tags = parseTagExpression(filter)
+    const odd = [...tags.tags].find((tag) => ODD_TAG.test(tag))
+    if (odd !== undefined) log.warn({ topic, filter }, oddTagText(odd))
     return { topic, filter: tags, data: tagSubscription(topic, tags, BigInt(nowMs)) }
   } catch (error) {
     throw clientErrorOf(error)
