@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { codeCacheOf, loadBundledProgram } from '../dist/server/bundled-program.js'
 
 // settings of the user: with NAMESRV_ADDR this broker would register in a real cluster
 for (const name of Object.keys(process.env)) {
@@ -20,7 +21,6 @@ const folder = pathToFileURL(`${resolve(place)}/`)
 
 const runs = {
   async program() {
-    const { loadBundledProgram } = await import('../dist/server/bundled-program.js')
     const store = mkdtempSync(join(tmpdir(), 'ternmq-code-cache-'))
     process.on('exit', () => rmSync(store, { recursive: true, force: true }))
     process.env.TERNMQ_RUN_DIR = join(store, 'run')
@@ -37,7 +37,6 @@ const runs = {
   },
 
   async commands() {
-    const { loadBundledProgram } = await import('../dist/server/bundled-program.js')
     const { runCli, scripts } = loadBundledProgram(folder)
     await printedBy(async () => {
       await runCli(['-n', address, 'topic', 'create', 'code-cache'])
@@ -75,7 +74,7 @@ async function printedBy(run) {
 }
 
 function keep(script, file) {
-  writeFileSync(file, script.createCachedData())
+  writeFileSync(file, codeCacheOf(new URL(file.href.replace(/cache$/, 'cjs')), script))
   // the program creates files for its own user only
   chmodSync(file, 0o644)
 }

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
 import { Script } from 'node:vm'
+import { crc32 } from 'node:zlib'
 
 /** Exports of cli.ts. */
 interface Cli {
@@ -26,8 +27,11 @@ interface Program extends Cli {
   readonly scripts: ReadonlyMap<string, Script>
 }
 
+/** V8 copies a cache that does not begin at a multiple of 8. */
+const CACHE_HEADER_BYTES = 8
+
 /** Modules of Node.js that few commands use, and that take milliseconds to load. */
-const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promises', 'node:tls', 'node:zlib']
+const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promises', 'node:tls']
 
 /**
  * Loads the program that scripts/bundle.mjs has created: `cli.cjs` for each command, `server.cjs`
@@ -69,9 +73,10 @@ export function loadBundle<Exports>(
   url: URL,
   shared: Readonly<Record<string, unknown>> = {},
 ): LoadedBundle<Exports> {
-  const script = new Script(readFileSync(url, 'latin1'), {
+  const source = readFileSync(url)
+  const script = new Script(source.toString('latin1'), {
     filename: fileURLToPath(url),
-    cachedData: codeCache(new URL(url.href.replace(/cjs$/, 'cache'))),
+    cachedData: codeCache(new URL(url.href.replace(/cjs$/, 'cache')), source),
   })
   const bundle: Bundle<Exports> = script.runInThisContext()
   const require = createRequire(url)
@@ -81,11 +86,25 @@ export function loadBundle<Exports>(
   return { exports: module.exports, script }
 }
 
-/** @returns undefined while the bundle is being created */
-function codeCache(file: URL): Buffer | undefined {
+/**
+ * The content of a cache file: a CRC-32 of bundle and cache, then the cache. V8 itself compares only the
+ * length of the source, and crashes with a damaged cache.
+ */
+export function codeCacheOf(bundle: URL, script: Script): Buffer {
+  const cache = script.createCachedData()
+  const header = Buffer.alloc(CACHE_HEADER_BYTES)
+  header.writeUInt32BE(crc32(cache, crc32(readFileSync(bundle))))
+  return Buffer.concat([header, cache])
+}
+
+/** @returns undefined while the bundle is being created, and if it or the cache was changed later */
+function codeCache(file: URL, source: Buffer): Buffer | undefined {
+  let content: Buffer
   try {
-    return readFileSync(file)
+    content = readFileSync(file)
   } catch {
     return undefined
   }
+  const cache = content.subarray(CACHE_HEADER_BYTES)
+  return cache.length > 0 && content.readUInt32BE() === crc32(cache, crc32(source)) ? cache : undefined
 }

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { errnoOf } from '../../errors.ts'
+import { isZstdCut } from './zstd-frame.ts'
 
 /** A compression that is not always available. Both methods throw the errors of their library. */
 export interface OptionalCodec {
@@ -56,7 +57,10 @@ function zstdCodec(): OptionalCodec | undefined {
   const { zstdCompressSync, zstdDecompressSync } = zlib
   return {
     compress: (bytes) => zstdCompressSync(bytes),
-    decompress: (bytes, bytesMax) => zstdDecompressSync(bytes, { maxOutputLength: bytesMax }),
+    decompress: (bytes, bytesMax) => {
+      if (isZstdCut(bytes)) throw new Error('unexpected end of the compressed data')
+      return zstdDecompressSync(bytes, { maxOutputLength: bytesMax })
+    },
   }
 }
 

@@ -22,8 +22,8 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
 }
 
 /**
- * The disks of the machine, accessed with `node:fs`. libuv repeats calls that are interrupted by a
- * signal or write only a part.
+ * The disks of the machine, accessed with `node:fs`. libuv repeats calls that write only a part or
+ * are interrupted by a signal, but not interrupted reads (on FUSE and NFS).
  */
 export class RealDisk implements Disk {
   /** Linux counts the data read from devices per process where this file exists. */
@@ -206,14 +206,14 @@ class RealFile implements File {
   readSync(target: Buffer, position: number): number {
     this.#check('read')
     let done = 0
-    try {
-      while (done < target.length) {
+    while (done < target.length) {
+      try {
         const count = fs.readSync(this.#handle, target, done, target.length - done, position + done)
         if (count === 0) break
         done += count
+      } catch (error) {
+        if (errnoOf(error) !== 'EINTR') throw named(error, this.#path)
       }
-    } catch (error) {
-      throw named(error, this.#path)
     }
     return done
   }
@@ -222,11 +222,15 @@ class RealFile implements File {
     let done = 0
     while (done < target.length) {
       const [at, rest] = [position + done, target.length - done]
-      const count = await this.#call<number>('read', (called) => {
-        fs.read(this.#handle, target, done, rest, at, called)
-      })
-      if (count === 0) break
-      done += count
+      try {
+        const count = await this.#call<number>('read', (called) => {
+          fs.read(this.#handle, target, done, rest, at, called)
+        })
+        if (count === 0) break
+        done += count
+      } catch (error) {
+        if (errnoOf(error) !== 'EINTR') throw error
+      }
     }
     return done
   }

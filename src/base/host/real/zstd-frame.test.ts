@@ -1,0 +1,17 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { isZstdCut } from './zstd-frame.ts'
+
+const frames = {
+  'a stream of RocketMQ': '28b52ffd005884000048526f636b65744d5120010010589523010000',
+  'one segment with a checksum': '28b52ffd2401090000615b6e8ca9',
+  'a repeated byte': '28b52ffd200a53000061',
+}
+
+it('a frame of Zstandard is cut if any byte is missing at its end', () => {
+  for (const [name, hex] of Object.entries(frames)) {
+    const frame = Buffer.from(hex, 'hex')
+    assert.equal(isZstdCut(frame), false, name)
+    for (let end = 0; end < frame.length; end++) assert(isZstdCut(frame.subarray(0, end)), `${name}, ${end}`)
+  }
+})

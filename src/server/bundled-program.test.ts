@@ -1,0 +1,26 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { codeCacheOf, loadBundle } from './bundled-program.ts'
+
+it('a code cache is used only if neither it nor its bundle has changed', (t) => {
+  const dir = mkdtempSync(join(tmpdir(), 'ternmq-bundle-'))
+  t.after(() => rmSync(dir, { recursive: true }))
+  const [bundle, cache] = [pathToFileURL(join(dir, 'a.cjs')), join(dir, 'a.cache')]
+  const write = (word: string): void =>
+    writeFileSync(bundle, `(function (require, module) { module.exports = '${word}' })`)
+  write('old')
+  const whole = codeCacheOf(bundle, loadBundle(bundle).script)
+  writeFileSync(cache, whole)
+  assert.equal(loadBundle(bundle).script.cachedDataRejected, false)
+  for (const damaged of [whole.subarray(0, 2), readFileSync(cache).fill(0xff, 100, 104)]) {
+    writeFileSync(cache, damaged)
+    assert.equal(loadBundle(bundle).script.cachedDataRejected, undefined)
+  }
+  writeFileSync(cache, whole)
+  write('new')
+  assert.equal(loadBundle(bundle).exports, 'new')
+})
