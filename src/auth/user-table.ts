@@ -36,7 +36,11 @@ export class UserTable {
   /** @throws MqError noPermission if the user already exists, invalidParameter */
   create(username: string, given: UserChange): void {
     checkUsername(username)
-    if (given.password === undefined) throw new MqError('noPermission', 'password can not be blank')
+    if (given.password === undefined)
+      throw new MqError(
+        'noPermission',
+        'password can not be blank. To copy users from TernMQ, set superUsersReadSecrets=true on the source, and name them: copyUser -u',
+      )
     if (this.#users.has(username)) throw new MqError('noPermission', 'the user is existed')
     if (this.#users.size >= USERS_MAX) throw new MqError('busy', `there are already ${USERS_MAX} users`)
     const { password, userType = 'Normal', userStatus = 'enable' } = given

@@ -43,7 +43,7 @@ export function decodeUserChange(body: Buffer): UserChange {
   }
 }
 
-/** Returns a UserInfo body without the password, which is never sent (R25). */
+/** Returns a UserInfo body without the password (R25). */
 export function userInfoJson({ username, userType, userStatus }: User): FastJsonObject {
   return { userStatus, userType, username }
 }

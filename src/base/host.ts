@@ -276,6 +276,8 @@ export interface ServerTls {
   readonly clientAuth: 'none' | 'optional' | 'require'
   /** Read for every new connection, so a replaced object takes effect without a restart. */
   readonly credentials: TlsCredentials
+  /** Their plain connections are served too. */
+  readonly siblings?: Siblings | undefined
 }
 
 /** TLS for outgoing connections. */
@@ -295,8 +297,18 @@ export interface ClientTls {
   readonly credentials: TlsCredentials
 }
 
-/** TLS settings of a network. A direction without settings uses plain connections. */
+/** The processes that one command has started on this machine. They need no TLS among each other. */
+export interface Siblings {
+  /** Only they know it. */
+  readonly secret: string
+  /** The ports on which the others listen. */
+  readonly ports: readonly number[]
+}
+
+/** Whom a network trusts. A direction without TLS settings uses plain connections. */
 export interface NetSecurity {
+  /** Whether a load balancer has this address. At ports for clients, it may use the PROXY protocol. */
+  readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
 }
@@ -304,9 +316,10 @@ export interface NetSecurity {
 export interface Net {
   /**
    * Accepts connections. Port 0 selects a free port.
+   * @param use a port for `clients` may be behind a load balancer. Default: it is for other brokers
    * @throws MqError portTaken
    */
-  listen(at: Endpoint, onConnection: (connection: Connection) => void): Promise<Listener>
+  listen(at: Endpoint, onConnection: (connection: Connection) => void, use?: 'clients'): Promise<Listener>
   /**
    * @param signal ends the attempt
    * @throws MqError connectionLost if refused, unreachable or ended, timeout after `timeoutMs`
@@ -343,7 +356,9 @@ export const LINGER_MS = 1000
 
 /** A byte stream between two hosts. A half-closed connection counts as closed. */
 export interface Connection {
+  /** With the PROXY protocol, the client of the load balancer. That is never a loopback address. */
   readonly remote: Endpoint
+  /** With the PROXY protocol, its host is empty: the client has not connected to this machine. */
   readonly local: Endpoint
   /**
    * Whether the other side has sent a certificate of a trusted authority (TLS). Omitted by networks

@@ -69,7 +69,7 @@ export class ConnectionServer<Served extends PeerConnection> {
    * @throws MqError portTaken
    */
   async listen(at: Endpoint): Promise<Endpoint> {
-    const listener = await this.#options.net.listen(at, (connection) => this.accept(connection))
+    const listener = await this.#options.net.listen(at, (connection) => this.accept(connection), 'clients')
     this.#listeners.push(listener)
     this.#sweepTimer ??= this.#options.clock.after(SWEEP_INTERVAL_MS, this.#sweep)
     return listener.endpoint

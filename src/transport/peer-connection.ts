@@ -1,6 +1,7 @@
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Connection, Endpoint, Logger } from '../base/host.ts'
 import type { WaitingPeer } from '../base/peer.ts'
+import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../base/proxy-signature.ts'
 import type { Turn } from '../base/turn.ts'
 import type { BufferPool } from './buffer-pool.ts'
 import { Output } from './output.ts'
@@ -64,6 +65,7 @@ export abstract class PeerConnection implements WaitingPeer {
   readonly #connection: Connection
   #inFlight = 0
   #inFlightBytes = 0
+  #isNew = true
   #isDirty = false
   #isPaused = false
   /**
@@ -202,6 +204,12 @@ export abstract class PeerConnection implements WaitingPeer {
   }
 
   #data(chunk: Buffer): void {
+    if (this.#isNew && beginsWithProxyHeader(chunk)) {
+      this.#parts.log.warn({ peer: this.address }, UNEXPECTED_PROXY_HEADER)
+      this.destroy()
+      return
+    }
+    this.#isNew = false
     const nowMs = this.#parts.clock.monoMs()
     this.lastActiveMs = nowMs
     if (this.restBytes === 0) this.#requestBeganMs = nowMs

@@ -12,6 +12,9 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { type Credentials, RequestSigner } from '#ternmq/protocol/frame/signature.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
+import { freePorts } from '../free-ports.ts'
+import { GroupBroker } from './broker-group.ts'
+import { type CliRun, TestCli } from './test-cli.ts'
 import { TestSystem, until } from './test-system.ts'
 
 const ROOT: Credentials = { accessKey: 'root', secretKey: 'root-secret' }
@@ -136,7 +139,7 @@ describe('a system with users', () => {
       shown.push(body.toString())
     }
     assert.equal(shown[1], '{"userStatus":"enable","userType":"Normal","username":"writer"}')
-    assert.doesNotMatch(shown.join('\n'), /secret|password/i)
+    assert.doesNotMatch(shown.join('\n').replace('superUsersReadSecrets=false', ''), /secret|password/i)
     const extFields = { subject: 'User:writer' }
     const policies = [{ policyType: 'Custom', entries: [{ ...pubOrders, decision: 'Deny' }] }]
     const change = {
@@ -206,5 +209,78 @@ describe('a system with accounts of ACL 1.0', () => {
     const answer = await admin.ask(`${host}:${port}`, { code: RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG })
     assert.equal(answer.code, 0)
     assert.doesNotMatch(answer.body.toString(), /12345678|87654321/)
+  })
+})
+
+describe('the secret of a user', () => {
+  const getWriter = { code: RequestCode.AUTH_GET_USER, extFields: { username: 'writer' } }
+
+  async function brokerWith(t: TestContext, settings: Record<string, string> = {}): Promise<GroupBroker> {
+    const ports = await freePorts()
+    const place = { listenPort: String(ports.broker), namesrvPort: String(ports.namesrv) }
+    const broker = new GroupBroker({ ...guarded, ...place, storePathRootDir: '/store', ...settings })
+    t.after(() => broker.stop())
+    await broker.start()
+    const readCluster = { resource: 'Cluster:DefaultCluster', actions: ['Get'], decision: 'Allow' }
+    await addUser(new Tool(t, ROOT), [broker.address], 'writer', [readCluster])
+    return broker
+  }
+
+  it('is left out by default, the log names the setting, and no request changes that', async (t) => {
+    const [broker, root] = [await brokerWith(t), new Tool(t, ROOT)]
+    const body = Buffer.from('superUsersReadSecrets=true')
+    assert.notEqual(
+      (await root.ask(broker.address, { code: RequestCode.UPDATE_BROKER_CONFIG, body })).code,
+      0,
+    )
+    for (let read = 0; read < 2; read++)
+      assert.deepEqual(Object.keys(JSON.parse(String((await root.ask(broker.address, getWriter)).body))), [
+        'userStatus',
+        'userType',
+        'username',
+      ])
+    assert.equal(broker.log.filter((line) => line.includes('superUsersReadSecrets must be true')).length, 1)
+  })
+
+  it('is copied by ternmq acl copy-users, which names the setting if it cannot', async (t) => {
+    const [open, closed] = [await brokerWith(t, { superUsersReadSecrets: 'true' }), await brokerWith(t)]
+    await addUser(new Tool(t, ROOT), [open.address], 'shop', [pubOrders])
+    await addUser(new Tool(t, ROOT), [closed.address], 'desk', [pubOrders])
+    const cli = new TestCli()
+    cli.credentials = ROOT
+    const copy = (from: GroupBroker, to: GroupBroker, users: string): Promise<CliRun> =>
+      cli.run(
+        'acl',
+        'copy-users',
+        from.address,
+        to.address,
+        '--users',
+        users,
+        '-n',
+        `127.0.0.1:${from.settings.namesrvPort}`,
+      )
+    assert.match((await copy(closed, open, 'desk')).error, /superUsersReadSecrets=true/)
+    assert.match((await copy(closed, open, 'writer')).out, /not copied.*superUsersReadSecrets=true/)
+    assert.match((await copy(open, closed, 'shop')).out, /shop .* created/)
+    const shop = new Tool(t, { accessKey: 'shop', secretKey: 'shop-secret' })
+    assert.match(String((await shop.ask(closed.address, getWriter)).remark), /User:shop has no permission/)
+  })
+
+  it('goes to super users only if superUsersReadSecrets is on, is logged, and is in no list', async (t) => {
+    const { address, log } = await brokerWith(t, { superUsersReadSecrets: 'true' })
+    const [root, writer] = [
+      new Tool(t, ROOT),
+      new Tool(t, { accessKey: 'writer', secretKey: 'writer-secret' }),
+    ]
+    log.length = 0
+    assert.equal(JSON.parse(String((await root.ask(address, getWriter)).body)).password, 'writer-secret')
+    assert.ok(log.includes('audit'))
+    for (const { body } of [
+      await writer.ask(address, getWriter),
+      await root.ask(address, { code: RequestCode.AUTH_LIST_USER }),
+    ]) {
+      assert.match(String(body), /"username":"writer"/)
+      assert.doesNotMatch(String(body), /secret|password/)
+    }
   })
 })

@@ -124,9 +124,11 @@ class Plug {
   netOf(net: Net): Net {
     return {
       secured: (security) => this.netOf(net.secured(security)),
-      listen: async (at, onConnection) => {
-        const listener = await net.listen(at, (connection) =>
-          onConnection(this.#watched(connection, at.port)),
+      listen: async (at, onConnection, use) => {
+        const listener = await net.listen(
+          at,
+          (connection) => onConnection(this.#watched(connection, at.port)),
+          use,
         )
         let closed: Promise<void> | undefined
         const close = (): Promise<void> => {

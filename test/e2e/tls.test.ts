@@ -9,7 +9,8 @@ import { connect } from '#ternmq/client/index.ts'
 import { freePorts } from '../free-ports.ts'
 import { GroupBroker } from './broker-group.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
-import { TestSystem, until } from './test-system.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { TestSystem, until, untilTopic } from './test-system.ts'
 
 const tls = { ca: testPem('ca.pem'), cert: testPem('client.pem'), key: testPem('client.key') }
 
@@ -65,6 +66,29 @@ it('a broker registers with its own NameServer without tlsEnable, which refuses 
 })
 
 describe('a system that enforces TLS', () => {
+  it('runs shards and their members without tlsEnable, and refuses other plain clients', async (t) => {
+    const server = new ServerProcess(t, [
+      ...['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t), '--shards', '2', '--replicas', '2'],
+      ...['--tls-server-mode', 'enforcing', '--tls-server-need-client-auth', 'require'],
+      ...[
+        '--tls-server-cert-path',
+        permissive.tlsServerCertPath,
+        '--tls-server-key-path',
+        permissive.tlsServerKeyPath,
+      ],
+      ...['--tls-server-trust-cert-path', testPemPath('ca.pem')],
+    ])
+    const namesrv = String((await server.logged('ready', 'clients')).clients).replace('NAMESRV_ADDR=', '')
+    const [secure, plain] = [await connect({ namesrv, tls }), await connect({ namesrv })]
+    t.after(() => Promise.all([secure.close(), plain.close()]))
+    await secure.admin.createTopic({ topic: 'secured', queueCount: 1 })
+    await untilTopic(secure, 'secured')
+    await until(async () => (await secure.admin.queues('secured')).length === 2)
+    assert.equal((await secure.producer().send({ topic: 'secured', body: 'x' })).status, 'SEND_OK')
+    await assert.rejects(plain.admin.clusterInfo(), { code: 'connectionLost' })
+    await server.stop('SIGTERM')
+  })
+
   it('registers brokers, sends and consumes over TLS', async (t) => {
     const system = await TestSystem.start(t, { settings: MUTUAL_TLS })
     const client = await system.client({ tls })

@@ -304,6 +304,13 @@ interface CopyCodes {
   readonly get: number
   readonly create: number
   readonly update: number
+  /** Returns what to copy for an entry of the list. */
+  readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<Copied>
+}
+
+interface Copied {
+  readonly fields: JsonFields
+  readonly lacksSecret: boolean
 }
 
 const userCopy: CopyCodes = {
@@ -313,6 +320,7 @@ const userCopy: CopyCodes = {
   get: RequestCode.AUTH_GET_USER,
   create: RequestCode.AUTH_CREATE_USER,
   update: RequestCode.AUTH_UPDATE_USER,
+  complete: withSecret,
 }
 
 const rightsCopy: CopyCodes = {
@@ -322,30 +330,55 @@ const rightsCopy: CopyCodes = {
   get: RequestCode.AUTH_GET_ACL,
   create: RequestCode.AUTH_CREATE_ACL,
   update: RequestCode.AUTH_UPDATE_ACL,
+  complete: async (_cluster, _address, fields) => ({ fields, lacksSecret: false }),
 }
 
 async function copy(
   cluster: Cluster,
   { from, to, names }: { from: string; to: string; names: string | undefined },
-  { what, key, list: listing, get, create, update }: CopyCodes,
+  { what, key, list: listing, get, create, update, complete }: CopyCodes,
 ): Promise<Output> {
   const there = objectsOf((await cluster.broker(from, listing)).body, what)
   const wanted = names === undefined ? undefined : partsOf(names)
   const rows: Row[] = []
-  for (const fields of there) {
-    const name = fields.text(key, '')
+  for (const listed of there) {
+    const name = listed.text(key, '')
     if (wanted && !wanted.includes(name)) continue
     const isThere = (await cluster.broker(to, get, { [key]: name })).body.length > 0
-    if (!isThere && key === 'username' && !fields.has('password'))
+    const { fields, lacksSecret } = await complete(cluster, from, listed)
+    if (lacksSecret && !isThere)
       throw new ClientError(
         'notSupported',
-        `${from} does not return the password of ${name} (brokers of TernMQ never do). Create the user on ${to} with ternmq acl create-user`,
+        `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,
       )
     const body = fastJsonBytes(fields.whole)
     await cluster.broker(to, isThere ? update : create, { [key]: name }, body)
-    rows.push({ [key]: name, from, to, change: isThere ? 'changed' : 'created' })
+    rows.push({
+      [key]: name,
+      from,
+      to,
+      change: isThere ? 'changed' : 'created',
+      ...(lacksSecret && { secret: NOT_COPIED }),
+    })
   }
-  return table(rows, [key, 'from', 'to', 'change'])
+  return table(rows, [
+    key,
+    'from',
+    'to',
+    'change',
+    ...(rows.some((row) => 'secret' in row) ? ['secret'] : []),
+  ])
+}
+
+const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
+
+/** TernMQ has no secrets in its list of users. It may return one with a single user. */
+async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
+  if (listed.has('password')) return { fields: listed, lacksSecret: false }
+  const username = listed.text('username', '')
+  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })
+  const [fields = listed] = objectsOf(body, 'users')
+  return { fields, lacksSecret: !fields.has('password') }
 }
 
 async function onAll(

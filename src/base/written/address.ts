@@ -7,6 +7,11 @@ export const HOST = String.raw`[^\s:/,;@]+|\[?[\da-f]*(?::[\da-f.]*){2,}(?:%[\w.
 
 const ADDRESS = new RegExp(`^(${HOST}):(\\d{1,5})$`, 'i')
 
+/** Whether an address can only be reached from this machine. */
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
+}
+
 /**
  * Parses `host:port`. An IPv6 address may have brackets.
  * @throws MqError invalidParameter

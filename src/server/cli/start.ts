@@ -4,12 +4,13 @@ import { pino } from 'pino'
 import { messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
-import type { Host, Logger } from '../../base/host.ts'
+import type { Host, Logger, Siblings } from '../../base/host.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
 import { type HttpServer, loadHttpPackages, type Serving, startHttp } from '../http/http.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
+import { siblingsOf, siblingVariables } from '../system/siblings.ts'
 import type { Supervisor } from '../system/supervisor.ts'
 import { BROKER_QUESTION, BROKER_STARTED, type BrokerState, STARTING } from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
@@ -107,7 +108,16 @@ async function startParts(all: Starting): Promise<void> {
   const { hasNamesrv } = parts
   const hasBroker = parts.hasBroker && layout === undefined
   const onFailed = (reason: string): void => endWithoutStore(reason, all)
-  const system = new System({ host, config, processId: process.pid, hasNamesrv, hasBroker, onFailed })
+  const siblings = siblingsOf(host.random, all.line.environment)
+  const system = new System({
+    host,
+    config,
+    processId: process.pid,
+    hasNamesrv,
+    hasBroker,
+    siblings,
+    onFailed,
+  })
   running.system = system
   const stop = new ProcessStop(
     async () => {
@@ -142,7 +152,7 @@ async function startParts(all: Starting): Promise<void> {
     if (config.values.enableDLegerCommitLog) await loadHttpPackages()
   }
   await system.start()
-  const plans = layout ? await startBrokers(all, system, layout) : []
+  const plans = layout ? await startBrokers(all, system, layout, siblings) : []
   const members = plans.filter(({ member }) => member !== undefined)
   const registrationProblem =
     members.length > 0 ? await running.supervisor?.untilLeaders() : system.registrationProblem
@@ -215,13 +225,15 @@ async function startBrokers(
   { config: { values }, host, line, log, running }: Starting,
   system: System,
   layout: Layout,
+  siblings: Siblings,
 ): Promise<BrokerPlan[]> {
   const { brokerPlans } = await import('../system/broker-plans.ts')
   const { memberPorts } = await import('../system/member-ports.ts')
   const { Supervisor } = await import('../system/supervisor.ts')
   const plans = brokerPlans(values, layout, await memberPorts(host, values, layout))
   const namesrvAddr = system.namesrvAddrs().join(';')
-  running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr })
+  const variables = siblingVariables(siblings, plans, system.namesrvEndpoint?.port)
+  running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr, variables })
   await running.supervisor.start()
   return plans
 }

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { advertisedHost, dialText, endpointText, isLoopback } from './addresses.ts'
+import { isLoopback } from '../../base/written/address.ts'
+import { advertisedHost, dialText, endpointText } from './addresses.ts'
 import { type Config, settingNames, settingOf } from './settings.ts'
 
 function configOf(given: Partial<Config>): Config {

@@ -2,6 +2,7 @@ import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
 import type { Config } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
@@ -10,9 +11,11 @@ const LOOKUP_MS_MAX = 3000
 const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort'] as const
 type PortName = (typeof PORT_NAMES)[number]
 
-/** Whether an address can only be reached from this machine. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
+/** Whether other machines reach the broker: directly, or through a load balancer on this one. */
+export function isOpenToOthers({ bindAddress, brokerIP1, proxyProtocolAddresses }: Config): boolean {
+  return (
+    !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && brokerIP1 !== '' && !isLoopback(brokerIP1))
+  )
 }
 
 /**
@@ -23,14 +26,16 @@ export function isLoopback(host: string): boolean {
 export function checkBindAddress(config: Config, isInsecureOpen: boolean): void {
   const { bindAddress, brokerIP1, authenticationEnabled, authorizationEnabled, aclEnable } = config
   const isGuarded = authenticationEnabled ? authorizationEnabled : aclEnable
-  if (!isLoopback(bindAddress) && !isInsecureOpen && !isGuarded) {
+  const isOpen = isOpenToOthers(config)
+  if (isOpen && !isInsecureOpen && !isGuarded) {
+    const place = isLoopback(bindAddress) ? `brokerIP1 ${brokerIP1}` : `bindAddress ${bindAddress}`
     throw new MqError(
       'badSetting',
-      `bindAddress ${bindAddress} can be reached from other machines, and authentication is off: anyone who can connect could read, write and ` +
+      `${place} can be reached from other machines, and authentication is off: anyone who can connect could read, write and ` +
         'delete messages. Set authenticationEnabled and authorizationEnabled, or add --insecure-open to allow it',
     )
   }
-  if (isLoopback(bindAddress) && brokerIP1 !== '' && !isLoopback(brokerIP1)) {
+  if (!isOpen && brokerIP1 !== '' && !isLoopback(brokerIP1)) {
     throw new MqError(
       'badSetting',
       `clients would connect to brokerIP1 ${brokerIP1}, but bindAddress ${bindAddress} can only be reached from this machine. ` +

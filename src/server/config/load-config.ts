@@ -1,6 +1,6 @@
 import type { Host, Logger } from '../../base/host.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
-import { checkBindAddress, checkPorts, isLoopback } from './addresses.ts'
+import { checkBindAddress, checkPorts, isOpenToOthers } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
@@ -70,7 +70,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
   checkBindAddress(config, line.isInsecureOpen)
   checkPorts(config, (name) => sources.get(name) !== 'default')
-  const isOpen = !isLoopback(config.bindAddress)
+  const isOpen = isOpenToOthers(config)
   const mayCreate =
     config.autoCreateTopicEnable && (!isOpen || sources.get('autoCreateTopicEnable') !== 'default')
   if (isOpen && !mayCreate)

@@ -1,8 +1,7 @@
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { endpointOf } from '../../base/written/address.ts'
-import { isLoopback } from './addresses.ts'
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { Config } from './settings.ts'
 
 /** The members in `dLegerPeers`: `host:port` by name. */

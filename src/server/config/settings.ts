@@ -1,3 +1,5 @@
+import { isAddressRange } from '../../auth/address-range.ts'
+import { MqError } from '../../base/errors.ts'
 import { HOST } from '../../base/written/address.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
@@ -417,6 +419,13 @@ export const settings = {
   innerClientAuthenticationCredentials: secret(
     'super user with which the broker signs its requests to NameServers and other brokers, such as its master, {"accessKey":"…","secretKey":"…"}',
   ),
+  superUsersReadSecrets: flag(
+    false,
+    "let super users read the secret of a user, as copyUser, the login of RocketMQ's dashboard and RocketMQ's proxy require. Each read is logged",
+  ),
+  proxyProtocolAddresses: addressRanges(
+    'load balancers that may send the address of a client with the PROXY protocol. Empty: none',
+  ),
   // TLS; files may also use RocketMQ's own names, such as tls.server.certPath
   tlsServerMode: word(
     'permissive',
@@ -544,6 +553,17 @@ function delayLevels(about: string): Setting<string> {
     return given
   }
   return { ...setting, bounds: 'delays such as 1s 5m 2h, separated by spaces', parse }
+}
+
+function addressRanges(about: string): Setting<string> {
+  const bounds = 'IP addresses or ranges such as 10.0.0.0/24, joined by "," or ";"'
+  const parse = (settingName: string, given: string): string => {
+    const ranges = given.split(/[\s,;]+/).filter((range) => range !== '')
+    const wrong = ranges.find((range) => !isAddressRange(range))
+    if (wrong === undefined) return ranges.join(',')
+    throw new MqError('badSetting', `${settingName} must be ${bounds}, got "${wrong.slice(0, 100)}"`)
+  }
+  return { ...text('', about), bounds, parse }
 }
 
 function quotaRules(about: string): Setting<string> {

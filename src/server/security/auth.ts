@@ -8,6 +8,7 @@ import type { Host, Random } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import { Metadata } from '../../broker/metadata/metadata.ts'
 import { authAdminHandlers, withoutAuthHandlers } from '../../gateways/rocketmq/admin/auth-admin.ts'
+import { SecretReads } from '../../gateways/rocketmq/admin/secret-reads.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../../protocol/frame/signature.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -89,7 +90,10 @@ export class Auth {
         'authenticationEnabled is on, but there are no users, so all clients are refused: set initAuthenticationUser to create the first one',
       )
     authorities.push(new UserAuthority(users, acls, config.authorizationEnabled))
+    if (config.superUsersReadSecrets)
+      host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
     this.handlers = authAdminHandlers({
+      secretReads: new SecretReads(host, config.superUsersReadSecrets),
       ...{ users, acls, authority: this.authority },
       isCopy: () => copies?.isCopy === true,
     })

@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { secureContextOf } from '../../base/host/real/tls-credentials.ts'
-import type { Clock, Logger, NetSecurity, Timer, TlsCredentials } from '../../base/host.ts'
+import type { Clock, Logger, NetSecurity, Siblings, Timer, TlsCredentials } from '../../base/host.ts'
 import { unquoted } from '../config/odd-text.ts'
 import type { Config } from '../config/settings.ts'
 import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
@@ -28,6 +28,7 @@ export class TlsFiles {
   readonly #clock: Clock
   readonly #log: Logger
   readonly #platform: string
+  readonly #siblings: Siblings | undefined
   readonly #server: CredentialFiles | undefined
   readonly #client: CredentialFiles | undefined
   #timer: Timer | undefined
@@ -38,13 +39,14 @@ export class TlsFiles {
    */
   constructor(
     config: Config,
-    parts: { readonly clock: Clock; readonly log: Logger },
+    parts: { readonly clock: Clock; readonly log: Logger; readonly siblings?: Siblings | undefined },
     platform: string = process.platform,
   ) {
     this.#platform = platform
     this.#config = config
     this.#clock = parts.clock
     this.#log = parts.log
+    this.#siblings = parts.siblings
     const { tlsServerMode, tlsServerCertPath, tlsServerKeyPath, tlsServerTrustCertPath } = config
     if (tlsServerMode === 'enforcing' && (tlsServerCertPath === '' || tlsServerKeyPath === '')) {
       throw new MqError(
@@ -91,6 +93,7 @@ export class TlsFiles {
       server: server && {
         mode: tlsServerMode === 'enforcing' ? 'enforcing' : 'permissive',
         clientAuth: tlsServerNeedClientAuth,
+        siblings: tlsServerMode === 'enforcing' ? this.#siblings : undefined,
         get credentials() {
           return server.credentials
         },

@@ -34,6 +34,7 @@ export class Supervisor {
   readonly #brokers: readonly Supervised[]
   readonly #line: CommandLine
   readonly #namesrvAddr: string
+  readonly #variables: Readonly<Record<string, string>>
   readonly #clock: Clock
   readonly #log: Logger
   #isStopping = false
@@ -43,12 +44,15 @@ export class Supervisor {
     readonly plans: readonly BrokerPlan[]
     readonly line: CommandLine
     readonly namesrvAddr: string
+    /** Additional environment variables of the brokers. */
+    readonly variables?: Readonly<Record<string, string>>
     readonly clock: Clock
     readonly log: Logger
   }) {
     this.#brokers = parts.plans.map((plan) => ({ plan, child: undefined, isReady: false }))
     this.#line = parts.line
     this.#namesrvAddr = parts.namesrvAddr
+    this.#variables = parts.variables ?? {}
     this.#clock = parts.clock
     this.#log = parts.log
   }
@@ -141,6 +145,7 @@ export class Supervisor {
     const { member, shard } = plan
     const child = spawn(process.execPath, [...process.execArgv, ...this.#argv(plan)], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+      env: { ...process.env, ...this.#variables },
     })
     broker.child = child
     return new Promise((resolve) => {

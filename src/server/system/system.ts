@@ -1,19 +1,20 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host } from '../../base/host.ts'
+import type { Endpoint, Host, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import type { Peer } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
-import { addressesOf } from '../../base/written/address.ts'
+import { addressesOf, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
-import { endpointText, isLoopback } from '../config/addresses.ts'
+import { endpointText } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { RunningMember } from '../raft/running-member.ts'
 import type { Rival } from '../replication/rival.ts'
 import type { Restart } from '../replication/role-parts.ts'
 import { Auth } from '../security/auth.ts'
+import { securedNet } from '../security/secured-net.ts'
 import { TlsFiles } from '../security/tls-files.ts'
 import { type Gateway, type GatewayKind, openPort, type SharedParts } from './gateway.ts'
 import { connectionsPossible } from './open-files.ts'
@@ -26,6 +27,8 @@ export interface SystemOptions {
   readonly processId: number
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
+  /** The other processes of `--shards` and `--replicas`. */
+  readonly siblings?: Siblings | undefined
   /** Additional gateways of the broker, besides RocketMQ's. */
   readonly gateways?: readonly GatewayKind[]
   /**
@@ -58,10 +61,10 @@ export class System {
 
   /** @throws MqError badSetting when a certificate or key is invalid */
   constructor(options: SystemOptions) {
-    const { host, config } = options
-    this.#tls = new TlsFiles(config.values, host)
-    const { security } = this.#tls
-    this.#options = security ? { ...options, host: { ...host, net: host.net.secured(security) } } : options
+    const { host, config, siblings } = options
+    this.#tls = new TlsFiles(config.values, { ...host, siblings })
+    const net = securedNet(host.net, config.values, this.#tls.security)
+    this.#options = net === host.net ? options : { ...options, host: { ...host, net } }
     this.#turn = new Turn(host.clock)
     const { connectionsMax, connectionsPerAddressMax, connectionsPerSecondMax } = config.values
     this.#budget = new ConnectionBudget(host.clock, {

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import { type Connection, type ConnectionEvents, type Endpoint, LINGER_MS } from '../../host.ts'
 import { type LentReads, READ_BYTES } from './lent-reads.ts'
+import { type Ends, endsOf } from './socket-ends.ts'
 
 /** A connection that uses a `node:net` socket. */
 export class RealConnection implements Connection {
@@ -22,11 +23,11 @@ export class RealConnection implements Connection {
    * @param socket connected, and nothing has been read from it yet
    * @param reads set if the socket passes its data to `reads` instead of emitting it
    */
-  constructor(socket: Socket, reads?: LentReads) {
+  constructor(socket: Socket, reads?: LentReads, ends: Ends = endsOf(socket)) {
     this.#socket = socket
     this.#reads = reads
-    this.remote = { host: plainAddress(socket.remoteAddress), port: socket.remotePort ?? 0 }
-    this.local = { host: plainAddress(socket.localAddress), port: socket.localPort ?? 0 }
+    this.remote = ends.remote
+    this.local = ends.local
     socket.pause()
     socket.on('error', (error) => {
       this.#error = error
@@ -123,9 +124,4 @@ export class RealConnection implements Connection {
     this.#owesDrained = false
     this.#events.drained()
   }
-}
-
-/** IPv4 clients of a socket that listens on `::` have addresses such as `::ffff:1.2.3.4`. */
-function plainAddress(address = ''): string {
-  return address.startsWith('::ffff:') && address.includes('.') ? address.slice('::ffff:'.length) : address
 }

@@ -15,11 +15,23 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import { errnoOf, MqError } from '../../errors.ts'
-import type { ClientTls, Connection, Endpoint, Listener, Logger, Net, NetSecurity } from '../../host.ts'
+import type {
+  ClientTls,
+  Connection,
+  Endpoint,
+  Listener,
+  Logger,
+  Net,
+  NetSecurity,
+  Siblings,
+} from '../../host.ts'
 import { connectEnded } from '../connect-ended.ts'
 import { LentReads } from './lent-reads.ts'
 import { checkPortIsFree, portTaken } from './port-probe.ts'
+import { ProxyAcceptor } from './proxy-acceptor.ts'
 import { RealConnection } from './real-connection.ts'
+import { passFor } from './sibling-pass.ts'
+import { type Ends, endsOf, plainAddress } from './socket-ends.ts'
 import { TlsAcceptor } from './tls-acceptor.ts'
 import { secureContextOf, TLS_VERSION_MIN } from './tls-credentials.ts'
 
@@ -28,6 +40,8 @@ export class RealNet implements Net {
   readonly #log: Logger
   readonly #acceptor: TlsAcceptor | undefined
   readonly #clientTls: ClientTls | undefined
+  readonly #siblings: Siblings | undefined
+  readonly #isProxy: NetSecurity['isProxy']
   readonly #platform: string
   /** Open connections from here, if the listeners have TLS. */
   readonly #opened = new Set<Socket>()
@@ -37,11 +51,17 @@ export class RealNet implements Net {
    * @param platform the operating system, as in `process.platform`
    * @throws MqError badSetting if the credentials cannot be used
    */
-  constructor(log: Logger, { server, client }: NetSecurity = {}, platform: string = process.platform) {
+  constructor(
+    log: Logger,
+    { server, client, isProxy }: NetSecurity = {},
+    platform: string = process.platform,
+  ) {
     this.#log = log
     this.#platform = platform
     this.#acceptor = server && new TlsAcceptor(server, log)
     this.#clientTls = client
+    this.#siblings = server?.siblings
+    this.#isProxy = isProxy
     if (client) secureContextOf(client.credentials)
   }
 
@@ -49,12 +69,20 @@ export class RealNet implements Net {
     return new RealNet(this.#log, security, this.#platform)
   }
 
-  async listen(at: Endpoint, onConnection: (connection: Connection) => void): Promise<Listener> {
+  async listen(
+    at: Endpoint,
+    onConnection: (connection: Connection) => void,
+    use?: 'clients',
+  ): Promise<Listener> {
     await checkPortIsFree(at, this.#platform)
+    const proxies = new ProxyAcceptor(this.#log, (socket, ends) =>
+      onConnection(this.#sniffed(socket, ends) ?? new RealConnection(socket, undefined, ends)),
+    )
     return new Promise((resolve, reject) => {
-      const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) =>
-        onConnection(this.#acceptor?.accept(socket, () => this.#isOwn(socket)) ?? plainConnection(socket)),
-      )
+      const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) => {
+        if (use === 'clients' && this.#isProxy?.(plainAddress(socket.remoteAddress))) proxies.accept(socket)
+        else onConnection(this.#sniffed(socket, endsOf(socket)) ?? plainConnection(socket))
+      })
       const onFailure = (error: Error): void => {
         reject(errnoOf(error) === 'EADDRINUSE' ? portTaken(at, error) : error)
       }
@@ -64,7 +92,7 @@ export class RealNet implements Net {
         server.on('error', (error) =>
           this.#log.warn({ err: error, port: at.port }, 'could not accept a connection'),
         )
-        resolve(new RealListener(server, at.host))
+        resolve(new RealListener(server, at.host, proxies))
       })
     })
   }
@@ -103,9 +131,16 @@ export class RealNet implements Net {
         if (this.#acceptor) this.#opened.add(socket.once('close', () => this.#opened.delete(socket)))
         const connection = new RealConnection(socket, reads)
         socket.off('error', onFailure)
+        const pass = this.#siblings && !tls ? passFor(this.#siblings, connection) : undefined
+        if (pass) socket.write(pass)
         resolve(connection)
       })
     })
+  }
+
+  /** Undefined without TLS. */
+  #sniffed(accepted: Socket, ends: Ends): Connection | undefined {
+    return this.#acceptor?.accept(accepted, ends, () => this.#isOwn(accepted))
   }
 
   /** Whether this is the other end of a connection from here, such as that of a broker to its own NameServer. */
@@ -166,8 +201,10 @@ function tlsOptions(to: Endpoint, { credentials, verifiesServer, serverName }: C
 class RealListener implements Listener {
   readonly endpoint: Endpoint
   readonly #server: Server
+  readonly #proxies: ProxyAcceptor
 
-  constructor(server: Server, host: string) {
+  constructor(server: Server, host: string, proxies: ProxyAcceptor) {
+    this.#proxies = proxies
     this.#server = server
     this.endpoint = { host, port: portOf(server.address()) }
   }
@@ -176,6 +213,7 @@ class RealListener implements Listener {
     // Node.js calls back only after the last connection has closed, but the port is free when this
     // call returns
     this.#server.close()
+    this.#proxies.close()
   }
 }
 

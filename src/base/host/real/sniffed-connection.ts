@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Connection, ConnectionEvents, Endpoint } from '../../host.ts'
 import { RealConnection } from './real-connection.ts'
+import type { Ends } from './socket-ends.ts'
 
 /**
  * First byte of a TLS handshake. A RocketMQ frame starts with the highest byte of its length, which
@@ -11,7 +12,8 @@ const TLS_HANDSHAKE = 0x16
 
 /** How a connection handles its first byte. */
 export interface Sniffing {
-  mayBePlain(): boolean
+  /** Returns the bytes to serve of a plain connection that begins with these; undefined to close it. */
+  plainPartOf(first: Buffer): Buffer | undefined
   /** Starts the handshake on the socket, and calls `isSecured` after it. */
   secure(connection: SniffedConnection): void
 }
@@ -26,9 +28,7 @@ export class SniffedConnection implements Connection {
   readonly local: Endpoint
   readonly #socket: Socket
   readonly #sniffing: Sniffing
-  /**
-   * The original socket: provides the addresses, and becomes `#inner` if the connection is plain.
-   */
+  /** The original socket. It becomes `#inner` if the connection is plain. */
   readonly #plain: RealConnection
   #inner: RealConnection | undefined
   #events: ConnectionEvents | undefined
@@ -37,12 +37,12 @@ export class SniffedConnection implements Connection {
   #isEnded = false
   #isClosed = false
 
-  constructor(socket: Socket, sniffing: Sniffing) {
+  constructor(socket: Socket, ends: Ends, sniffing: Sniffing) {
     this.#socket = socket
     this.#sniffing = sniffing
     this.#plain = new RealConnection(socket)
-    this.remote = this.#plain.remote
-    this.local = this.#plain.local
+    this.remote = ends.remote
+    this.local = ends.local
     socket.once('data', this.#firstChunk)
     socket.once('close', this.#closedEarly)
     socket.resume()
@@ -100,10 +100,10 @@ export class SniffedConnection implements Connection {
     this.#socket.pause()
     if (this.#isEnded) return
     const isTls = chunk[0] === TLS_HANDSHAKE
-    const isPlain = !isTls && this.#sniffing.mayBePlain()
-    if (isTls || isPlain) this.#socket.unshift(chunk)
+    const served = isTls ? chunk : this.#sniffing.plainPartOf(chunk)
+    if (served?.length) this.#socket.unshift(served)
     if (isTls) this.#sniffing.secure(this)
-    else if (isPlain) this.#begin(this.#plain)
+    else if (served) this.#begin(this.#plain)
     else this.#socket.destroy()
   }
 

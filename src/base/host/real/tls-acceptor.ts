@@ -2,7 +2,10 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../errors.ts'
 import type { Connection, Logger, ServerTls, TlsCredentials } from '../../host.ts'
+import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../../proxy-signature.ts'
+import { passBytesIn } from './sibling-pass.ts'
 import { SniffedConnection } from './sniffed-connection.ts'
+import type { Ends } from './socket-ends.ts'
 import { secureContextOf, secureContextOptions, TLS_VERSION_MIN } from './tls-credentials.ts'
 
 /** Maximum time from the first byte to the end of the handshake. */
@@ -41,10 +44,10 @@ export class TlsAcceptor {
    * @param socket a new connection from which nothing has been read
    * @param isOwn returns whether this process has opened it. Its bytes then do not leave the machine
    */
-  accept(socket: Socket, isOwn: () => boolean): Connection {
+  accept(socket: Socket, ends: Ends, isOwn: () => boolean): Connection {
     const place = placeOf(socket)
-    return new SniffedConnection(socket, {
-      mayBePlain: () => this.#tls.mode === 'permissive' || isOwn(),
+    return new SniffedConnection(socket, ends, {
+      plainPartOf: (first) => this.#plainPartOf(first, ends, isOwn),
       secure: (connection) => {
         this.#handshakes.set(place, connection)
         socket.once('close', () => this.#handshakes.delete(place))
@@ -54,19 +57,28 @@ export class TlsAcceptor {
     })
   }
 
+  #plainPartOf(first: Buffer, ends: Ends, isOwn: () => boolean): Buffer | undefined {
+    const { mode, siblings } = this.#tls
+    const passBytes = siblings ? passBytesIn(first, siblings, ends) : 0
+    if (passBytes > 0 || mode === 'permissive' || isOwn()) return first.subarray(passBytes)
+    if (beginsWithProxyHeader(first)) this.#log.warn({ peer: ends.remote }, UNEXPECTED_PROXY_HEADER)
+    return undefined
+  }
+
   #secured(socket: TLSSocket): void {
-    const connection = this.#handshakes.get(placeOf(socket))
-    this.#handshakes.delete(placeOf(socket))
+    const place = placeOf(socket)
+    const connection = this.#handshakes.get(place)
     const isUntrusted = !socket.authorized && Object.keys(socket.getPeerCertificate()).length > 0
     if (isUntrusted && this.#tls.clientAuth !== 'none') {
       this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
     } else if (connection) connection.isSecured(socket)
     else socket.destroy()
+    this.#handshakes.delete(place)
   }
 
   #failed(socket: TLSSocket, reason: string): void {
     // a client that has hung up has no address
-    const peer = socket.remoteAddress && placeOf(socket)
+    const peer = this.#handshakes.get(placeOf(socket))?.remote
     this.#log.info({ peer, reason }, 'connection closed: TLS handshake failed')
     socket.destroy()
   }

@@ -10,19 +10,21 @@ import type { Handler, HandlerFamily, Request } from '../../../protocol/frame/re
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
+import type { SecretReads } from './secret-reads.ts'
 
 /** Tables of users and policies that the requests manage. */
 export interface AuthAdminPort {
   readonly users: UserTable
   readonly acls: AclTable
   readonly authority: Authority
+  readonly secretReads: SecretReads
   /** Whether they are copied from a master: changes here would be lost. */
   readonly isCopy: () => boolean
 }
 
 /**
  * Requests for users and policies of ACL 2.0, AUTH_CREATE_USER to AUTH_LIST_ACL
- * (docs/protocol/requests.md#administration). Responses never contain a password (R25).
+ * (docs/protocol/requests.md#administration). Only `SecretReads` puts a password into a response (R25).
  */
 export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {
   const handlers: HandlerFamily = { ...userHandlers(port), ...aclHandlers(port) }
@@ -65,7 +67,9 @@ function userHandlers(port: AuthAdminPort): HandlerFamily {
     },
     [RequestCode.AUTH_GET_USER]: (request) => {
       const user = users.get(usernameField(request))
-      return user ? { body: fastJsonBytes(userInfoJson(user)) } : {}
+      if (!user) return {}
+      const reader = authority.principal(request.text(ACCESS_KEY))
+      return { body: fastJsonBytes(port.secretReads.userInfoFor(reader, user, request.peer.address)) }
     },
     [RequestCode.AUTH_LIST_USER]: (request) => {
       const found = users.list(request.optionalText('filter'))
