@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
@@ -314,4 +314,15 @@ describe('ternmq export', () => {
     assert.equal(code, 0)
     assert.deepEqual(readdirSync(cwd).sort(), ['data', 'topics.yaml'])
   })
+})
+
+it('a store that a start creates is hidden from git, but not a folder of the user', async (t) => {
+  const [own, created] = [testFolder(t), join(testFolder(t), 'data')]
+  for (const dir of [own, created])
+    await new ServerProcess(t, ['start', ...FREE_PORTS, '--store-path-root-dir', dir]).logged(
+      'ready',
+      'clients',
+    )
+  assert.equal(readFileSync(join(created, '.gitignore'), 'utf8'), '*\n')
+  assert(!readdirSync(own).includes('.gitignore'))
 })

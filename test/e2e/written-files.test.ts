@@ -1,6 +1,10 @@
 import assert from 'node:assert/strict'
+import { lstatSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { savedForms } from '#ternmq/base/written/test-forms.ts'
+import { ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, untilTopic } from './test-system.ts'
 
@@ -132,4 +136,36 @@ it('a broker can have an @ in its name, and a host name for clients', async (t) 
   const [message = assert.fail()] = await consumer.pull({ waitMs: 5000 })
   await consumer.ack(message)
   assert.equal(message.queue.brokerName, 'room1@broker-a')
+})
+
+it('the accounts of conf/acl are copied however they are saved, also through a symbolic link', async (t) => {
+  const cwd = testFolder(t)
+  mkdirSync(join(cwd, 'acl'))
+  for (const [form, content] of savedForms('accounts:\n- accessKey: RocketMQ\n  secretKey: 01234567\n'))
+    writeFileSync(join(cwd, 'acl', `${form}.yml`), content)
+  writeFileSync(join(cwd, 'real.yml'), 'accounts:\n')
+  symlinkSync('real.yml', join(cwd, 'plain_acl.yml'))
+  const { stdout } = await new ServerProcess(t, ['acl', 'copy-accounts', 'acl', 'plain_acl.yml'], { cwd })
+    .ended
+  assert.equal(stdout, 'Added RocketMQ to plain_acl.yml.\n')
+  assert(lstatSync(join(cwd, 'plain_acl.yml')).isSymbolicLink())
+  assert.match(readFileSync(join(cwd, 'real.yml'), 'utf8'), /secretKey: "01234567"/)
+  assert.equal(statSync(join(cwd, 'real.yml')).mode & 0o077, 0)
+})
+
+it('the authorities of TERNMQ_TLS are read however they are saved', async (t) => {
+  const settings = {
+    tlsServerCertPath: testPemPath('server.pem'),
+    tlsServerKeyPath: testPemPath('server.key'),
+  }
+  const { namesrv } = await TestSystem.start(t, { settings })
+  const dir = testFolder(t)
+  const runs = [...savedForms(testPem('ca.pem'))].map(async ([form, content]) => {
+    writeFileSync(join(dir, form), content)
+    const environment = { TERNMQ_TLS: join(dir, form) }
+    const { code, stderr } = await new ServerProcess(t, ['-n', namesrv, 'topic', 'list'], { environment })
+      .ended
+    assert.deepEqual([code, stderr], [0, ''], form)
+  })
+  await Promise.all(runs)
 })

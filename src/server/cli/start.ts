@@ -14,6 +14,7 @@ import { siblingsOf, siblingVariables } from '../system/siblings.ts'
 import type { Supervisor } from '../system/supervisor.ts'
 import { BROKER_QUESTION, BROKER_STARTED, type BrokerState, STARTING } from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
+import { prepareGitIgnore } from './git-ignore.ts'
 import { homeDir } from './home-dir.ts'
 import { LogOutput } from './log-output.ts'
 import { endWithoutTerminal, hasLostTerminal, ProcessStop } from './process-stop.ts'
@@ -102,6 +103,7 @@ async function startParts(all: Starting): Promise<void> {
   const { config, host, log, output, parts, running } = all
   const { values, sources } = config
   warnOfPorts(all)
+  const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
   const layout = await planStores(all)
   // loaded late, as errors in settings and --help do not need it
   const { System } = await import('../system/system.ts')
@@ -153,6 +155,7 @@ async function startParts(all: Starting): Promise<void> {
   }
   await system.start()
   const plans = layout ? await startBrokers(all, system, layout, siblings) : []
+  writeGitIgnore()
   const members = plans.filter(({ member }) => member !== undefined)
   const registrationProblem =
     members.length > 0 ? await running.supervisor?.untilLeaders() : system.registrationProblem
