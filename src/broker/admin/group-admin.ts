@@ -1,11 +1,11 @@
 import { MqError } from '../../base/errors.ts'
+import { alterAttributes, groupAttributeRules } from '../../protocol/model/attributes.ts'
 import { checkGroup } from '../../protocol/model/names.ts'
 import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import type { Broker } from '../broker.ts'
-import { alterAttributes, groupAttributeRules } from '../metadata/attributes.ts'
 
 /** Maximum number of queues of a topic, which also applies to retry topics. */
 const RETRY_QUEUES_MAX = 65_536

@@ -1,12 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicOffset, TopicStats } from '../../protocol/body/topic-stats.ts'
+import { alterAttributes, topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
-import { alterAttributes, topicAttributeRules } from '../metadata/attributes.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 
 /** Operations of admins on topics (docs/protocol/requests.md#administration). */

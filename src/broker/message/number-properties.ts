@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 
@@ -56,12 +57,4 @@ export function checkNumbers(scan: PropertyScan): void {
 function faultOf(text: string, max: number): string {
   if (!/^[+-]?\d+$/.test(text)) return 'is not an integer'
   return text.startsWith('-') ? `is too small, less than -${max}` : `is too large, more than ${max}`
-}
-
-/**
- * Parses like Java's Long.parseLong: digits with an optional sign, without spaces. Otherwise
- * returns NaN.
- */
-export function javaInteger(text: string): number {
-  return /^[+-]?\d{1,19}$/.test(text) ? Number(text) : Number.NaN
 }

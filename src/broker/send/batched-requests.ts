@@ -1,7 +1,8 @@
 import { MqError } from '../../base/errors.ts'
+import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { checkNumbers, javaInteger } from '../message/number-properties.ts'
+import { checkNumbers } from '../message/number-properties.ts'
 
 /**
  * Prefixes of the property names that need a check. Most batches contain none of them, so one

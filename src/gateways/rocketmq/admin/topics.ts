@@ -1,13 +1,13 @@
 import { MqError } from '../../../base/errors.ts'
 import { TopicAdmin } from '../../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { parseAttributeChanges } from '../../../broker/metadata/attributes.ts'
 import { pageOf } from '../../../broker/metadata/metadata-page.ts'
 import { encodeGroupList, encodeTopicList } from '../../../protocol/body/topic-list.ts'
 import { encodeTopicStats } from '../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
+import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
 import { DATA_VERSION_ZERO } from '../../../protocol/model/data-version.ts'
 import {
   decodeTopicConfigList,

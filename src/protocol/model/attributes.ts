@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { javaInteger } from '../message/number-properties.ts'
+import { javaInteger } from '../bytes/java-integer.ts'
 
 /** Rules for an attribute. */
 interface AttributeRule {
