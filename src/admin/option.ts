@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import { type AmountBounds, amountForm, amountOf, durationMsOf } from '../base/written/amounts.ts'
 import { booleanOf, wordOf } from '../base/written/values.ts'
+import { permissionOf } from '../protocol/model/permission.ts'
 
 /** An option of a verb. Command line, REST and docs are based on these. */
 export interface Option<Value> {
@@ -15,6 +16,8 @@ export interface Option<Value> {
    * @throws MqError invalidParameter with the name, what the value must be and what it is
    */
   readonly parse: (name: string, text: string) => Value
+  /** Joins the values of a flag that is given several times. Default: the last one counts. */
+  readonly joiner?: string
 }
 
 export type OptionTable = Readonly<Record<string, Option<unknown>>>
@@ -32,6 +35,16 @@ export function required(form: string, about: string): Option<string> {
 /** An optional text. */
 export function text(form: string, about: string): Option<string | undefined> {
   return { ...required(form, about), isRequired: false }
+}
+
+/** The same option, but it may be left out. */
+export function optional<Value>(option: Option<Value>): Option<Value | undefined> {
+  return { ...option, isRequired: false }
+}
+
+/** An optional list of texts. Its flag can be given several times. */
+export function joined(joiner: string, form: string, about: string): Option<string | undefined> {
+  return { ...text(form, `${about}. Can be repeated`), joiner }
 }
 
 /** An optional text with a default. */
@@ -66,6 +79,16 @@ export function requiredInteger(bounds: AmountBounds, about: string): Option<num
 export function optionalBoolean(about: string): Option<string | undefined> {
   const parse = (name: string, value: string): string => String(flag(about).parse(name, value))
   return { ...text('true|false', about), parse }
+}
+
+/** Permissions of a topic, as a number or as tables show them. */
+export function permission(about: string): Option<number> {
+  const parse = (name: string, value: string): number => {
+    const perm = permissionOf(value)
+    if (perm !== undefined) return perm
+    throw bad(name, 'an integer from 0 to 7, or letters such as RW, R or W', value)
+  }
+  return { about, form: '<n>', isRequired: true, fallback: undefined, parse }
 }
 
 /** One of several words, in capital or small letters. */

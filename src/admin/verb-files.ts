@@ -27,7 +27,7 @@ export const shortcuts: Readonly<Record<string, string>> = {
   audit: 'check numbered messages for loss',
   doctor: 'check a cluster, and show problems and what to do about them',
   tail: 'print messages of a topic as they arrive, without a group',
-  top: 'show rates of brokers and their busiest topics until Ctrl+C',
+  top: 'show rates of brokers and their busiest topics until q or Ctrl+C',
   export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   diff: 'show what applying a file would change',
   apply: 'change the topics, groups, users and permissions of brokers to those of a file',

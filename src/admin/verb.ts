@@ -7,7 +7,20 @@ import type { InputOf, OptionTable } from './option.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 
 /** A cell of a result. */
-export type Value = string | number | boolean | undefined
+export type Value = string | number | boolean | undefined | JsonOnly
+
+/** A cell that only `--json` prints. It can be a list or an object. */
+export class JsonOnly {
+  readonly #value: unknown
+
+  constructor(value: unknown) {
+    this.#value = value
+  }
+
+  toJSON(): unknown {
+    return this.#value
+  }
+}
 
 /** Result of a verb: a table, the fields of one record, a text or the state of a check. */
 export type Output = Result & {
@@ -27,6 +40,10 @@ type Result =
       readonly shown?: Readonly<Record<string, ShownColumn>>
       /** Whether the cells are sentences. On a narrow terminal they are wrapped, not cut. */
       readonly isProse?: boolean
+      /** Columns that are left out, in this order, until the table fits a terminal. */
+      readonly spare?: readonly string[]
+      /** Rows for `--json`, if they are not those for people. */
+      readonly jsonRows?: readonly Row[]
     }
   | { readonly kind: 'record'; readonly record: Row }
   | { readonly kind: 'done'; readonly text: string; readonly record?: Row }
@@ -67,6 +84,16 @@ export interface VerbContext {
    */
   readFile(path: string): WrittenFile
   writeFile(path: string, content: string): void
+  /**
+   * Reads a file of any size in parts, until the user interrupts the verb.
+   * @param path `-` is standard input
+   * @throws MqError notFound when it cannot be read
+   */
+  readParts(path: string): AsyncIterable<Buffer>
+  /** Reads a line that the terminal does not show. Undefined if standard input is not a terminal. */
+  askSecret(question: string): Promise<string | undefined>
+  /** Lets the key `q` interrupt the verb, until the returned function is called. */
+  listenForQuit(): () => void
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */
@@ -95,6 +122,8 @@ export interface Verb {
   readonly question?: (context: VerbContext, input: Readonly<Record<string, unknown>>) => Promise<string>
   /** Whether no data is lost. The user then confirms with `y` instead of the name. */
   readonly isLossless: boolean
+  /** Whether only a terminal asks for confirmation. Scripts need no `--yes` then. */
+  readonly isSureInScripts: boolean
   /** The store folder that the verb works in. It is locked before the verb runs. */
   readonly opens?: (input: Readonly<Record<string, unknown>>) => StoreLocation
   /**
@@ -128,6 +157,7 @@ export function verb<Options extends OptionTable>(
     readonly effect?: (input: InputOf<Options>) => string
     readonly question?: (context: VerbContext, input: InputOf<Options>) => Promise<string>
     readonly isLossless?: boolean
+    readonly isSureInScripts?: boolean
     readonly opens?: (input: InputOf<Options>) => StoreLocation
     readonly needs?: string
     /** Default: only `notSupported`. */
@@ -147,6 +177,7 @@ export function verb<Options extends OptionTable>(
     effect,
     question,
     isLossless = false,
+    isSureInScripts = false,
     opens,
     needs,
     needsCodes = ['notSupported'],
@@ -165,6 +196,7 @@ export function verb<Options extends OptionTable>(
     needsCodes,
     isLocal,
     isLossless,
+    isSureInScripts,
     mqadmin: (Array.isArray(mqadmin) ? mqadmin : [mqadmin]) as readonly MqadminAlias[],
     ...(empty !== undefined && {
       empty: (input) => (typeof empty === 'string' ? empty : empty(input as InputOf<Options>)),
@@ -187,9 +219,14 @@ export function table(
   return {
     kind: 'table',
     rows,
-    columns: columns ?? Object.keys(rows[0] ?? {}),
+    columns: columns ?? shownNames(rows[0] ?? {}),
     ...(note !== undefined && { note }),
   }
+}
+
+/** Names of the cells of a row that people see. */
+export function shownNames(row: Row): string[] {
+  return Object.keys(row).filter((name) => !(row[name] instanceof JsonOnly))
 }
 
 export function record(fields: Row): Output {

@@ -12,16 +12,20 @@ const shells: Readonly<Record<string, (script: string, line: string) => readonly
     const words = line.split(' ')
     const quoted = words.map((word) => `'${word}'`).join(' ')
     const call = `COMP_WORDS=(${quoted}); COMP_CWORD=${words.length - 1}; _ternmq; printf '%s\\n' "\${COMPREPLY[@]}"`
-    return ['--norc', '-c', `source '${script}'; ${call}`]
+    return ['--norc', '-c', `ternmq() { echo prod; }; source '${script}'; ${call}`]
   },
   // replaces the function that shows the completions
   zsh: (script, line) => {
     const words = line.split(' ')
     const quoted = words.map((word) => `'${word}'`).join(' ')
-    const stubs = `compdef() { :; }; _describe() { print -l -- "\${(@P)2}"; }; compadd() { print -l -- "$@"; }`
+    const stubs = `ternmq() { echo prod; }; _files() { echo FILES; }; compdef() { :; }; _describe() { print -l -- "\${(@P)2}"; }; compadd() { print -l -- "$@"; }`
     return ['-f', '-c', `${stubs}; source '${script}'; words=(${quoted}); CURRENT=${words.length}; _ternmq`]
   },
-  fish: (script, line) => ['--no-config', '-c', `source '${script}'; complete -C '${line}'`],
+  fish: (script, line) => [
+    '--no-config',
+    '-c',
+    `function ternmq; echo prod; end; source '${script}'; complete -C '${line}'`,
+  ],
 }
 
 describe('ternmq completion', () => {
@@ -49,6 +53,13 @@ describe('ternmq completion', () => {
       holds('ternmq -n 127.0.0.1:9876 group ', 'progress')
       holds('ternmq dlq redrive billing --target ', 'retry', 'origin')
       holds('ternmq mqadmin ', 'updateTopic')
+      holds('ternmq context use ', 'prod')
+      holds('ternmq topic list --context ', 'prod')
+      holds('ternmq apply --', '--prune')
+      // bash offers files itself if there is no other completion
+      const files = { bash: [], zsh: ['FILES'], fish: ['package.json'] }[shell]
+      for (const line of ['ternmq apply package.j', 'ternmq store check package.j'])
+        assert.deepEqual(after(line), files, line)
     })
   }
 })

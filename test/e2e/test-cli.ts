@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '#ternmq/admin/cli/commands.ts'
 import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
@@ -18,6 +19,7 @@ export interface CliRun {
 
 /** The command line with a system in this process, and with files in memory. */
 export class TestCli {
+  /** Standard input has the name `-`. */
   readonly files = new Map<string, string | Buffer>()
   /** Answer to questions. */
   typed = ''
@@ -59,6 +61,9 @@ export class TestCli {
         this.question = question
         return this.typed
       },
+      askSecret: async () => (this.isTerminal ? this.typed : undefined),
+      listenForQuit: () => () => undefined,
+      readParts: (path) => Readable.from([Buffer.from(this.files.get(path) ?? raise(path))]),
       readFile: (path) => Buffer.from(this.files.get(path) ?? raise(path)),
       readFileIfThere: (path) => {
         const content = this.files.get(path)

@@ -26,7 +26,7 @@ export function printOutput(
 }
 
 function jsonOf(output: Output): unknown {
-  if (output.kind === 'table') return output.rows
+  if (output.kind === 'table') return output.jsonRows ?? output.rows
   if (output.kind === 'record') return output.record
   if (output.kind === 'check') return { state: output.state, text: output.text, ...output.figures }
   return { done: output.text, ...output.record }

@@ -178,11 +178,18 @@ function usageOf(parent: Command, command: Command): string {
     .join(' ')
 }
 
-function commandOption(name: string, { about, form, fallback, isRequired }: VerbOption<unknown>): Option {
+function commandOption(
+  name: string,
+  { about, form, fallback, isRequired, joiner }: VerbOption<unknown>,
+): Option {
   const initial =
     fallback === undefined || fallback === '' || form === '' ? '' : ` (default ${String(fallback)})`
   const value = form === '' ? '' : ` <${form.replace(/[<>]/g, '')}>`
   const option = new Option(`--${flagOf(name)}${value}`, `${about}${initial}`)
+  if (joiner !== undefined)
+    option.argParser((next, before: string | undefined) =>
+      before === undefined ? next : before + joiner + next,
+    )
   return isRequired ? option.makeOptionMandatory() : option
 }
 

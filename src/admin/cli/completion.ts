@@ -31,7 +31,17 @@ interface Place {
   readonly flags: Words
   /** Flags with a value, and the allowed values. Empty if any value is allowed. */
   readonly values: readonly (readonly [flag: string, values: readonly string[]])[]
+  /** Whether one of its arguments is a file or folder. */
+  readonly takesPath: boolean
 }
+
+const PATH_ARGUMENTS: ReadonlySet<string> = new Set(['file', 'dir', 'target'])
+
+/** Prints the names of contexts. */
+const CONTEXTS = 'ternmq context list --names 2>/dev/null'
+
+/** The word before the name of a context, after the path of its command. */
+const BEFORE_CONTEXT = "*' --context'|'context use use'|'context remove remove'"
 
 function placesOf(program: Command): Place[] {
   const places: Place[] = []
@@ -44,8 +54,11 @@ function placesOf(program: Command): Place[] {
         path === 'mqadmin' ? mqadminEntries().map(({ name, verb }) => [name, verb] as const) : commands,
       flags: options.map(({ long, description }) => [long ?? '', description] as const),
       values: options.flatMap((option) =>
-        takesValue(option) ? [[option.long ?? '', valuesOf(option)]] : [],
+        takesValue(option)
+          ? [option.long, option.short].flatMap((flag) => (flag ? [[flag, valuesOf(option)] as const] : []))
+          : [],
       ),
+      takesPath: command.registeredArguments.some((each) => PATH_ARGUMENTS.has(each.name())),
     })
     for (const each of command.commands) visit(each, path === '' ? each.name() : `${path} ${each.name()}`)
   }
@@ -75,7 +88,13 @@ function bashScript(places: readonly Place[]): string {
     esac
   done
   case "$at \${COMP_WORDS[COMP_CWORD-1]}" in
-${valueCases(places, (values) => `COMPREPLY=($(compgen ${values.length > 0 ? `-W '${values.join(' ')}'` : '-f'} -- "$cur")); return`)}
+    ${BEFORE_CONTEXT}) COMPREPLY=()
+      while read -r next; do [[ "$next" == "$cur"* ]] && COMPREPLY+=("$next"); done < <(${CONTEXTS})
+      return 0 ;;
+${valueCases(places, (values) => `COMPREPLY=(${values.length > 0 ? `$(compgen -W '${values.join(' ')}' -- "$cur")` : ''}); return`)}
+  esac
+  case "$at" in
+    ${patterns(places.filter(({ takesPath }) => takesPath))}) [[ "$cur" == -* ]] || { COMPREPLY=(); return; } ;;
   esac
   next=''
   case "$at" in
@@ -83,7 +102,8 @@ ${places.map((place) => `    '${place.path}') next='${words(place)}' ;;`).join('
   esac
   COMPREPLY=($(compgen -W "$next" -- "$cur"))
 }
-complete -F _ternmq ternmq
+# without other completions, bash offers files
+complete -o default -F _ternmq ternmq
 `
 }
 
@@ -101,7 +121,11 @@ _ternmq() {
     esac
   done
   case "$at \${words[CURRENT-1]}" in
+    ${BEFORE_CONTEXT}) compadd -- \${(f)"$(${CONTEXTS})"}; return ;;
 ${valueCases(places, (values) => (values.length > 0 ? `compadd ${values.join(' ')}; return` : '_files; return'))}
+  esac
+  case "$at" in
+    ${patterns(places.filter(({ takesPath }) => takesPath))}) [[ "\${words[CURRENT]}" == -* ]] || { _files; return; } ;;
   esac
   case "$at" in
 ${places.map((place) => `    '${place.path}') those=(${described(place)}) ;;`).join('\n')}
@@ -113,13 +137,16 @@ if [ "$funcstack[1]" = _ternmq ]; then _ternmq "$@"; else compdef _ternmq ternmq
 }
 
 function fishScript(places: readonly Place[]): string {
-  const lines = places.flatMap(({ path, commands, flags, values }) => {
+  const lines = places.flatMap(({ path, commands, flags, values, takesPath }) => {
     const when = `complete -c ternmq -n 'test (__ternmq_at) = "${path}"'`
     const valuesOfFlag = new Map(values)
     return [
+      ...(takesPath ? [`${when} -F`] : []),
+      ...(/^context (use|remove)$/.test(path) ? [`${when} -a '(${CONTEXTS})'`] : []),
+      ...values.flatMap(([flag]) => (/^-\w$/.test(flag) ? [`${when} -s ${flag.slice(1)} -r -F`] : [])),
       ...commands.map(([word, about]) => `${when} -a ${word} -d ${quoted(about)}`),
       ...flags.map(([flag, about]) => {
-        const given = valuesOfFlag.get(flag)
+        const given = flag === '--context' ? [`(${CONTEXTS})`] : valuesOfFlag.get(flag)
         const value = given ? ` -r${given.length > 0 ? ` -f -a '${given.join(' ')}'` : ' -F'}` : ''
         return `${when} -l ${flag.slice(2)}${value} -d ${quoted(about)}`
       }),

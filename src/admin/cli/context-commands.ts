@@ -13,8 +13,10 @@ export function addContexts(program: Command, environment: CliEnvironment): void
     .command('list')
     .description('list all contexts')
     .option('--json', 'print JSON')
-    .action(async ({ json }: { json?: boolean }) => {
+    .option('--names', 'print only the names, one per line')
+    .action(async ({ json, names }: { json?: boolean; names?: boolean }) => {
       const { current, namesrvByName } = await readContexts(environment)
+      if (names) return environment.write([...namesrvByName.keys()].map((name) => `${name}\n`).join(''))
       const rows = [...namesrvByName].map(([name, namesrv]) => ({ name, namesrv, current: name === current }))
       printOutput(table(rows, ['name', 'namesrv', 'current']), {
         isJson: json === true,

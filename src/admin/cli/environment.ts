@@ -31,6 +31,16 @@ export interface CliEnvironment extends Terminal {
   writeError(text: string): void
   /** Prints a question and reads a line. */
   ask(question: string): Promise<string>
+  /** Like `ask`, but the line is not shown. Undefined if standard input is not a terminal. */
+  askSecret(question: string): Promise<string | undefined>
+  /** Lets the key `q` abort `signal`, until the returned function is called. */
+  listenForQuit(): () => void
+  /**
+   * Reads a file in parts, until `signal` is aborted.
+   * @param path `-` is standard input
+   * @throws the error of the disk
+   */
+  readParts(path: string): AsyncIterable<Buffer>
   /** @throws the error of the disk */
   readFile(path: string): Buffer
   /** @returns undefined for a file that does not exist */

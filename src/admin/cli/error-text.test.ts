@@ -10,7 +10,7 @@ function textOf(words: string, code: ClientErrorCode, message: string): string {
   const verb = verbs.find(({ noun, name }) => `${noun} ${name}` === words)
   assert(verb, words)
   const error = new ClientError(code, message, { responseCode: 1 })
-  return errorText(error, { namesrv: '127.0.0.1:9876', verb, given: {} })
+  return errorText(error, { namesrv: '127.0.0.1:9876', verb, given: {}, hasTls: false })
 }
 
 describe('the hint after an error', () => {

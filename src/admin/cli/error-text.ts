@@ -8,6 +8,8 @@ interface FailedCommand {
   readonly verb: Verb
   /** Texts of its options. */
   readonly given: Readonly<Record<string, string>>
+  /** Whether it connects with TLS. */
+  readonly hasTls: boolean
 }
 
 /** The text of an error for a user, with a hint what to do next below it. */
@@ -46,9 +48,11 @@ function textOfGiven({ message }: ClientError, { given, verb }: FailedCommand): 
   if (/the user is not exist/i.test(message)) return `User ${given.username} does not exist.`
   const isAboutSubject = /the subject of \S+ is not exist|the acl is not exist/i.test(message)
   if (!isAboutSubject || given.subject === undefined) return undefined
-  return verb.name === 'revoke'
-    ? `${given.subject} has no permissions to remove.`
-    : `${given.subject} does not exist. Create the user with ternmq acl create-user.`
+  const next =
+    verb.name === 'revoke'
+      ? 'ternmq acl users lists all users'
+      : 'Create the user with ternmq acl create-user'
+  return `${given.subject} does not exist. ${next}.`
 }
 
 /**
@@ -70,6 +74,8 @@ function wholeMessageOf(error: unknown): string {
 const ACCESS_REFUSED =
   /signature|not signed|access ?key|must not be used from|super user|user:\S+ (is )?(not found|disabled)|username cannot be null|no (default )?permission (to|for)|admin permission|no acl config/i
 
+const CLOSED_BY_SERVER = /connection to \S+ was lost/
+
 /** What to do after errors whose message does not say it. */
 const hints: Readonly<Partial<Record<ErrorKind, string>>> = {
   topicNotExist:
@@ -88,9 +94,10 @@ function hintOf(error: unknown, command: FailedCommand): string | undefined {
   return error instanceof MqError ? hints[error.kind] : undefined
 }
 
-function hintOfClient(error: ClientError, { namesrv, verb }: FailedCommand): string | undefined {
+function hintOfClient(error: ClientError, command: FailedCommand): string | undefined {
+  const { verb } = command
   const { code, message } = error
-  if (code === 'connectionLost' || code === 'timeout') return unreachableHint(message, namesrv)
+  if (code === 'connectionLost' || code === 'timeout') return unreachableHint(error, command)
   if (/can only be set at the start/.test(message))
     return 'Set it in the settings file of the broker or by its flag, and restart the broker.'
   if (/cannot be changed at run time/.test(message)) return undefined
@@ -110,9 +117,12 @@ function hintOfClient(error: ClientError, { namesrv, verb }: FailedCommand): str
  * A master or the NameServer is not running, its address is wrong, or a broker has registered an
  * address that this machine cannot reach.
  */
-function unreachableHint(message: string, namesrv: string): string {
+function unreachableHint(error: ClientError, { hasTls, namesrv }: FailedCommand): string {
+  const { message } = error
   if (/^no master with topic/.test(message))
     return 'Is its master running, or a majority of its Raft group? ternmq doctor checks all servers.'
+  if (!hasTls && CLOSED_BY_SERVER.test(wholeMessageOf(error)))
+    return 'The server has closed the connection. If it requires TLS, set TERNMQ_TLS to true, or to a file with its CA certificate.'
   if (namesrv.split(';').some((address) => message.includes(address)))
     return `Is a NameServer running at ${namesrv}? Start one with ternmq start, or choose another with -n, --context or NAMESRV_ADDR.`
   return 'Is that server running, and can this machine reach its address? Brokers register the address of brokerIP1. ternmq doctor checks all servers.'

@@ -3,6 +3,7 @@ import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
+import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
 import { flagOf } from '../option.ts'
 import type { StoreTool } from '../store-tool.ts'
 import {
@@ -49,9 +50,7 @@ export async function runVerb(
   const progress = new ProgressBar(environment)
   try {
     const input = inputOf(verb, given, options)
-    const name = options.isSure ? undefined : verb.destroys?.(input)
-    if (name !== undefined && !environment.isTerminal)
-      throw new MqError('invalidParameter', `${effectOf(verb, input)} Add --yes to confirm.`)
+    const name = options.isSure ? undefined : nameToConfirm(verb, input, environment)
     const client =
       verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv)
     try {
@@ -62,6 +61,8 @@ export async function runVerb(
       const output = await runInStore(verb, input, { context, environment })
       printer.end(output)
       return exitCodeOf(output)
+    } catch (error) {
+      throw client ? await withCauseOfMissingTopic(new Cluster(client, () => undefined), error) : error
     } finally {
       await client?.close()
     }
@@ -69,7 +70,8 @@ export async function runVerb(
     progress.clear()
     if (verb.noun === 'check') return unknownState(error, options, environment)
     const { namesrv } = options
-    const text = `ternmq: ${errorText(error, { namesrv, verb, given })}`
+    const hasTls = (environment.variables.TERNMQ_TLS || 'false') !== 'false'
+    const text = `ternmq: ${errorText(error, { namesrv, verb, given, hasTls })}`
     environment.writeError(
       `${proseText(text, { ...environment, isTerminal: environment.isErrorTerminal })}\n`,
     )
@@ -140,6 +142,9 @@ function contextOf(
     },
     readFile: (path) => readNamed(path, environment),
     writeFile: (path, content) => environment.writeFile(path, content),
+    readParts: (path) => readNamedParts(path, environment),
+    askSecret: (question) => environment.askSecret(question),
+    listenForQuit: () => environment.listenForQuit(),
     print: (row, text) => printer.print(row, text),
     redraw: (output) => printer.redraw(output),
     notify,
@@ -152,9 +157,22 @@ function readNamed(path: string, environment: CliEnvironment): WrittenFile {
   try {
     return { path, content: environment.readFile(path), kind: 'invalidParameter' }
   } catch (cause) {
-    if (errnoOf(cause) === 'ENOENT') throw new MqError('notFound', `file ${path} does not exist`)
-    throw new MqError('notFound', `cannot read ${path}: ${messageOf(cause)}`, { cause })
+    throw unreadable(path, cause)
   }
+}
+
+/** @throws MqError as `readNamed` */
+async function* readNamedParts(path: string, environment: CliEnvironment): AsyncGenerator<Buffer> {
+  try {
+    yield* environment.readParts(path)
+  } catch (cause) {
+    throw environment.signal.aborted ? new MqError('refused', 'interrupted') : unreadable(path, cause)
+  }
+}
+
+function unreadable(path: string, cause: unknown): MqError {
+  if (errnoOf(cause) === 'ENOENT') return new MqError('notFound', `file ${path} does not exist`)
+  return new MqError('notFound', `cannot read ${path}: ${messageOf(cause)}`, { cause })
 }
 
 /**
@@ -221,6 +239,21 @@ async function runInStore(
   } finally {
     release?.()
   }
+}
+
+/**
+ * Undefined if the user is not asked.
+ * @throws MqError invalidParameter in a script that must confirm with `--yes`
+ */
+function nameToConfirm(
+  verb: Verb,
+  input: Record<string, unknown>,
+  { isTerminal }: CliEnvironment,
+): string | undefined {
+  const name = verb.destroys?.(input)
+  if (name === undefined || isTerminal) return name
+  if (verb.isSureInScripts) return undefined
+  throw new MqError('invalidParameter', `${effectOf(verb, input)} Add --yes to confirm.`)
 }
 
 /** What a verb that must be confirmed will do, as a sentence. */

@@ -1,4 +1,4 @@
-import type { Output, Row, Value } from '../verb.ts'
+import { type Output, type Row, shownNames, type Value } from '../verb.ts'
 import type { Terminal } from './environment.ts'
 import { bold } from './terminal.ts'
 
@@ -31,11 +31,34 @@ function shownTable(output: Output & { kind: 'table' }): Output & { kind: 'table
 }
 
 /**
- * Formats rows as a table. On a narrow terminal long texts are cut. If that is not enough, each row
- * becomes a list of its fields.
+ * Formats rows as a table. On a narrow terminal long texts are cut. If that is not enough, empty and
+ * spare columns are left out. If that is not enough either, each row becomes a list of its fields.
  */
 export function tableText(output: Output & { kind: 'table' }, environment: Terminal): string {
-  const { rows, columns, isProse = false } = shownTable(output)
+  const shown = shownTable(output)
+  const { rows, columns, spare = [] } = shown
+  const whole = fittingText(shown, environment)
+  if (whole !== undefined) return whole
+  const filled = columns.filter((column) => rows.some((row) => cellText(row[column]) !== ''))
+  const candidates = spare.filter((column) => filled.includes(column))
+  for (let count = 0; count <= candidates.length; count++) {
+    const left = candidates.slice(0, count)
+    const text = fittingText(
+      { ...shown, columns: filled.filter((each) => !left.includes(each)) },
+      environment,
+    )
+    if (text === undefined) continue
+    const note = `Not shown: ${left.join(', ')}. Use a wider terminal, or --json.`
+    return count === 0 ? text : `${text}\n${proseText(note, environment)}`
+  }
+  return rows.map((row) => recordText(pick(row, columns), environment)).join('\n\n')
+}
+
+/** Undefined if the columns do not fit the terminal. */
+function fittingText(
+  { rows, columns, isProse = false }: Output & { kind: 'table' },
+  environment: Terminal,
+): string | undefined {
   const whole = rows.map((row) => columns.map((column) => cellText(row[column])))
   const isWide = environment.isTerminal && sumOf(widthsOf(columns, whole)) > environment.width
   const cells = isWide ? whole.map((row) => row.map(withoutFraction)) : whole
@@ -46,7 +69,7 @@ export function tableText(output: Output & { kind: 'table' }, environment: Termi
         isCuttable: (i) => cells.some((cell) => isFree(cell[i] ?? '')),
       })
     : widths
-  if (!fitting) return rows.map((row) => recordText(pick(row, columns), environment)).join('\n\n')
+  if (!fitting) return undefined
   const isRight = columns.map((column) => rows.some((row) => typeof row[column] === 'number'))
   const lineOf = (texts: readonly string[], isHead: boolean): string =>
     texts
@@ -85,7 +108,7 @@ function cutTo(text: string, width: number): string {
  * beginning.
  */
 export function recordText(record: Row, environment: Terminal): string {
-  const names = Object.keys(record).filter((name) => record[name] !== undefined && record[name] !== '')
+  const names = shownNames(record).filter((name) => record[name] !== undefined && record[name] !== '')
   const width = widest(names)
   return names
     .map((name) => {

@@ -128,7 +128,7 @@ export class Cluster implements Servers {
     if (all.length === 0)
       throw new ClientError(
         'notFound',
-        'No broker is registered. Start one with ternmq start, or check its log.',
+        `No broker is registered at ${this.client.admin.namesrvAddresses.join(';')}. Start one with ternmq start, or check its log.`,
       )
     const wanted = [cluster !== undefined && `cluster ${cluster}`, broker !== undefined && `broker ${broker}`]
     const registered = [...new Set(all.map((each) => `${each.brokerName} of ${each.cluster}`))].join(', ')

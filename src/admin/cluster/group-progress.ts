@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import {
   type ConsumeStats,
@@ -167,7 +168,7 @@ export async function consumeStatsOf(
 
 /**
  * Runtime information of a client, which the broker requests from it. Undefined if the client does
- * not respond in time.
+ * not respond in time, or if its response is invalid.
  */
 export async function runningInfo(
   cluster: Cluster,
@@ -185,7 +186,7 @@ export async function runningInfo(
       (error.code === 'notSupported' ||
         error.code === 'timeout' ||
         error.responseCode === ResponseCode.CONSUME_MSG_TIMEOUT)
-    if (isSilent) return undefined
+    if (isSilent || (error instanceof MqError && error.kind === 'badBody')) return undefined
     throw error
   }
 }

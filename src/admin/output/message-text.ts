@@ -4,8 +4,8 @@ import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import type { Row, Value } from '../verb.ts'
-import { localText } from './rows.ts'
+import { JsonOnly, type Row, type Value } from '../verb.ts'
+import { timeCells } from './rows.ts'
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 const SHOWN_MAX = 100
@@ -21,10 +21,17 @@ export function messageRow(message: MessageExt, clock: Clock, { isWhole = false 
     id: properties.get(PropertyName.UNIQ_KEY) ?? '',
     tag: properties.get(PropertyName.TAGS) ?? '',
     keys: properties.get(PropertyName.KEYS) ?? '',
-    stored: localText(clock.localTime(message.storeTimestamp)),
+    keyList: new JsonOnly(keysOf(message)),
+    ...timeCells('stored', message.storeTimestamp, clock),
     ...(reconsumeTimes > 0 && { retries: reconsumeTimes }),
     body: isWhole || text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX)}...`,
+    propertyMap: new JsonOnly(Object.fromEntries(properties)),
   }
+}
+
+/** The keys that a message can be found by. */
+export function keysOf({ properties }: MessageExt): string[] {
+  return (properties.get(PropertyName.KEYS) ?? '').split(' ').filter((key) => key !== '')
 }
 
 /** A row of a message as one line, for output while a verb runs. */
@@ -41,7 +48,7 @@ export function messageRecord(message: MessageExt, clock: Clock): Row {
   return {
     ...messageRow(message, clock, { isWhole: true }),
     offsetId: offsetMessageIdText({ host: storeHost, offset: message.commitLogOffset }),
-    born: localText(clock.localTime(bornTimestamp)),
+    ...timeCells('born', bornTimestamp, clock),
     bornHost: `${bornHost.ip}:${bornHost.port}`,
     storeHost: `${storeHost.ip}:${storeHost.port}`,
     sizeBytes: message.storeSizeBytes,

@@ -1,6 +1,6 @@
-import type { LocalTime } from '../../base/host.ts'
+import type { Clock, LocalTime } from '../../base/host.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
-import type { Row } from '../verb.ts'
+import { JsonOnly, type Row } from '../verb.ts'
 
 /** Names of brokers, joined by commas. */
 export function namesOf(brokers: readonly BrokerAddress[]): string {
@@ -24,10 +24,35 @@ export function byTopicAndQueue(one: Row, other: Row): number {
   return String(one.topic) < String(other.topic) ? -1 : 1
 }
 
+/**
+ * Cells for a time: local for people, and for programs `<name>Iso` with its zone and `<name>Ms` since 1970.
+ * @param ms 0 or less if there is none
+ */
+export function timeCells(name: string, ms: number, clock: Clock): Row {
+  const time = ms > 0 ? clock.localTime(ms) : undefined
+  return {
+    [name]: time ? localText(time) : '',
+    [`${name}Iso`]: new JsonOnly(time ? localText(time).replace(' ', 'T') + zoneText(time, ms) : null),
+    [`${name}Ms`]: new JsonOnly(time ? ms : null),
+  }
+}
+
+/** The difference of a local time to UTC: `+01:00`, or `Z`. */
+function zoneText({ year, month, day, hour, minute, second, millisecond }: LocalTime, ms: number): string {
+  const minutes = Math.round(
+    (Date.UTC(year, month - 1, day, hour, minute, second, millisecond) - ms) / 60_000,
+  )
+  const size = Math.abs(minutes)
+  return minutes === 0 ? 'Z' : `${minutes < 0 ? '-' : '+'}${two(Math.floor(size / 60))}:${two(size % 60)}`
+}
+
 /** A local time: `2026-11-26 18:00:00.000`. */
 export function localText(time: LocalTime): string {
   const { year, month, day, hour, minute, second, millisecond } = time
-  const two = (value: number): string => String(value).padStart(2, '0')
   const fraction = String(millisecond).padStart(3, '0')
   return `${year}-${two(month)}-${two(day)} ${two(hour)}:${two(minute)}:${two(second)}.${fraction}`
+}
+
+function two(value: number): string {
+  return String(value).padStart(2, '0')
 }

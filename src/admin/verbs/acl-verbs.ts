@@ -4,9 +4,10 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { objectsOf } from '../cluster/acl-file.ts'
-import type { BrokerChoice, Cluster } from '../cluster/cluster.ts'
-import { oneOf, optionalOneOf, required, text, textOr } from '../option.ts'
+import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { joined, oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
+import { givenPassword, typedPassword } from '../password.ts'
 import { done, NothingDeletedError, type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -19,13 +20,15 @@ const needs =
   'Users and permissions require ACL 2.0: set authenticationEnabled and authorizationEnabled on the broker. RocketMQ also requires its two metadata providers.'
 
 const username = required('name', 'name of the user, which is its access key')
+const passwordFile = text('file', 'read the secret key from this file, or with - from standard input')
 const subject = required('subject', 'user, as User:name')
 
 const createUser = verb('acl', 'create-user', {
   about: 'create a user (ACL 2.0)',
   options: {
     username,
-    password: required('password', 'secret key of the user'),
+    password: text('password', 'secret key of the user. Without it, a terminal asks for it'),
+    passwordFile,
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
     ...choice,
   },
@@ -34,8 +37,12 @@ const createUser = verb('acl', 'create-user', {
     name: 'createUser',
     flags: { ...brokerFlags, 'u,username': 'username', 'p,password': 'password', 't,userType': 'type' },
   },
-  async run({ cluster }, input) {
-    const user = { password: input.password, userType: input.type, username: input.username }
+  async run(context, input) {
+    const { cluster } = context
+    const password = (await givenPassword(context, input)) ?? (await typedPassword(context))
+    if (password === undefined)
+      throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
+    const user = { password, userType: input.type, username: input.username }
     return onAll(cluster, input, RequestCode.AUTH_CREATE_USER, {
       fields: { username: input.username },
       body: user,
@@ -49,6 +56,7 @@ const updateUser = verb('acl', 'update-user', {
   options: {
     username,
     password: text('password', 'secret key of the user'),
+    passwordFile,
     type: optionalOneOf(userTypes, 'a Super user may do everything'),
     status: optionalOneOf(statuses, 'requests of a disabled user are refused'),
     ...choice,
@@ -64,10 +72,17 @@ const updateUser = verb('acl', 'update-user', {
       's,userStatus': 'status',
     },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const { cluster } = context
+    const password = await givenPassword(context, input)
+    if ((password ?? input.type ?? input.status) === undefined)
+      throw new ClientError(
+        'invalidParameter',
+        'Nothing to change: give --password-file, --password, --type or --status.',
+      )
     const user = {
       username: input.username,
-      ...(input.password !== undefined && { password: input.password }),
+      ...(password !== undefined && { password }),
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
     }
@@ -139,7 +154,7 @@ const rights = {
   resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
   decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
-  sourceIps: textOr('', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
+  sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
   ...choice,
 }
 
@@ -192,9 +207,20 @@ const revoke = verb('acl', 'revoke', {
   },
   async run({ cluster }, input) {
     const fields = { subject: input.subject, resource: input.resource }
-    return onAll(cluster, input, RequestCode.AUTH_DELETE_ACL, {
-      fields,
-      text: `Removed permissions of ${input.subject}`,
+    const masters: BrokerAddress[] = []
+    for (const master of await cluster.masters(input)) {
+      const { body } = await cluster.broker(master.address, RequestCode.AUTH_GET_ACL, {
+        subject: input.subject,
+      })
+      const held = objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, master.brokerName))
+      if (held.some((right) => isRevoked(right, input.resource))) masters.push(master)
+    }
+    const which = input.resource === undefined ? '' : ` for ${input.resource}`
+    if (masters.length === 0)
+      throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
+    for (const { address } of masters) await cluster.broker(address, RequestCode.AUTH_DELETE_ACL, fields)
+    return done(`Removed permissions of ${input.subject} on ${namesOf(masters)}.`, {
+      brokers: masters.length,
     })
   },
 })
@@ -406,18 +432,24 @@ function aclOf(input: {
   readonly resources: string
   readonly actions: string
   readonly decision: string
-  readonly sourceIps: string
+  readonly sourceIps: string | undefined
 }): FastJsonObject {
   const { decision } = input
-  const [actions, sourceIps] = [input.actions, input.sourceIps].map(partsOf)
+  const [actions, sourceIps] = [input.actions, input.sourceIps ?? ''].map(partsOf)
   const entries = partsOf(input.resources).map((resource) => {
     return { actions: actions ?? [], decision, resource, sourceIps: sourceIps ?? [] }
   })
   return { policies: [{ entries, policyType: 'Custom' }], subject: input.subject }
 }
 
-function partsOf(joined: string): string[] {
-  return joined.split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
+/** Brokers accept the type of a resource in any letter case. */
+function isRevoked({ policy, resource }: Row, wanted: string | undefined): boolean {
+  const plain = (name: string): string => name.replace(/^[^:]*:/, (type) => type.toLowerCase())
+  return wanted === undefined || (policy === 'Custom' && plain(String(resource)) === plain(wanted))
+}
+
+function partsOf(list: string): string[] {
+  return list.split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
 }
 
 function rightsOf(acl: JsonFields, broker: string): Row[] {

@@ -1,5 +1,6 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { mustExist } from '../cluster/group-progress.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -16,6 +17,7 @@ const audit = verb('', 'audit', {
   },
   positional: ['topic'],
   async run({ cluster, progress, signal }, { topic, group }) {
+    if (group !== undefined) await mustExist(cluster, group, {})
     const readers = await readersOf(cluster, topic, { from: 'begin' })
     const rows: Row[] = []
     for (const [done, reader] of readers.entries()) {

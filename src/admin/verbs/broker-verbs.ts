@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import { booleanOf } from '../../base/written/values.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeBrokerStats } from '../../protocol/body/broker-stats-data.ts'
 import { decodeBrokerConsumeStats } from '../../protocol/body/consume-stats.ts'
@@ -8,8 +9,8 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { lagRow } from '../cluster/group-progress.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { flag, integer, moment, required, text, timeMs } from '../option.ts'
-import { counted, localText, namesOf } from '../output/rows.ts'
-import { done, type Row, table, type Value, type Verb, verb } from '../verb.ts'
+import { counted, namesOf, timeCells } from '../output/rows.ts'
+import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice, groupsOf, systemTopics, topicsOf } from './topic-verbs.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
@@ -34,13 +35,13 @@ const list = verb('broker', 'list', {
       }
     }
     if (errors.length === rows.length) throw errors[0]
-    const columns = [...new Set(rows.flatMap((row) => Object.keys(row)))]
+    const columns = [...new Set(rows.flatMap(shownNames))]
     const failure =
       errors.length > 0 ? `${errors.length} of ${rows.length} brokers do not respond` : undefined
     const shown = {
       diskRatio: { heading: 'disk', text: (ratio: Value) => `${Math.round(Number(ratio) * 100)} %` },
     }
-    return { ...table(rows, columns), shown, failure }
+    return { ...table(rows, columns), shown, failure, spare: ['version', 'active', 'cluster'] }
   },
 })
 
@@ -172,7 +173,7 @@ const earliest = verb('broker', 'earliest', {
       rows.push({
         broker: brokerName,
         queue: queueId,
-        earliest: storedMs < 0 ? '' : localText(clock.localTime(storedMs)),
+        ...timeCells('earliest', storedMs, clock),
         offset,
       })
     }
@@ -238,6 +239,7 @@ function ratesOf(info: ReadonlyMap<string, string>): Row {
     outTps: first('getTransferredTps'),
     diskRatio: Number(info.get('commitLogDiskRatio') ?? 0),
     active: info.get('brokerActive'),
+    isActive: new JsonOnly(booleanOf(info.get('brokerActive') ?? '')),
   }
 }
 

@@ -1,4 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
+import { integerOf } from '../../base/written/values.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
@@ -15,7 +17,7 @@ import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
-import { integer, required } from '../option.ts'
+import { integer, joined, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -79,10 +81,17 @@ const brokers = verb('check', 'brokers', {
   options: {
     warn: integer(75, PERCENT, 'disk usage for WARNING, in %'),
     critical: integer(90, PERCENT, 'disk usage for CRITICAL, in %'),
+    expect: joined(
+      ',',
+      'brokers',
+      'CRITICAL unless so many brokers are registered, with slaves and Raft members, or these: broker-a,broker-b or host:port',
+    ),
     ...choice,
   },
   async run({ cluster, clock }, input) {
-    const chosen = await cluster.chosen(input)
+    const chosen = await registered(cluster, input)
+    if (typeof chosen === 'string') return check('CRITICAL', chosen, {})
+    const missing = missingBrokers(chosen, input.expect ?? '')
     const texts: string[] = []
     let state: CheckState = 'OK'
     const figures: Record<string, number> = {}
@@ -117,11 +126,35 @@ const brokers = verb('check', 'brokers', {
       .filter(({ brokerName }) => !leaderless.includes(brokerName))
       .map(({ brokerName }) => `${brokerName} accepts no messages, because it has no running master`)
     if (copies.length > 0) state = worse(state, 'WARNING')
-    if (leaderless.length + masterless.length > 0) state = 'CRITICAL'
+    if (leaderless.length + masterless.length + missing.length > 0) state = 'CRITICAL'
     // a short display shows only the beginning
-    return check(state, [...copies, ...masterless, ...texts].join(', '), figures)
+    return check(state, [...missing, ...copies, ...masterless, ...texts].join(', '), figures)
   },
 })
+
+/** @returns the reason if none of the chosen brokers is registered */
+async function registered(cluster: Cluster, where: BrokerChoice): Promise<BrokerAddress[] | string> {
+  try {
+    return await cluster.chosen(where)
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'notFound') return error.message
+    throw error
+  }
+}
+
+/**
+ * NameServers forget a broker that has stopped, so only the user knows that it is missing.
+ * @param expected numbers, names and addresses, joined by commas
+ */
+function missingBrokers(found: readonly BrokerAddress[], expected: string): string[] {
+  const parts = expected.split(/[,;\s]+/).filter((part) => part !== '')
+  return parts.flatMap((part) => {
+    if (found.some(({ brokerName, address }) => part === brokerName || part === address)) return []
+    const count = integerOf(part, AMOUNT)
+    if (count === undefined) return [`${part} is not registered`]
+    return found.length < count ? [`only ${found.length} of ${count} brokers are registered`] : []
+  })
+}
 
 /** What is wrong with the copies that slaves have. */
 function copyProblems(groups: readonly ReplicationGroup[]): string[] {

@@ -7,7 +7,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { clientCount, groupsOfBroker, progressOf } from '../cluster/group-progress.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, optionalInteger, text } from '../option.ts'
-import { counted, localText } from '../output/rows.ts'
+import { counted, timeCells } from '../output/rows.ts'
 import { done, type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { statsOf } from './broker-verbs.ts'
 import { choice, topicsOf } from './topic-verbs.ts'
@@ -139,7 +139,7 @@ const metrics = verb('cluster', 'metrics', {
   options: exported,
   mqadmin: { name: 'exportMetrics', flags: exportedFlags },
   async run(context, input) {
-    const rows: Row[] = []
+    const rows: Record<string, string | number>[] = []
     for (const { address, brokerName } of await context.cluster.readable({ cluster: input.cluster }))
       rows.push({ broker: brokerName, ...(await metricsOf(context.cluster, address)) })
     if (input.dir === undefined) return table(rows)
@@ -180,7 +180,7 @@ function written(
 }
 
 /** Figures with the names of RocketMQ's export (ExportMetricsCommand). */
-async function metricsOf(cluster: Cluster, address: string): Promise<Row> {
+async function metricsOf(cluster: Cluster, address: string): Promise<Record<string, number>> {
   const info = await runtimeInfo(cluster, address)
   const first = (name: string): number => rounded(Number(info.get(name)?.split(' ')[0] ?? 0))
   const count = (name: string): number => Number(info.get(name) ?? 0)
@@ -225,11 +225,11 @@ async function reportLag(
     const oldestMs = Math.min(...behind.map(({ lastTimestamp }) => Number(lastTimestamp)))
     const delaySeconds =
       behind.length > 0 ? Math.max(0, Math.round((clock.nowMs() - oldestMs) / 1000)) : undefined
-    const time = localText(clock.localTime(clock.nowMs()))
+    const now = timeCells('time', clock.nowMs(), clock)
     const since = delaySeconds === undefined ? '' : `, for ${delaySeconds} s`
     print(
-      { time, group, lag, clients, delaySeconds },
-      `${time} ${group} is ${counted(lag, 'message')} behind${since} and has ${counted(clients, 'client')}`,
+      { ...now, group, lag, clients, delaySeconds },
+      `${now.time} ${group} is ${counted(lag, 'message')} behind${since} and has ${counted(clients, 'client')}`,
     )
   }
 }

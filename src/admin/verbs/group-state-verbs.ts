@@ -14,7 +14,7 @@ import {
   runningInfo,
 } from '../cluster/group-progress.ts'
 import { flag, required, text } from '../option.ts'
-import { byTopicAndQueue, localText } from '../output/rows.ts'
+import { byTopicAndQueue, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -52,11 +52,13 @@ const progress = verb('group', 'progress', {
     if (rows.length === 0) await mustExist(cluster, group, input)
     const shown = rows.toSorted(byTopicAndQueue).map(({ lastTimestamp, ...row }) => ({
       ...row,
-      lastConsumed: Number(lastTimestamp) > 0 ? localText(clock.localTime(Number(lastTimestamp))) : '',
+      ...timeCells('lastConsumed', Number(lastTimestamp), clock),
       ...(owners && { client: owners.get(`${row.topic}/${row.broker}/${row.queue}`) ?? '' }),
     }))
     const columns = ['topic', 'broker', 'queue', 'committed', 'maxOffset', 'lag', 'lastConsumed']
-    return table(shown, owners ? [...columns, 'client'] : columns, `lag ${lag}, ${tps} messages per second`)
+    const note = `lag ${lag}, ${tps} messages per second`
+    const spare = ['lastConsumed', 'maxOffset', 'committed']
+    return { ...table(shown, owners ? [...columns, 'client'] : columns, note), spare }
   },
 })
 
@@ -128,7 +130,7 @@ const status = verb('group', 'status', {
     const columns = ['client', 'topic', 'broker', 'queue', 'commitOffset', 'cached', 'perSecond']
     if (ids.length === 0)
       return { ...table(rows, columns), empty: `No consumer of group ${input.group} is connected.` }
-    const note = silent.length > 0 ? `No response from ${silent.join(', ')}.` : undefined
+    const note = silent.length > 0 ? `No valid response from ${silent.join(', ')}.` : undefined
     return table(rows, columns, note)
   },
 })

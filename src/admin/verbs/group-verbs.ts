@@ -14,7 +14,7 @@ import {
 } from '../../protocol/model/subscription-group-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { groupExists, groupsOfBroker, mustExist, progressOf } from '../cluster/group-progress.ts'
-import { flag, integer, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
+import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
 import { done, NothingDeletedError, type Row, record, table, type Verb, verb } from '../verb.ts'
@@ -41,7 +41,7 @@ const create = verb('group', 'create', {
     ),
     notify: optionalBoolean('whether members are notified when others connect or disconnect'),
     retryPolicy: text('json', 'delays of retries, in the format of RocketMQ: {"type":"EXPONENTIAL"}'),
-    attributes: text('attributes', 'attributes, such as +priority.factor=10,-another'),
+    attributes: joined(',', 'attributes', 'attributes, such as +priority.factor=10,-another'),
   },
   positional: ['group'],
   mqadmin: {
@@ -70,6 +70,8 @@ const create = verb('group', 'create', {
       isNew ||= known === undefined
       const config: SubscriptionGroupConfig = {
         ...(known ?? subscriptionGroupConfig(input.group)),
+        // in a request, these are changes
+        attributes: new Map(),
         ...switched('consumeEnable', input.enable),
         ...switched('consumeBroadcastEnable', input.broadcast),
         ...switched('consumeFromMinEnable', input.fromMin),

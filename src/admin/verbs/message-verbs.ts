@@ -16,9 +16,9 @@ import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
-import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
-import { messageRecord, messageRow } from '../output/message-text.ts'
-import { type Row, record, table, type Verb, verb } from '../verb.ts'
+import { integer, joined, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
+import { keysOf, messageRecord, messageRow } from '../output/message-text.ts'
+import { type Output, type Row, record, table, type Verb, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }
 const QUEUE = { min: 0, max: 65_536 }
@@ -35,8 +35,8 @@ const send = verb('message', 'send', {
     topic,
     body: required('text', 'body of the message'),
     tag: text('tag', 'tag that consumers can filter by'),
-    keys: text('keys', 'keys to find the message by, separated by spaces'),
-    property: text('name=value', 'further properties, joined by commas'),
+    keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
+    property: joined(',', 'name=value', 'further properties, joined by commas'),
     delayLevel: optionalInteger({ min: 1, max: 1000 }, 'delay level of the delivery'),
     broker: text('broker', 'only to this broker, by name or host:port'),
     queue: optionalInteger(QUEUE, 'only to this queue'),
@@ -159,11 +159,8 @@ const byKey = verb('message', 'find', {
       key: input.key,
       max: input.max,
     })
-    const exact = found.filter(({ properties }) => keysOf(properties).includes(input.key))
-    return table(
-      exact.map((message) => messageRow(message, clock)),
-      ROW_COLUMNS,
-    )
+    const exact = found.filter((message) => keysOf(message).includes(input.key))
+    return messageTable(exact.map((message) => messageRow(message, clock)))
   },
 })
 
@@ -269,7 +266,7 @@ const print = verb('message', 'print', {
         if (matchesTag(tags, message.properties.get(PropertyName.TAGS))) rows.push(messageRow(message, clock))
       }
     }
-    return table(rows, ROW_COLUMNS)
+    return messageTable(rows)
   },
 })
 
@@ -349,6 +346,11 @@ const probe = verb('message', 'probe', {
     },
   ],
   async run({ cluster, clock }, { topic: name, count, size }) {
+    if (name.includes(':'))
+      throw new ClientError(
+        'invalidParameter',
+        `${name} is an address. Give the name of a topic. For mqadmin sendMsgStatus, -b is the name of a broker, such as broker-a.`,
+      )
     const producer = cluster.client.producer({ group: 'ternmq-probe', retries: 0 })
     const rows: Row[] = []
     for (let i = 0; i < count; i++) {
@@ -515,7 +517,8 @@ async function nameOfMaster(cluster: Cluster, chosen: string): Promise<string> {
 
 function propertiesOf(pairs: string): Record<string, string> {
   return Object.fromEntries(
-    pairs.split(',').map((pair) => {
+    // a comma without a name after it is a part of the value
+    pairs.split(/,(?=[^,=]+=)/).map((pair) => {
       const at = pair.indexOf('=')
       if (at <= 0) throw new ClientError('invalidParameter', `--property must be name=value, got "${pair}"`)
       return [pair.slice(0, at), pair.slice(at + 1)]
@@ -523,8 +526,8 @@ function propertiesOf(pairs: string): Record<string, string> {
   )
 }
 
-function keysOf(properties: ReadonlyMap<string, string>): string[] {
-  return (properties.get(PropertyName.KEYS) ?? '').split(' ')
+function messageTable(rows: readonly Row[]): Output {
+  return { ...table(rows, ROW_COLUMNS), spare: ['id', 'tag', 'keys'] }
 }
 
 function windowOf(

@@ -1,6 +1,7 @@
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { required } from '../option.ts'
 import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
 
@@ -80,7 +81,7 @@ const deleteKv = verb('namesrv', 'delete', {
   positional: ['namespace', 'key'],
   mqadmin: { name: 'deleteKvConfig', flags: { 's,namespace': 'namespace', 'k,key': 'key' } },
   async run({ cluster }, fields) {
-    await cluster.eachNamesrv(RequestCode.DELETE_KV_CONFIG, fields)
+    await deleteKey(cluster, fields, `Namespace ${fields.namespace} has no key ${fields.key}.`)
     return done(`Deleted key ${fields.key} of namespace ${fields.namespace}.`, fields)
   },
 })
@@ -89,6 +90,10 @@ const wipe = verb('namesrv', 'wipe-write', {
   about: 'stop producers from sending to a broker, for example before it is stopped',
   options: { broker },
   positional: ['broker'],
+  destroys: (input) => input.broker,
+  isLossless: true,
+  isSureInScripts: true,
+  effect: (input) => `All producers will stop sending to ${input.broker}.`,
   mqadmin: { name: 'wipeWritePerm', flags: { 'b,brokerName': 'broker' } },
   async run({ cluster }, { broker: brokerName }) {
     await cluster.chosen({ broker: brokerName })

@@ -7,8 +7,8 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { flag, moment, optionalInteger, required, requiredInteger, text, timeMs } from '../option.ts'
-import { byBrokerAndQueue, counted, localText } from '../output/rows.ts'
-import { done, type Output, type Row, table, type Verb, verb } from '../verb.ts'
+import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
+import { done, JsonOnly, type Output, type Row, table, type Verb, verb } from '../verb.ts'
 
 const ALL_QUEUES = -1
 const END = -1
@@ -28,7 +28,7 @@ const show = verb('offset', 'show', {
   options: groupAndTopic,
   positional: ['group', 'topic'],
   async run({ cluster }, { group, topic }) {
-    return table(await committedRows(cluster, group, topic))
+    return table(await offsetsOfGroup(cluster, group, topic))
   },
 })
 
@@ -61,15 +61,19 @@ const reset = verb('offset', 'reset', {
     const { group, topic, to, queue, offset } = input
     if (to === undefined && offset === undefined)
       throw new ClientError('invalidParameter', 'Missing target: give --to <time>, or --queue and --offset.')
+    if (offset !== undefined && queue === undefined)
+      throw new ClientError('invalidParameter', 'Missing --queue: each queue has its own offsets.')
     const timestampMs = to === undefined ? 0 : targetMs(to, clock.nowMs())
-    const before = await committedRows(cluster, group, topic)
-    if (before.every(({ committed }) => committed === undefined)) await mustExist(cluster, group, {})
+    const before = await offsetsOfGroup(cluster, group, topic)
     const brokers = await (input.preview ? readableFor(cluster, input) : mastersFor(cluster, input))
     const fields = { topic, group, timestamp: timestampMs, queueId: queue ?? ALL_QUEUES, offset }
     const closed = await closedRows(cluster, before, { brokers, fields })
     if (!input.preview)
       return move(cluster, { group, topic, before: [...before, ...closed] }, { brokers, fields })
-    const open = await previewRows(cluster, before, { topic, timestampMs, queue, offset })
+    const chosen = await rowsOfBrokers(cluster, before, brokers)
+    const open = await previewRows(cluster, chosen, { topic, timestampMs, queue, offset })
+    if (queue !== undefined && open.length + closed.length === 0)
+      throw new ClientError('notFound', `Topic ${topic} has no queue ${queue}.`)
     return table([...open, ...closed.map((row) => movedRow(row, Number(row.after)))])
   },
 })
@@ -82,7 +86,7 @@ const skip = verb('offset', 'skip', {
   destroys: ({ group }) => group,
   effect: ({ group }) => `This skips all unread messages of ${group}.`,
   async question({ cluster }, { group, topic }) {
-    const rows = await committedRows(cluster, group, topic)
+    const rows = await offsetsOfGroup(cluster, group, topic)
     const unread = rows.reduce(
       (sum, { lag, maxOffset, minOffset }) => sum + Number(lag ?? Number(maxOffset) - Number(minOffset)),
       0,
@@ -94,8 +98,7 @@ const skip = verb('offset', 'skip', {
     flags: { 'g,group': 'group', 't,topic': 'topic', 'f,force': '', 'c,cluster': '' },
   },
   async run({ cluster }, { group, topic }) {
-    const before = await committedRows(cluster, group, topic)
-    if (before.every(({ committed }) => committed === undefined)) await mustExist(cluster, group, {})
+    const before = await offsetsOfGroup(cluster, group, topic)
     const fields = { topic, group, timestamp: END }
     return move(cluster, { group, topic, before }, { brokers: await cluster.mastersOf(topic), fields })
   },
@@ -115,6 +118,8 @@ const clone = verb('offset', 'clone', {
   },
   async run({ cluster }, { from, to, topic }) {
     const brokers = await cluster.mastersOf(topic)
+    if ((await offsetsOfGroup(cluster, from, topic)).every(({ committed }) => committed === undefined))
+      throw new ClientError('notFound', `Group ${from} has no offsets in topic ${topic}. Nothing was copied.`)
     for (const { address } of brokers) {
       const fields = { srcGroup: from, destGroup: to, topic, offline: false }
       await cluster.broker(address, RequestCode.CLONE_GROUP_OFFSET, fields)
@@ -216,44 +221,51 @@ async function move(
   }
   const rows = movedRows(before, moved)
   const hasMoved = rows.some(({ before: was, now }) => was !== now)
-  const note = hasMoved ? await undoNote(cluster, { group, topic, before: rows }, brokers) : undefined
-  return table(rows, ['broker', 'queue', 'before', 'now', 'messages'], note)
+  const ids = hasMoved ? await undoIds(cluster, { group, topic }, brokers) : new Map<string, number>()
+  const commands = ids
+    ? [...ids].map(([broker, id]) => `undo ${id} --broker ${broker}`)
+    : rows
+        .filter((row) => row.before !== undefined && row.before !== row.now)
+        .map(
+          (row) =>
+            `reset ${group} ${topic} --broker ${row.broker} --queue ${row.queue} --offset ${row.before}`,
+        )
+  const idOf = ({ broker }: Row): number | undefined =>
+    ids?.get(brokers.length === 1 ? namesOf(brokers) : String(broker))
+  return table(
+    rows.map((row) => ({ ...row, undoId: new JsonOnly(idOf(row)) })),
+    ['broker', 'queue', 'before', 'now', 'messages'],
+    commands.map((command) => `To undo: ternmq offset ${command}`).join('\n') || undefined,
+  )
 }
 
-/**
- * Commands that undo a move: `offset undo` if the brokers store previous offsets, otherwise a reset
- * of each queue.
- */
-async function undoNote(
+/** Ids of the newest changes, by broker. Undefined if the brokers do not store previous offsets. */
+async function undoIds(
   cluster: Cluster,
-  { group, topic, before }: Moving,
+  fields: Fields,
   brokers: readonly BrokerAddress[],
-): Promise<string | undefined> {
+): Promise<Map<string, number> | undefined> {
   try {
-    const lines: string[] = []
+    const ids = new Map<string, number>()
     for (const { address, brokerName } of brokers) {
-      const { body } = await cluster.broker(address, RequestCode.TERN_LIST_OFFSET_CHANGES, { group, topic })
+      const { body } = await cluster.broker(address, RequestCode.TERN_LIST_OFFSET_CHANGES, fields)
       const [newest] = decodeOffsetChanges(body)
-      if (newest) lines.push(`To undo: ternmq offset undo ${newest.id} --broker ${brokerName}`)
+      if (newest) ids.set(brokerName, newest.id)
     }
-    return lines.length > 0 ? lines.join('\n') : undefined
+    return ids
   } catch (error) {
-    if (!(error instanceof ClientError) || error.code !== 'notSupported') throw error
-    const lines = before
-      .filter((row) => row.before !== undefined && row.before !== row.now)
-      .map(({ broker, queue, before: offset }) => `--broker ${broker} --queue ${queue} --offset ${offset}`)
-    return lines.length > 0
-      ? lines.map((line) => `To undo: ternmq offset reset ${group} ${topic} ${line}`).join('\n')
-      : undefined
+    if (error instanceof ClientError && error.code === 'notSupported') return undefined
+    throw error
   }
 }
 
 function changeRow(change: OffsetChange, broker: string, clock: Clock): Row {
   const { group, id, kind, moves, timestampMs, topic } = change
-  return { broker, id, kind, group, topic, queues: moves.length, at: localText(clock.localTime(timestampMs)) }
+  return { broker, id, kind, group, topic, queues: moves.length, ...timeCells('at', timestampMs, clock) }
 }
 
-async function committedRows(cluster: Cluster, group: string, topic: string): Promise<Row[]> {
+/** @throws ClientError groupNotExist if the group has no offsets there and does not exist */
+async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): Promise<Row[]> {
   const { admin } = cluster.client
   const rows: Row[] = []
   for (const queue of await admin.queues(topic)) {
@@ -265,6 +277,7 @@ async function committedRows(cluster: Cluster, group: string, topic: string): Pr
     const lag = committed === undefined ? undefined : maxOffset - committed
     rows.push({ broker: queue.brokerName, queue: queue.queueId, committed, minOffset, maxOffset, lag })
   }
+  if (rows.every(({ committed }) => committed === undefined)) await mustExist(cluster, group, {})
   return rows.toSorted(byBrokerAndQueue)
 }
 
@@ -293,6 +306,19 @@ async function closedRows(
   return rows
 }
 
+/** The rows of these brokers. One that was chosen by its address has that as its name. */
+async function rowsOfBrokers(
+  cluster: Cluster,
+  rows: readonly Row[],
+  brokers: readonly BrokerAddress[],
+): Promise<Row[]> {
+  const registered = await cluster.brokers()
+  const names = brokers.map(
+    (each) => (registered.find(({ address }) => address === each.address) ?? each).brokerName,
+  )
+  return rows.filter(({ broker }) => names.includes(String(broker)))
+}
+
 /** New offsets of all queues, as the brokers find them. */
 async function previewRows(
   cluster: Cluster,
@@ -300,8 +326,13 @@ async function previewRows(
   to: { topic: string; timestampMs: number; queue: number | undefined; offset: number | undefined },
 ): Promise<Row[]> {
   const rows: Row[] = []
-  for (const { broker, queue: queueId, committed } of before) {
+  for (const { broker, queue: queueId, committed, minOffset, maxOffset } of before) {
     if (to.queue !== undefined && to.queue !== queueId) continue
+    if (to.offset !== undefined && (to.offset < Number(minOffset) || to.offset > Number(maxOffset)))
+      throw new ClientError(
+        'invalidParameter',
+        `--offset must be from ${minOffset} to ${maxOffset} in queue ${queueId} of ${broker}, got ${to.offset}`,
+      )
     const queue: MessageQueue = { topic: to.topic, brokerName: String(broker), queueId: Number(queueId) }
     const { admin } = cluster.client
     const isEnd = to.timestampMs === END

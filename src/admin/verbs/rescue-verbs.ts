@@ -27,7 +27,8 @@ const list = verb('dlq', 'list', {
     for await (const { message } of lettersOf(context, choiceOf(context, input)))
       rows.push({ origin: originTopicOf(message), ...messageRow(message, context.clock) })
     if (rows.length === 0) await mustExist(context.cluster, input.group, {})
-    return table(rows, ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'body'])
+    const columns = ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'body']
+    return { ...table(rows, columns), spare: ['id', 'queue', 'offset', 'retries', 'tag'] }
   },
 })
 
@@ -55,6 +56,7 @@ const send = verb('dlq', 'redrive', {
         const row: Row = { origin: originTopicOf(message), ...messageRow(message, context.clock) }
         context.print(row, `${row.origin} ${lineOf(row, row.id)}`)
       }
+      if (matched === 0) await mustExist(context.cluster, input.group, {})
       return record({ matched, redriven: 0, skipped: 0, failed: 0 })
     }
     const { target, rate, again } = input

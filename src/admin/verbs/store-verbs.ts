@@ -2,7 +2,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { deliveredIn, restore } from '../cluster/restore.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
-import { counted, localText } from '../output/rows.ts'
+import { counted, localText, timeCells } from '../output/rows.ts'
 import type { StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 
@@ -107,14 +107,13 @@ const bringBack = verb('store', 'restore', {
     const how = { isPreview: !send, topic, rate, delivered }
     const counts = await restore(context, context.store.setAside(path), how)
     if (counts.length === 0) return done(`No messages to restore in ${path}/ternmq/cut.`)
-    const timeText = (ms: number): string => localText(context.clock.localTime(ms))
     const rows = counts.map(
       ({ topic: name, messages, firstStoredMs, lastStoredMs, isMissing, ...done }): Row => {
         const what = {
           topic: name,
           messages,
-          firstStored: timeText(firstStoredMs),
-          lastStored: timeText(lastStoredMs),
+          ...timeCells('firstStored', firstStoredMs, context.clock),
+          ...timeCells('lastStored', lastStoredMs, context.clock),
         }
         return send ? { ...what, ...done } : what
       },

@@ -7,13 +7,24 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { decodeTopicConfigTable, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
-import { flag, oneOf, optionalBoolean, optionalInteger, required, requiredInteger, text } from '../option.ts'
-import { byBrokerAndQueue, counted, localText, namesOf } from '../output/rows.ts'
+import {
+  flag,
+  joined,
+  oneOf,
+  optional,
+  optionalBoolean,
+  optionalInteger,
+  permission,
+  required,
+  text,
+} from '../option.ts'
+import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
 const QUEUES = { min: 1, max: 65_536 }
-const PERM = { min: 0, max: 7 }
+const PERM_ABOUT = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
 const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 
 /** Selects brokers. Default: all masters of the cluster. */
@@ -33,9 +44,9 @@ const create = verb('topic', 'create', {
       { ...QUEUES, min: 0 },
       'queues that producers send to, if the number differs',
     ),
-    perm: optionalInteger(PERM, 'permissions. 4: read, 2: write, 6: both (default for a new topic: 6)'),
+    perm: optional(permission(`${PERM_ABOUT} (default for a new topic: 6)`)),
     order: optionalBoolean('whether clients use a fixed list of queues, for ordered messages'),
-    attributes: text('attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
+    attributes: joined(',', 'attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
   },
   positional: ['topic'],
   mqadmin: {
@@ -69,8 +80,8 @@ const create = verb('topic', 'create', {
           readQueueNums,
           writeQueueNums: writeQueues ?? queues ?? known?.writeQueueNums ?? 8,
           perm: perm ?? known?.perm ?? 6,
-          topicFilterType: 'SINGLE_TAG',
-          topicSysFlag: 0,
+          topicFilterType: known?.topicFilterType ?? 'SINGLE_TAG',
+          topicSysFlag: known?.topicSysFlag ?? 0,
           order: input.order ?? known?.order ?? false,
           attributes,
         })
@@ -161,7 +172,7 @@ const setPerm = verb('topic', 'perm', {
   about: 'change the permissions of a topic',
   options: {
     topic: required('topic', 'name of the topic'),
-    perm: requiredInteger(PERM, 'permissions. 4: read, 2: write, 6: both'),
+    perm: permission(PERM_ABOUT),
     ...choice,
   },
   positional: ['topic', 'perm'],
@@ -260,14 +271,13 @@ const status = verb('topic', 'status', {
       const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
       for (const [{ brokerName, queueId }, offsets] of decodeTopicStats(body).offsetTable) {
         const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
-        const lastStored = lastUpdateTimestamp > 0 ? localText(clock.localTime(lastUpdateTimestamp)) : ''
         rows.push({
           broker: brokerName,
           queue: queueId,
           minOffset,
           maxOffset,
           messages: maxOffset - minOffset,
-          lastStored,
+          ...timeCells('lastStored', lastUpdateTimestamp, clock),
         })
       }
     }
@@ -307,7 +317,7 @@ const order = verb('topic', 'order', {
       return table(queues === undefined ? [] : [{ topic, queues }], ['topic', 'queues'])
     }
     if (method === 'delete') {
-      await cluster.eachNamesrv(RequestCode.DELETE_KV_CONFIG, fields)
+      await deleteKey(cluster, fields, `Topic ${topic} has no fixed queue list.`)
       return done(`Deleted the fixed queue list of topic ${topic}.`)
     }
     if (value === undefined)

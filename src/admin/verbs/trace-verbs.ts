@@ -2,7 +2,7 @@ import { decodeTraceRecords, type TraceRecord } from '../../protocol/message/tra
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { moment, required, textOr, timeMs } from '../option.ts'
 import { bodyText } from '../output/message-text.ts'
-import { localText } from '../output/rows.ts'
+import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 import { queryMessages } from './message-verbs.ts'
 
@@ -53,7 +53,8 @@ const show = verb('trace', 'show', {
     const columns = ['time', 'what', 'group', 'topic', 'client', 'costMs', 'result', 'id']
     return table(
       records.map(({ record, client }) => ({
-        ...rowOf(record, (ms) => localText(clock.localTime(ms))),
+        ...timeCells('time', record.timeMs, clock),
+        ...rowOf(record),
         client,
       })),
       columns,
@@ -63,9 +64,9 @@ const show = verb('trace', 'show', {
 
 export const traceVerbs: readonly Verb[] = [show]
 
-function rowOf(record: TraceRecord, timeText: (ms: number) => string): Row {
-  const { timeMs: toldMs, group, messageId } = record
-  const common = { time: timeText(toldMs), group, id: messageId }
+function rowOf(record: TraceRecord): Row {
+  const { group, messageId } = record
+  const common = { group, id: messageId }
   switch (record.kind) {
     case 'Pub':
       return {

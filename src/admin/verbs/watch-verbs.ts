@@ -9,7 +9,7 @@ import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
-import { done, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { systemTopics, topicsOf } from './topic-verbs.ts'
 
 const POLL_MS = 200
@@ -55,7 +55,7 @@ const tail = verb('', 'tail', {
 })
 
 const top = verb('', 'top', {
-  about: 'show rates of brokers and their busiest topics until Ctrl+C',
+  about: 'show rates of brokers and their busiest topics until q or Ctrl+C',
   empty: 'No topics exist.',
   options: {
     intervalSeconds: integer(2, { min: 1, max: 3600, unit: 's' }, 'seconds between two updates'),
@@ -65,16 +65,22 @@ const top = verb('', 'top', {
   async run(context, { intervalSeconds, times, topics }) {
     let before = await ends(context)
     let updates = 0
-    while (!context.signal.aborted) {
-      await pause(context, intervalSeconds * 1000)
-      const now = await ends(context)
-      const rows = busiest(before, now).slice(0, topics)
-      context.redraw({
-        ...table(rows, ['topic', 'in/s', 'end'], await brokersText(context)),
-        shown: { end: { heading: 'messages' } },
-      })
-      before = now
-      if (++updates === times) break
+    const stopListening = context.listenForQuit()
+    try {
+      while (updates !== times) {
+        await pause(context, intervalSeconds * 1000)
+        if (context.signal.aborted) break
+        const now = await ends(context)
+        const rows = busiest(before, now).slice(0, topics)
+        context.redraw({
+          ...table(rows, ['topic', 'in/s', 'end'], await brokersText(context)),
+          shown: { end: { heading: 'messages' } },
+        })
+        if (++updates !== times) context.notify('Press q to quit.')
+        before = now
+      }
+    } finally {
+      stopListening()
     }
     return done('', { updates })
   },
@@ -125,13 +131,15 @@ function busiest(before: Ends, now: Ends): Row[] {
       end,
     }))
     .toSorted((one, other) => other['in/s'] - one['in/s'] || other.end - one.end)
+    .map((row) => ({ ...row, inPerSecond: new JsonOnly(row['in/s']) }))
 }
 
 async function brokersText({ cluster }: VerbContext): Promise<string> {
   const brokers = await cluster.readable()
   const lines = await Promise.all(
     brokers.map(
-      async ({ address, brokerName }) => `${brokerName} ${address}: ${await ratesText(cluster, address)}`,
+      async ({ address, brokerName, cluster: name }) =>
+        `${brokerName} of ${name}, ${address}: ${await ratesText(cluster, address)}`,
     ),
   )
   return lines.join('\n')

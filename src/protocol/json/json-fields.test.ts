@@ -13,6 +13,7 @@ describe('JsonFields', () => {
     assert.equal(fields.integer('i'), -7)
     assert.equal(fields.int64('l'), 1795224471345345566n)
     assert.equal(fields.number('d'), 0.5)
+    assert.equal(fieldsOf('{"d":"-1.5"}').number('d'), -1.5, 'as the C++ client writes numbers')
     assert.equal(fields.number('l'), Number(1795224471345345566n))
     assert.equal(fields.flag('b'), true)
     assert.equal(fields.word('w', ['A', 'B']), 'B')

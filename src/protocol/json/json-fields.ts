@@ -133,6 +133,9 @@ export class JsonFields {
     const value = this.raw(name)
     if (value === undefined) return this.#fallback(name, fallback)
     if (typeof value === 'number' || typeof value === 'bigint') return Number(value)
+    // the C++ client writes all numbers as texts
+    if (typeof value === 'string' && /^-?\d{1,20}(\.\d{1,30})?(e[-+]?\d{1,2})?$/i.test(value))
+      return Number(value)
     throw this.#fault(name, 'a number')
   }
 

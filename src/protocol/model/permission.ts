@@ -37,3 +37,11 @@ export function isValidPermission(perm: number): boolean {
 export function permissionText(perm: number): string {
   return `${isReadable(perm) ? 'R' : '-'}${isWritable(perm) ? 'W' : '-'}${isInherited(perm) ? 'X' : '-'}`
 }
+
+/** Reads a `perm` from its digit, or from its letters with or without dashes. Undefined for other texts. */
+export function permissionOf(text: string): number | undefined {
+  if (/^0*[0-7]$/.test(text)) return Number(text)
+  if (!/^(?=.)[R-]?[W-]?[X-]?$/i.test(text)) return undefined
+  const bit = (letter: string, value: number): number => (text.toUpperCase().includes(letter) ? value : 0)
+  return bit('R', Permission.READ) | bit('W', Permission.WRITE) | bit('X', Permission.INHERIT)
+}

@@ -1,5 +1,4 @@
 import { dirname } from 'node:path'
-import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
@@ -15,6 +14,7 @@ import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from './home-dir.ts'
+import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 
 /** Commands print errors themselves, so the log of the client is off. */
 const SILENT: Logger = {
@@ -59,6 +59,9 @@ function processEnvironment(): CliEnvironment {
     write: (text) => process.stdout.write(text),
     writeError: (text) => process.stderr.write(text),
     ask,
+    askSecret,
+    listenForQuit: () => listenForQuit(() => interrupt.abort()),
+    readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {
       try {
@@ -110,14 +113,5 @@ function authoritiesIn(path: string): string {
       `TERNMQ_TLS must be true, or the path of a file with CA certificates, got "${path}" (${messageOf(cause)})`,
       { cause },
     )
-  }
-}
-
-async function ask(question: string): Promise<string> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr })
-  try {
-    return await lines.question(question)
-  } finally {
-    lines.close()
   }
 }

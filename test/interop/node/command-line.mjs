@@ -1,6 +1,7 @@
 // Runs the command line of this project within the process of a check, with files in memory.
 // Returns the JSON output of a command as values.
 import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '../../../dist/admin/cli/commands.js'
 import { verbs } from '../../../dist/admin/verbs.js'
@@ -91,6 +92,9 @@ export class CommandLine {
       write: (text) => printed.push(text),
       writeError: (text) => errors.push(text),
       ask: async () => '',
+      askSecret: async () => undefined,
+      listenForQuit: () => () => undefined,
+      readParts: (path) => Readable.from([Buffer.from(this.files.get(path))]),
       readFile: (path) => Buffer.from(this.files.get(path)),
       readFileIfThere: (path) => this.files.has(path) && Buffer.from(this.files.get(path)),
       writeFile: (path, content) => this.files.set(path, content),

@@ -1,0 +1,29 @@
+import { ClientError } from '../../client/client-error.ts'
+import { NothingDeletedError } from '../verb.ts'
+import { type Cluster, isSilence, slavesWithoutMaster } from './cluster.ts'
+
+/** Codes of the same name report missing queues too. */
+const NO_ROUTE = /not exist|no topic route/i
+
+/**
+ * NameServers know only the topics of registered brokers. So a topic seems not to exist while its
+ * broker is down, or while its Raft group has no leader.
+ * @returns an error with that cause if there is one, otherwise the given error
+ */
+export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown): Promise<unknown> {
+  const isMissing =
+    error instanceof ClientError && error.code === 'topicNotExist' && NO_ROUTE.test(error.message)
+  if (!isMissing || error instanceof NothingDeletedError) return error
+  try {
+    await cluster.masters()
+    const names = slavesWithoutMaster(await cluster.brokers()).map(({ brokerName }) => brokerName)
+    if (names.length === 0) return error
+    return new ClientError(
+      'notFound',
+      `No running master has this topic. It may be on ${names.join(', ')}, without a master now: see ternmq broker replication.`,
+    )
+  } catch (cause) {
+    const isCause = isSilence(cause) || (cause instanceof ClientError && cause.code === 'notFound')
+    return isCause ? cause : error
+  }
+}
