@@ -1,6 +1,5 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { SendResult } from '../../client/index.ts'
 import { decodeConsumeQueueRange } from '../../protocol/body/consume-queue-data.ts'
 import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -12,13 +11,13 @@ import {
 } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
-import { type Cluster, isMaster } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
-import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
-import { integer, joined, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
+import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { keysOf, messageRecord, messageRow } from '../output/message-text.ts'
 import { type Output, type Row, record, table, type Verb, verb } from '../verb.ts'
+import { sendVerb } from './send-verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }
 const QUEUE = { min: 0, max: 65_536 }
@@ -28,45 +27,6 @@ const ROW_COLUMNS = ['queue', 'offset', 'id', 'tag', 'keys', 'stored', 'body']
 const TIME_MAX = 8_640_000_000_000_000
 
 const topic = required('topic', 'name of the topic')
-
-const send = verb('message', 'send', {
-  about: 'send a message',
-  options: {
-    topic,
-    body: required('text', 'body of the message'),
-    tag: text('tag', 'tag that consumers can filter by'),
-    keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
-    property: joined(',', 'name=value', 'further properties, joined by commas'),
-    delayLevel: optionalInteger({ min: 1, max: 1000 }, 'delay level of the delivery'),
-    broker: text('broker', 'only to this broker, by name or host:port'),
-    queue: optionalInteger(QUEUE, 'only to this queue'),
-  },
-  positional: ['topic', 'body'],
-  mqadmin: {
-    name: 'sendMessage',
-    flags: {
-      't,topic': 'topic',
-      'p,body': 'body',
-      'k,key': 'keys',
-      'c,tags': 'tag',
-      'b,broker': 'broker',
-      'i,qid': 'queue',
-      'm,msgTraceEnable': '',
-    },
-  },
-  async run({ cluster, clock }, input) {
-    const result = await sendOne(cluster, input, clock.nowMs())
-    const { status, messageId, offsetMessageId, queue, queueOffset } = result
-    return record({
-      status,
-      id: messageId,
-      offsetId: offsetMessageId,
-      broker: queue.brokerName,
-      queue: queue.queueId,
-      offset: queueOffset,
-    })
-  },
-})
 
 const get = verb('message', 'get', {
   about: 'show a message by its unique id or its offset id',
@@ -367,7 +327,7 @@ const probe = verb('message', 'probe', {
   },
 })
 
-export const messageVerbs: readonly Verb[] = [send, get, byKey, at, print, entries, probe]
+export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, print, entries, probe]
 
 /** Messages of a reader up to the end of its queue. */
 export async function* messagesOf(reader: QueueReader, signal: AbortSignal): AsyncGenerator<MessageExt> {
@@ -448,82 +408,6 @@ async function messageAt(cluster: Cluster, address: string, offset: number): Pro
     if (isResponse) return undefined
     throw error
   }
-}
-
-async function sendOne(
-  cluster: Cluster,
-  input: {
-    readonly topic: string
-    readonly body: string
-    readonly tag: string | undefined
-    readonly keys: string | undefined
-    readonly property: string | undefined
-    readonly delayLevel: number | undefined
-    readonly broker: string | undefined
-    readonly queue: number | undefined
-  },
-  nowMs: number,
-): Promise<SendResult> {
-  const { tag, keys, property, delayLevel, queue } = input
-  const message = {
-    topic: input.topic,
-    body: input.body,
-    ...(tag !== undefined && { tag }),
-    ...(keys !== undefined && { keys: keys.split(' ') }),
-    ...(property !== undefined && { properties: propertiesOf(property) }),
-    ...(delayLevel !== undefined && { delayLevel }),
-  }
-  const producer = cluster.client.producer({ group: 'ternmq-cli' })
-  if (queue === undefined && input.broker === undefined) return producer.send(message)
-  const broker = input.broker === undefined ? undefined : await nameOfMaster(cluster, input.broker)
-  const all = queue === undefined ? producer.queues(input.topic) : cluster.client.admin.queues(input.topic)
-  const queues = (await all).filter(
-    (each) =>
-      (queue === undefined || each.queueId === queue) && (broker === undefined || each.brokerName === broker),
-  )
-  // without --queue, several sends should not all use the first one
-  const chosen = queue === undefined ? queues[nowMs % queues.length] : queues[0]
-  if (!chosen)
-    throw new ClientError(
-      'notFound',
-      `topic ${input.topic} has no ${queue === undefined ? 'writable queue' : `queue ${queue}`}${broker === undefined ? '' : ` on broker ${broker}`}`,
-    )
-  return producer.send(message, { queue: chosen })
-}
-
-/**
- * The name of a master that clients can send to.
- * @param chosen its name, or `host:port`
- * @throws ClientError notFound, notMaster
- */
-async function nameOfMaster(cluster: Cluster, chosen: string): Promise<string> {
-  if (!chosen.includes(':')) return (await cluster.firstMaster({ broker: chosen })).brokerName
-  const all = await cluster.brokers()
-  const found = all.find(({ address }) => address === chosen)
-  if (found && isMaster(found)) return found.brokerName
-  if (found)
-    throw new ClientError(
-      'notMaster',
-      `${chosen} is a slave of ${found.brokerName}, which accepts no messages. To send to its master, use --broker ${found.brokerName}`,
-    )
-  const status = await statusOfRefused(cluster, chosen)
-  throw new ClientError(
-    'notFound',
-    status
-      ? waitingText(chosen, status)
-      : `No broker is registered with the address ${chosen}. ternmq broker list shows all`,
-  )
-}
-
-function propertiesOf(pairs: string): Record<string, string> {
-  return Object.fromEntries(
-    // a comma without a name after it is a part of the value
-    pairs.split(/,(?=[^,=]+=)/).map((pair) => {
-      const at = pair.indexOf('=')
-      if (at <= 0) throw new ClientError('invalidParameter', `--property must be name=value, got "${pair}"`)
-      return [pair.slice(0, at), pair.slice(at + 1)]
-    }),
-  )
 }
 
 function messageTable(rows: readonly Row[]): Output {

@@ -1,0 +1,119 @@
+import { MqError } from '../../base/errors.ts'
+import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
+import { nearestName, plainName } from '../../base/written/nearest-name.ts'
+import type { Message } from '../../client/index.ts'
+import { timeMs } from '../option.ts'
+
+const FIELDS = [
+  ...['body', 'bodyBase64', 'tag', 'keys', 'hashKey', 'flag'],
+  ...['delayLevel', 'delayMs', 'deliverAt', 'properties'],
+] as const
+
+/** A column of CSV, or a key of JSON. */
+export type Field = (typeof FIELDS)[number]
+
+const FIELD_BY_PLAIN_NAME: ReadonlyMap<string, Field> = new Map([
+  ...FIELDS.map((field) => [plainName(field), field] as const),
+  ['tags', 'tag'],
+  ['key', 'keys'],
+  ['deliveratms', 'deliverAt'],
+])
+
+/** Valid values of `delayLevel`. */
+export const DELAY_LEVELS = { min: 1, max: 1000 }
+
+/** A message of a file. */
+export interface FileMessage extends Omit<Message, 'topic'> {
+  /** Messages with the same key go to the same queue. */
+  readonly hashKey?: string
+}
+
+/** The field that a name means in any letter case, also with `_` or spaces. */
+export function fieldOf(name: string): Field | undefined {
+  return /^[\w -]+$/.test(name) ? FIELD_BY_PLAIN_NAME.get(plainName(name)) : undefined
+}
+
+/** @param advice what to do if it is no typing error */
+export function unknownField(name: string, advice: string): string {
+  const meant = nearestName(name, FIELDS)
+  const next = meant ? `Did you mean ${meant}?` : `Known are ${FIELDS.join(', ')}. ${advice}`
+  return `${shown(name)} is unknown. ${next}`
+}
+
+/**
+ * @param texts values of the fields except `properties`; empty ones count as missing
+ * @throws MqError invalidParameter
+ */
+export function fileMessageOf(
+  texts: ReadonlyMap<Field, string>,
+  properties: readonly (readonly [string, string])[],
+  nowMs: number,
+): FileMessage {
+  const given = (field: Field): string | undefined => texts.get(field)?.trim() || undefined
+  const [tag, keys, hashKey, flag] = [given('tag'), given('keys'), given('hashKey'), given('flag')]
+  const [level, delay, at] = [given('delayLevel'), given('delayMs'), given('deliverAt')]
+  const filled = properties.filter(([, value]) => value !== '')
+  return {
+    body: bodyOf(texts.get('body') ?? '', given('bodyBase64')),
+    ...(tag && { tag }),
+    ...(keys && { keys: keys.split(/\s+/) }),
+    ...(hashKey && { hashKey }),
+    ...(flag && { flag: numberOf('flag', flag, { min: -(2 ** 31), max: 2 ** 31 - 1 }) }),
+    // spreadsheets have 0 where there is no delay
+    ...nonZero('delayLevel', level, { ...DELAY_LEVELS, min: 0 }),
+    ...nonZero('delayMs', delay, { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'ms' }),
+    ...(at && { deliverAtMs: timeOf(at, nowMs) }),
+    ...(filled.length > 0 && { properties: Object.fromEntries(filled) }),
+  }
+}
+
+/**
+ * Splits `a=1,b=2`. A comma without a name after it is a part of the value.
+ * @param name of the flag or column, for the error
+ * @throws MqError invalidParameter
+ */
+export function propertyPairs(name: string, pairs: string): [string, string][] {
+  return pairs.split(/,(?=[^,=]+=)/).map((pair) => {
+    const at = pair.indexOf('=')
+    if (at <= 0) throw invalid(`${name} must be name=value, got ${shown(pair)}`)
+    return [pair.slice(0, at).trim(), pair.slice(at + 1)]
+  })
+}
+
+function bodyOf(text: string, base64: string | undefined): string | Buffer {
+  if (base64 === undefined) {
+    if (text === '') throw invalid('body is missing or empty')
+    return text
+  }
+  if (text !== '') throw invalid('give only one of body and bodyBase64')
+  const digits = base64.replace(/\s/g, '').replace(/={1,2}$/, '')
+  if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw invalid('bodyBase64 is not Base64')
+  return Buffer.from(digits, 'base64')
+}
+
+function nonZero(field: Field, text: string | undefined, bounds: AmountBounds): Record<string, number> {
+  const value = text === undefined ? 0 : numberOf(field, text, bounds)
+  return value === 0 ? {} : { [field]: value }
+}
+
+/** Accepts 3.0 and 3,00, but not 3.000, which is three thousand in many countries. */
+function numberOf(field: Field, text: string, bounds: AmountBounds): number {
+  const value = amountOf(text.replace(/[.,]00?$/, ''), bounds)
+  if (value !== undefined) return value
+  throw invalid(`${field} must be ${amountForm(text, bounds)}, got ${shown(text)}`)
+}
+
+function timeOf(text: string, nowMs: number): number {
+  // small numbers are the days of a spreadsheet, not times in 1970
+  const ms = /^\d{1,9}$/.test(text) ? Number.NaN : timeMs(text, nowMs)
+  if (!Number.isNaN(ms)) return ms
+  throw invalid(`deliverAt must be a time such as 2026-12-18 18:00, got ${shown(text)}`)
+}
+
+function shown(text: string): string {
+  return `"${text.slice(0, 60).replace(/\p{Cc}/gu, '?')}"`
+}
+
+function invalid(problem: string): MqError {
+  return new MqError('invalidParameter', problem)
+}

@@ -1,0 +1,150 @@
+import { ClientError } from '../../client/client-error.ts'
+import type { Message, Producer } from '../../client/index.ts'
+import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { type Cluster, isMaster } from '../cluster/cluster.ts'
+import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
+import { DELAY_LEVELS, propertyPairs } from '../message-file/message-fields.ts'
+import { formatOfPath, messageFormats } from '../message-file/message-formats.ts'
+import { checkFile, sendFile } from '../message-file/send-file.ts'
+import { flag, type InputOf, joined, optionalInteger, optionalOneOf, required, text } from '../option.ts'
+import { type Output, record, type Verb, type VerbContext, verb } from '../verb.ts'
+
+const options = {
+  topic: required('topic', 'name of the topic'),
+  body: text('text', 'body of the message, unless there is --file'),
+  tag: text('tag', 'tag that consumers can filter by'),
+  keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
+  property: joined(',', 'name=value', 'further properties, joined by commas'),
+  delayLevel: optionalInteger(DELAY_LEVELS, 'delay level of the delivery'),
+  broker: text('broker', 'only to this broker, by name or host:port'),
+  queue: optionalInteger({ min: 0, max: 65_536 }, 'only to this queue'),
+  file: text('file', 'send the messages of this file, or with - those of standard input'),
+  format: optionalOneOf(messageFormats, 'format of the file (default: by its name, otherwise lines)'),
+  fromLine: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'begin at this line of the file'),
+  rate: optionalInteger({ min: 1, max: 1_000_000 }, 'messages of the file per second'),
+  dryRun: flag('only check the file'),
+}
+
+type Input = InputOf<typeof options>
+
+/** `ternmq message send` */
+export const sendVerb: Verb = verb('message', 'send', {
+  about: 'send a message, or the messages of a file: lines, NDJSON or CSV',
+  options,
+  positional: ['topic', 'body'],
+  worksOffline: ({ dryRun }) => dryRun,
+  mqadmin: {
+    name: 'sendMessage',
+    flags: {
+      't,topic': 'topic',
+      'p,body': 'body',
+      'k,key': 'keys',
+      'c,tags': 'tag',
+      'b,broker': 'broker',
+      'i,qid': 'queue',
+      'm,msgTraceEnable': '',
+    },
+  },
+  async run(context, input) {
+    const { body, file: path, format, fromLine, rate, dryRun } = input
+    if (path === undefined) {
+      if (body === undefined)
+        throw usage('Missing body: give a text, or --file. --file - reads standard input.')
+      if (dryRun || (format ?? fromLine ?? rate) !== undefined)
+        throw usage('--format, --from-line, --rate and --dry-run require --file.')
+      return sendOne(context, input, body)
+    }
+    if (body !== undefined) throw usage('Give either a body or --file.')
+    const order = {
+      path,
+      format: format ?? formatOfPath(path),
+      fromLine: fromLine ?? 1,
+      shared: sharedOf(input),
+    }
+    return dryRun
+      ? checkFile(context, order)
+      : sendFile(context, order, { ...(await wayOf(context, input)), rate })
+  },
+})
+
+async function sendOne(context: VerbContext, input: Input, body: string): Promise<Output> {
+  const message = { ...sharedOf(input), body }
+  const { producer, queues } = await wayOf(context, input)
+  // several sends should not all use the first queue
+  const chosen = queues?.[context.clock.nowMs() % queues.length]
+  const { status, messageId, offsetMessageId, queue, queueOffset } = await producer.send(
+    message,
+    chosen && { queue: chosen },
+  )
+  return record({
+    status,
+    id: messageId,
+    offsetId: offsetMessageId,
+    broker: queue.brokerName,
+    queue: queue.queueId,
+    offset: queueOffset,
+  })
+}
+
+function sharedOf({ topic, tag, keys, property, delayLevel }: Input): Omit<Message, 'body'> {
+  return {
+    topic,
+    ...(tag !== undefined && { tag }),
+    ...(keys !== undefined && { keys: keys.split(' ') }),
+    ...(property !== undefined && { properties: Object.fromEntries(propertyPairs('--property', property)) }),
+    ...(delayLevel !== undefined && { delayLevel }),
+  }
+}
+
+/**
+ * A producer, and the queues that `--broker` and `--queue` leave it. Undefined: all.
+ * @throws ClientError notFound if there is none
+ */
+async function wayOf(
+  { cluster }: VerbContext,
+  input: Input,
+): Promise<{ producer: Producer; queues: MessageQueue[] | undefined }> {
+  const { queue, topic } = input
+  const producer = cluster.client.producer({ group: 'ternmq-cli' })
+  if (queue === undefined && input.broker === undefined) return { producer, queues: undefined }
+  const broker = input.broker === undefined ? undefined : await nameOfMaster(cluster, input.broker)
+  const all = queue === undefined ? producer.queues(topic) : cluster.client.admin.queues(topic)
+  const queues = (await all).filter(
+    (each) =>
+      (queue === undefined || each.queueId === queue) && (broker === undefined || each.brokerName === broker),
+  )
+  if (queues.length > 0) return { producer, queues: queue === undefined ? queues : queues.slice(0, 1) }
+  const what = queue === undefined ? 'writable queue' : `queue ${queue}`
+  throw new ClientError(
+    'notFound',
+    `topic ${topic} has no ${what}${broker === undefined ? '' : ` on broker ${broker}`}`,
+  )
+}
+
+/**
+ * The name of a master that clients can send to.
+ * @param chosen its name, or `host:port`
+ * @throws ClientError notFound, notMaster
+ */
+async function nameOfMaster(cluster: Cluster, chosen: string): Promise<string> {
+  if (!chosen.includes(':')) return (await cluster.firstMaster({ broker: chosen })).brokerName
+  const all = await cluster.brokers()
+  const found = all.find(({ address }) => address === chosen)
+  if (found && isMaster(found)) return found.brokerName
+  if (found)
+    throw new ClientError(
+      'notMaster',
+      `${chosen} is a slave of ${found.brokerName}, which accepts no messages. To send to its master, use --broker ${found.brokerName}`,
+    )
+  const status = await statusOfRefused(cluster, chosen)
+  throw new ClientError(
+    'notFound',
+    status
+      ? waitingText(chosen, status)
+      : `No broker is registered with the address ${chosen}. ternmq broker list shows all`,
+  )
+}
+
+function usage(message: string): ClientError {
+  return new ClientError('invalidParameter', message)
+}

@@ -1,0 +1,97 @@
+import { TextDecoder } from 'node:util'
+import { MqError } from '../errors.ts'
+import {
+  encodingOf,
+  MARKS,
+  MISREAD,
+  NOT_TEXT,
+  SAVE_AS_UTF8,
+  WRITTEN_BYTES_MAX,
+  withPlainLineEnds,
+} from './text.ts'
+
+/** A line of a file, without its end. */
+export interface Line {
+  /** From 1. */
+  readonly number: number
+  readonly text: string
+  /** Why the text is not what the file means. */
+  readonly problem: string | undefined
+}
+
+/** A mistake in a line. The message does not name the place. */
+export class LineError extends MqError {
+  readonly line: number
+
+  constructor(line: number, problem: string) {
+    super('invalidParameter', problem)
+    this.line = line
+  }
+}
+
+/**
+ * Reads a file of any size by the rules of `writtenText`.
+ * @returns the lines that each part completes
+ * @throws LineError for a line that is too long
+ */
+export async function* writtenLines(parts: AsyncIterable<Buffer>): AsyncGenerator<Line[]> {
+  let first: Buffer = Buffer.alloc(0)
+  let splitter: LineSplitter | undefined
+  for await (const part of parts) {
+    if (splitter) {
+      yield splitter.add(part)
+      continue
+    }
+    // two bytes show the encoding
+    first = Buffer.concat([first, part])
+    if (first.length < 2) continue
+    splitter = new LineSplitter(encodingOf(first))
+    yield splitter.add(first)
+  }
+  yield splitter ? splitter.add(Buffer.alloc(0), true) : new LineSplitter('utf-8').add(first, true)
+}
+
+class LineSplitter {
+  readonly #decoder: TextDecoder
+  /** Tells invalid bytes from a `MISREAD` that the file itself has. Undefined after it has found some. */
+  #strict: TextDecoder | undefined
+  #rest = ''
+  #count = 0
+  #isAfterReturn = false
+
+  constructor(encoding: string) {
+    this.#decoder = new TextDecoder(encoding)
+    this.#strict = new TextDecoder(encoding, { fatal: true })
+  }
+
+  add(part: Buffer, isLast = false): Line[] {
+    if (this.#rest.length > WRITTEN_BYTES_MAX)
+      throw new LineError(this.#count + 1, `the line is longer than ${WRITTEN_BYTES_MAX / 1024 / 1024} MiB`)
+    const text = this.#decode(part, !isLast)
+    const [first = '', ...others] = withPlainLineEnds(
+      this.#isAfterReturn ? text.replace(/^\n/, '') : text,
+    ).split('\n')
+    if (text !== '') this.#isAfterReturn = text.endsWith('\r')
+    const texts = [this.#rest + first, ...others]
+    if (!isLast || texts.at(-1) === '') this.#rest = texts.pop() ?? ''
+    return texts.map((each) => ({
+      number: ++this.#count,
+      text: each.replace(MARKS, ''),
+      problem: this.#problemOf(each),
+    }))
+  }
+
+  #decode(part: Buffer, stream: boolean): string {
+    try {
+      this.#strict?.decode(part, { stream })
+    } catch {
+      this.#strict = undefined // the lines with these bytes report it
+    }
+    return this.#decoder.decode(part, { stream })
+  }
+
+  #problemOf(text: string): string | undefined {
+    if (text.includes('\0')) return NOT_TEXT
+    return !this.#strict && text.includes(MISREAD) ? SAVE_AS_UTF8 : undefined
+  }
+}
