@@ -1,4 +1,5 @@
 import type { MessageExt } from '../protocol/message/message-codec.ts'
+import type { Report } from './doctor/report.ts'
 
 /** Result of a check of a store. Times are in milliseconds since 1970. */
 export interface StoreReport {
@@ -105,4 +106,6 @@ export interface StoreTool {
    * @returns the access keys of those that it did not have
    */
   copyAccounts(dir: string, path: string): Promise<string[]>
+  /** Reports what a start would do with a settings file of RocketMQ and its store. Changes and locks nothing. */
+  examine(file: string, report: Report, notify: (text: string) => void): Promise<void>
 }

@@ -182,6 +182,11 @@ export interface Disk {
    * @throws MqError storeLocked; LogLockedError if only a commit log folder is in use
    */
   lock?(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<DiskLock>
+  /**
+   * Searches for an owner as `lock` does, but takes no lock and writes nothing.
+   * @throws as `lock`
+   */
+  checkUnlocked?(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<void>
 }
 
 /** A folder with commit log files. */
@@ -365,6 +370,8 @@ export interface Connection {
    * without TLS.
    */
   readonly isVerified?: boolean
+  /** Whether another member of a Raft group has opened it for the client `remote`. Default: false. */
+  readonly isRelayed?: boolean
   /** Bytes accepted by `write` and not yet passed to the kernel. */
   readonly bufferedBytes: number
   /** Sets the event handlers. Nothing is read before this call. */

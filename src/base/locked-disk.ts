@@ -1,5 +1,5 @@
 import type { Disk, DiskLock, DiskSpace, File, FileStat, Logger, OpenMode } from './host.ts'
-import { logPlaceOf, takeLockFile, takeLog } from './log-locks.ts'
+import { type LogPlace, logPlaceOf, takeLockFile, takeLog } from './log-locks.ts'
 
 /** Directories of one store. */
 export interface StoreDirs {
@@ -38,13 +38,9 @@ export class LockedDisk implements Disk {
    * @throws MqError storeLocked; the disk's error
    */
   static async take(disk: Disk, dirs: StoreDirs, log: Logger): Promise<LockedDisk> {
-    const { rootDir, commitLogDir = `${rootDir}/commitlog`, moreLogDirs = [] } = dirs
+    const { rootDir } = dirs
     if (!disk.statSync(rootDir)) disk.mkdirSync(rootDir)
-    // a store that was copied with a symbolic link to its commit log shares the log with the copy
-    const realPath = (path: string): string => disk.realPathSync?.(path) ?? path
-    const logs = [commitLogDir, ...moreLogDirs].map((dir) =>
-      logPlaceOf(disk, realPath(rootDir), realPath(dir)),
-    )
+    const logs = logsOf(disk, dirs)
     const locks = [await takeLockFile(disk, lockPathOf(rootDir), log, logs)]
     try {
       for (const place of logs) await takeLog(disk, place, { log, locks, ownPath: lockPathOf(rootDir) })
@@ -53,6 +49,14 @@ export class LockedDisk implements Disk {
       for (const lock of locks) lock.release()
       throw error
     }
+  }
+
+  /**
+   * Checks that no process uses an existing store directory. Takes no lock.
+   * @throws MqError storeLocked; the disk's error
+   */
+  static async checkUnlocked(disk: Disk, dirs: StoreDirs, log: Logger): Promise<void> {
+    await disk.checkUnlocked?.(lockPathOf(dirs.rootDir), log, logsOf(disk, dirs))
   }
 
   /** Opens a directory without a lock, for directories that can only be read. */
@@ -224,4 +228,11 @@ class LockedFile implements File {
   closeSync(): void {
     this.#file.closeSync()
   }
+}
+
+function logsOf(disk: Disk, dirs: StoreDirs): LogPlace[] {
+  const { rootDir, commitLogDir = `${rootDir}/commitlog`, moreLogDirs = [] } = dirs
+  // a store that was copied with a symbolic link to its commit log shares the log with the copy
+  const realPath = (path: string): string => disk.realPathSync?.(path) ?? path
+  return [commitLogDir, ...moreLogDirs].map((dir) => logPlaceOf(disk, realPath(rootDir), realPath(dir)))
 }

@@ -6,6 +6,8 @@ export interface Peer {
   readonly address: string
   /** Whether the client runs on this machine. Undefined if the gateway does not know it. */
   readonly isLocal?: boolean
+  /** Whether another member of a Raft group passes the requests on. Default: false. */
+  readonly isRelayed?: boolean
 }
 
 /** A client whose requests may wait for a message or for the disk. */

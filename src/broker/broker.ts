@@ -9,6 +9,7 @@ import { MessageQuery } from './admin/message-query.ts'
 import { StoreAdmin } from './admin/store-admin.ts'
 import type { BrokerSettings } from './broker-settings.ts'
 import { ClientRegistry } from './clients/client-registry.ts'
+import { ContradictionWatch } from './clients/contradiction-watch.ts'
 import { Deduplication } from './dedup/deduplication.ts'
 import { delayDiversion } from './delay/delay-diversion.ts'
 import { DelaySchedule } from './delay/delay-schedule.ts'
@@ -116,6 +117,7 @@ export class Broker {
   readonly slaveReads: SlaveReads
   readonly #readersAhead: ReadersAhead
   readonly #metadata: Metadata
+  readonly #contradictions: ContradictionWatch
   #expiryTimer: Timer | undefined
   #startedMs = 0
 
@@ -216,6 +218,7 @@ export class Broker {
       retry: this.retry,
       readersAhead,
     })
+    this.#contradictions = new ContradictionWatch(clock, log)
     this.closingQueues = new ClosingQueues({ ...core, queries: this.queries })
     this.messages = new MessageQuery(store)
     this.files = new StoreAdmin(core)
@@ -497,6 +500,7 @@ export class Broker {
       const nowMs = this.host.clock.nowMs()
       this.members.renew(nowMs)
       this.clients.expire(nowMs)
+      this.#contradictions.check(this.clients.consumerGroups)
       this.locks.expire(nowMs)
       this.previousHolders.expire(nowMs)
       this.#armExpiry()

@@ -55,6 +55,7 @@ export abstract class PeerConnection implements WaitingPeer {
   readonly address: string
   /** A program that connects to an address of its own machine has this address too. */
   readonly isLocal: boolean
+  readonly isRelayed: boolean
   readonly remote: Endpoint
   readonly local: Endpoint
   /** Bytes to send. Call `markDirty` after writing to it. */
@@ -85,6 +86,7 @@ export abstract class PeerConnection implements WaitingPeer {
     this.remote = connection.remote
     this.local = connection.local
     this.address = `${connection.remote.host}:${connection.remote.port}`
+    this.isRelayed = connection.isRelayed ?? false
     this.isLocal = connection.remote.host === connection.local.host
     this.output = new Output(link.pool)
     this.lastActiveMs = link.clock.monoMs()

@@ -4,12 +4,14 @@ import type { Connection, ConnectionEvents, Endpoint } from '../base/host.ts'
 export class WrappedConnection implements Connection {
   remote: Endpoint
   local: Endpoint
+  isRelayed: boolean
   protected readonly inner: Connection
 
   constructor(inner: Connection) {
     this.inner = inner
     this.remote = inner.remote
     this.local = inner.local
+    this.isRelayed = inner.isRelayed ?? false
   }
 
   get bufferedBytes(): number {

@@ -334,6 +334,7 @@ describe('the command line', () => {
     assert.equal(disks.exitCode, 1)
     assert.match(disks.out, /^WARNING: broker-a uses \d+ % of its disk \| broker-a-0=\d+$/m)
     assert.equal((await cli.run('check', 'dlq', 'g')).exitCode, 0)
+    await cli.json('offset', 'skip', 'g', 'orders', '--yes')
     const rows = await cli.json<{ ok: string }[]>('doctor')
     assert.deepEqual([...new Set(rows.map(({ ok }) => ok))], ['yes'])
     const other = await TestSystem.start(t)

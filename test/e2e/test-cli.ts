@@ -34,7 +34,7 @@ export class TestCli {
   readonly #variables: Record<string, string>
 
   /** @param system not required for local commands */
-  constructor(system?: TestSystem) {
+  constructor(system?: Pick<TestSystem, 'namesrv'>) {
     this.#variables = system ? { NAMESRV_ADDR: system.namesrv } : {}
   }
 

@@ -55,7 +55,7 @@ export async function runVerb(
       verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv)
     try {
       const printer = new Printer(environment, options, { progress, empty: verb.empty?.(input) })
-      const store = verb.noun === 'store' || verb.isLocal ? await environment.storeTool() : undefined
+      const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
       const context = contextOf({ client, store }, environment, printer)
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })

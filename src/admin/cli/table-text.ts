@@ -121,11 +121,8 @@ export function recordText(record: Row, environment: Terminal): string {
 
 /** Wraps sentences between words, as a terminal would break them anywhere. The indent is kept. */
 export function proseText(text: string, { isTerminal, width }: Terminal): string {
-  if (!isTerminal) return text
-  return text
-    .split('\n')
-    .flatMap((line) => proseLines(line, width))
-    .join('\n')
+  const lines = text.split('\n').map(cellText)
+  return (isTerminal ? lines.flatMap((line) => proseLines(line, width)) : lines).join('\n')
 }
 
 function proseLines(line: string, width: number): string[] {

@@ -143,11 +143,20 @@ async function consumersAt(cluster: Cluster, group: string, address: string): Pr
  * the group.
  */
 export async function clientIds(cluster: Cluster, group: string, address: string): Promise<string[]> {
+  return (await consumersIfAny(cluster, group, address))?.connections.map(({ clientId }) => clientId) ?? []
+}
+
+/** Clients and subscriptions of a group at one broker. Undefined if no client is connected. */
+export async function consumersIfAny(
+  cluster: Cluster,
+  group: string,
+  address: string,
+): Promise<ConsumerConnection | undefined> {
   try {
-    return (await consumersAt(cluster, group, address)).connections.map(({ clientId }) => clientId)
+    return await consumersAt(cluster, group, address)
   } catch (error) {
     // brokers return an error for a group without clients
-    if (error instanceof ClientError && error.responseCode !== undefined) return []
+    if (error instanceof ClientError && error.responseCode !== undefined) return undefined
     throw error
   }
 }

@@ -8,8 +8,8 @@ import {
   type ReplicationStatus,
 } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { checkReplication } from '../doctor/replication-checks.ts'
 import type { VerbContext } from '../verb.ts'
-import { checkReplication } from '../verbs/doctor-replication.ts'
 import { roleVerbs } from '../verbs/role-verbs.ts'
 import { type BrokerAddress, Cluster } from './cluster.ts'
 import { type GroupMember, replicationGroups } from './replication-groups.ts'

@@ -1,3 +1,4 @@
+import { type ConsumerConnection, contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { ConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
 import { decodeProducerConnection, decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -71,6 +72,8 @@ const clients = verb('group', 'clients', {
   async run({ cluster }, input) {
     const ofBrokers = await consumersOf(cluster, input.group, input)
     const withClients = ofBrokers.filter(({ connections }) => connections.length > 0)
+    const divided = withClients.find(({ contradictions }) => contradictions)
+    if (divided) return dividedGroup(divided)
     const [first] = withClients
     const topics = withClients.flatMap(({ subscriptionTable }) =>
       [...subscriptionTable.values()].map(({ topic, subString }) => `${topic}(${subString})`),
@@ -89,6 +92,20 @@ const clients = verb('group', 'clients', {
     )
   },
 })
+
+/** Members that contradict each other, each with its own subscriptions. */
+function dividedGroup({ connections, contradictions = [] }: ConsumerConnection): Output {
+  const contradiction = contradictions.map(({ kind }) => kind).join(', ')
+  const notes = contradictions.map(({ kind, text }) => {
+    const { effect, todo } = contradictionAdvice[kind]
+    return `The members contradict each other: ${text}. ${effect}. To correct it, ${todo}.`
+  })
+  return table(
+    connections.map((connection) => ({ ...connection, contradiction })),
+    ['clientId', 'clientAddr', 'language', 'version', 'subscribed', 'contradiction'],
+    notes.join('\n'),
+  )
+}
 
 const status = verb('group', 'status', {
   about: 'show queues, cached messages and threads of the clients of a group',

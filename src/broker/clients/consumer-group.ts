@@ -1,11 +1,14 @@
+import type { Contradiction } from '../../protocol/body/consumer-connection.ts'
 import type {
   ConsumeFromWhere,
   ConsumerData,
   ConsumeType,
   MessageModel,
 } from '../../protocol/body/heartbeat-data.ts'
+import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import type { ClientChannel } from './client-channel.ts'
+import { contradictionsOf, type Declaration, declarationOf, subscriptionsText } from './contradictions.ts'
 
 /** A client, identified by the connection that its heartbeats use. */
 export interface Client {
@@ -14,6 +17,8 @@ export interface Client {
   readonly connectionId: number
   /** `ip:port` */
   readonly address: string
+  /** See `Peer.isRelayed`. Default: false. */
+  readonly isRelayed?: boolean
   readonly language: number
   readonly version: number
   readonly channel: ClientChannel
@@ -21,6 +26,7 @@ export interface Client {
 
 interface Member {
   client: Client
+  declaration: Declaration
   heartbeatMs: number
 }
 
@@ -53,7 +59,23 @@ export class ConsumerGroup {
 
   get clients(): Client[] {
     const all = [...this.#members.values()].map(({ client }) => client)
-    return this.#hasRelays ? [...new Map(all.map((client) => [client.clientId, client])).values()] : all
+    if (!this.#hasRelays) return all
+    const direct = all.filter(({ isRelayed }) => !isRelayed)
+    const ids = new Set(direct.map(({ clientId }) => clientId))
+    const relayed = all.filter(({ clientId }) => !ids.has(clientId))
+    return [...direct, ...new Map(relayed.map((client) => [client.clientId, client])).values()]
+  }
+
+  /** Returns how the members differ. The group follows the last heartbeat, so they must not. */
+  contradictions(nowMs: number): Contradiction[] {
+    if (this.#members.size < 2 || isSystemGroup(this.name)) return []
+    return contradictionsOf([...this.#members.values()], nowMs)
+  }
+
+  /** Returns the topics and filters of the member on a connection, as a text for people. */
+  subscribedBy(connectionId: number): string {
+    const member = this.#members.get(connectionId)
+    return member ? subscriptionsText(member.declaration) : ''
   }
 
   get subscriptions(): ReadonlyMap<string, SubscriptionData> {
@@ -83,8 +105,10 @@ export class ConsumerGroup {
     this.consumeType = data.consumeType
     this.messageModel = data.messageModel
     this.consumeFromWhere = data.consumeFromWhere
-    const isNew = this.#members.get(client.connectionId)?.client.clientId !== client.clientId
-    this.#members.set(client.connectionId, { client, heartbeatMs: nowMs })
+    const before = this.#members.get(client.connectionId)
+    const isNew = before?.client.clientId !== client.clientId
+    const declaration = declarationOf(data, isWithoutSubscriptions ? before?.declaration.filters : undefined)
+    this.#members.set(client.connectionId, { client, declaration, heartbeatMs: nowMs })
     const hasNewTopics = !isWithoutSubscriptions && this.#subscribe(data.subscriptionDataSet)
     return isNew || hasNewTopics
   }

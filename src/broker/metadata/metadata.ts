@@ -1,6 +1,6 @@
 import { isBlank, readNewest, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Host, Timer } from '../../base/host.ts'
+import type { Disk, Host, Timer } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
@@ -199,8 +199,7 @@ export class Metadata {
 
   /** Whether a broker has used this folder before. */
   get isThere(): boolean {
-    const { disk } = this.#host
-    return [this.#dir, `${this.#rootDir}/ternmq/journal`].some((dir) => disk.listSync(dir).length > 0)
+    return hasMetadata(this.#host.disk, this.#rootDir)
   }
 
   /** Writes all changes to the JSON files now. */
@@ -297,4 +296,9 @@ export class Metadata {
       this.#host.log.warn({ error: messageOf(error) }, 'could not sync a metadata journal to disk')
     }
   }
+}
+
+/** Whether a broker has used this folder before. */
+export function hasMetadata(disk: Disk, rootDir: string): boolean {
+  return [CONFIG_DIR, 'ternmq/journal'].some((dir) => disk.listSync(`${rootDir}/${dir}`).length > 0)
 }

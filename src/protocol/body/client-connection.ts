@@ -10,17 +10,21 @@ export interface ClientConnection {
   readonly language: LanguageName
   /** Ordinal of the client's release. */
   readonly version: number
+  /** Topics and filters of this consumer. An extension of TernMQ, for groups whose members differ. */
+  readonly subscribed?: string
 }
 
 /** Converts the connection to JSON, with the keys in fastjson's order. */
 export function clientConnectionJson(connection: ClientConnection): FastJson {
-  const { clientAddr, clientId, language, version } = connection
-  return { clientAddr, clientId, language, version }
+  const { clientAddr, clientId, language, subscribed, version } = connection
+  return { clientAddr, clientId, language, ...(subscribed && { subscribed }), version }
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function readClientConnection(fields: JsonFields): ClientConnection {
+  const subscribed = fields.text('subscribed', '')
   return {
+    ...(subscribed && { subscribed }),
     clientId: fields.text('clientId'),
     clientAddr: fields.text('clientAddr', ''),
     language: readLanguage(fields),

@@ -16,6 +16,45 @@ import {
   messageModels,
 } from './heartbeat-data.ts'
 
+const contradictionKinds = ['topics', 'filter', 'model', 'type', 'start', 'clientId'] as const
+export type ContradictionKind = (typeof contradictionKinds)[number]
+
+/** A difference between two members of a consumer group. */
+export interface Contradiction {
+  readonly kind: ContradictionKind
+  /** Names both members and the difference. */
+  readonly text: string
+}
+
+/** What a contradiction causes, and its remedy. */
+export const contradictionAdvice: Readonly<Record<ContradictionKind, { effect: string; todo: string }>> = {
+  topics: {
+    effect: 'Some queues are assigned to members that do not read them',
+    todo: 'subscribe all members to the same topics, or give each program a group of its own',
+  },
+  filter: {
+    effect:
+      "The group skips messages that do not match the filter of their queue's member, and never gets them",
+    todo: 'use the same filter in all members, or a group for each filter',
+  },
+  model: {
+    effect: 'Some messages are consumed twice, and some queues are not read by the clustering members',
+    todo: 'use the same message model in all members, or a group for each',
+  },
+  type: {
+    effect: 'Queues and retries can be assigned to members that do not read them',
+    todo: 'use one kind of consumer in a group',
+  },
+  start: {
+    effect: 'It depends on the assignment whether the first messages of a queue are skipped',
+    todo: 'set the same start position in all members',
+  },
+  clientId: {
+    effect: 'Both consume the same queues, so messages are handled twice',
+    todo: 'give each process an instanceName of its own',
+  },
+}
+
 /**
  * Clients and subscriptions of a consumer group: the body of the response to
  * GET_CONSUMER_CONNECTION_LIST.
@@ -27,6 +66,8 @@ export interface ConsumerConnection {
   readonly consumeType: ConsumeType
   readonly messageModel: MessageModel
   readonly consumeFromWhere: ConsumeFromWhere
+  /** An extension of TernMQ. Omitted if the members agree. */
+  readonly contradictions?: readonly Contradiction[]
 }
 
 /** Encodes the response to GET_CONSUMER_CONNECTION_LIST. */
@@ -39,6 +80,9 @@ export function encodeConsumerConnection(consumers: ConsumerConnection): Buffer 
     connectionSet: consumers.connections.map(clientConnectionJson),
     consumeFromWhere: consumers.consumeFromWhere,
     consumeType: consumers.consumeType,
+    ...(consumers.contradictions && {
+      contradictions: consumers.contradictions.map(({ kind, text }) => ({ kind, text })),
+    }),
     messageModel: consumers.messageModel,
     subscriptionTable: subscriptions,
   })
@@ -47,7 +91,12 @@ export function encodeConsumerConnection(consumers: ConsumerConnection): Buffer 
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function decodeConsumerConnection(body: Buffer): ConsumerConnection {
   const fields = JsonFields.ofBody(body, 'consumer connection')
+  const contradictions = fields.objects('contradictions', (each) => ({
+    kind: each.word('kind', contradictionKinds, 'topics'),
+    text: each.text('text'),
+  }))
   return {
+    ...(contradictions.length > 0 && { contradictions }),
     connections: fields.objects('connectionSet', readClientConnection),
     subscriptionTable: fields.table('subscriptionTable', (value, path) =>
       readSubscriptionData(new JsonFields(value, path)),

@@ -52,9 +52,11 @@ function textOf(line: string): string {
   const clock = new Date(Number(time)).toTimeString().slice(0, 8)
   const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${valueText(value)}`)
   const stack = typeof err === 'object' && err !== null && 'stack' in err ? `\n${String(err.stack)}` : ''
-  return `${clock} ${LEVELS[Number(level)] ?? level} ${msg}${pairs.join('')}${stack}\n`
+  // a message can have names from clients, which must not control the terminal or begin a line
+  const text = String(msg).replace(/\p{Cc}/gu, '.')
+  return `${clock} ${LEVELS[Number(level)] ?? level} ${text}${pairs.join('')}${stack}\n`
 }
 
 function valueText(value: unknown): string {
-  return typeof value === 'string' && /^\S+$/.test(value) ? value : JSON.stringify(value)
+  return typeof value === 'string' && /^[^\s\p{Cc}]+$/u.test(value) ? value : JSON.stringify(value)
 }

@@ -18,6 +18,7 @@ import { WINDOWS_SIZES } from '../config/file-sizes.ts'
 import { isMemberStore, raftFolder } from '../config/replica-folder.ts'
 import { LedgerConversion, ledgerLogOf } from '../dledger/ledger-conversion.ts'
 import { ledgerFolders } from '../dledger/ledger-store.ts'
+import { examineInstallation } from '../installation/installation.ts'
 import { copyAccounts } from '../security/foreign-accounts.ts'
 import { moveMisplaced } from './misplaced-files.ts'
 import { setAsideMessages } from './set-aside.ts'
@@ -58,6 +59,7 @@ export function storeTool(host: Host): StoreTool {
       return setAsideMessages({ disk, log: host.log }, dir)
     },
     convert: (conversion, notify) => convert(host, conversion, notify),
+    examine: (file, report, notify) => examineInstallation(host, { file, report, notify }),
     rebuild: async (dir) => {
       refuseMember(disk, dir)
       const inspector = inspectorOf(dir)

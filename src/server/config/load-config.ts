@@ -18,6 +18,8 @@ export interface CommandLine {
   readonly flags: Readonly<Record<string, string>>
   /** The file of `-c`. */
   readonly file: string | undefined
+  /** Keys of that file that count as not given. Default: none. */
+  readonly leftOut?: readonly string[]
   readonly isInsecureOpen: boolean
   readonly environment: Readonly<Record<string, string | undefined>>
   /** The host name for a broker without a name. Default: the default of `brokerName`. */
@@ -48,7 +50,8 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { disk, clock } = host
   const isWindows = (line.platform ?? process.platform) === 'win32'
   const { texts, ...written } = await fileOf(line)
-  const file = { ...texts, ...formerNullFolders(disk, written.empty) }
+  const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
+  const file = { ...Object.fromEntries(kept), ...formerNullFolders(disk, written.empty) }
   const environment = environmentSettings(line.environment, host.log)
   const given: GivenSettings = {
     flags: line.flags,

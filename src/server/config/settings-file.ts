@@ -34,14 +34,14 @@ const JSON_SECRETS = ['initAuthenticationUser', 'innerClientAuthenticationCreden
  * object, otherwise properties. In YAML, a setting without a value counts as not given.
  * @throws MqError badSetting
  */
-export async function readSettingsFile(path: string): Promise<SettingsFile> {
+export async function readSettingsFile(path: string, flag = '-c'): Promise<SettingsFile> {
   let content: Buffer
   try {
     content = readWrittenFile(path)
   } catch (error) {
     const isMissing = errnoOf(error) === 'ENOENT'
     const reason = isMissing ? 'does not exist' : `cannot be read: ${messageOf(error)}`
-    throw new MqError('badSetting', `settings file ${path} ${reason} (given by -c)`, { cause: error })
+    throw new MqError('badSetting', `settings file ${path} ${reason} (given by ${flag})`, { cause: error })
   }
   const file = { path, content, kind: 'badSetting' } as const
   const text = writtenText(file)

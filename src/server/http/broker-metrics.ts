@@ -97,6 +97,17 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ['consumer_group', 'language', 'version', 'consume_mode', 'protocol_type', 'is_system'],
     consumerConnections,
   ),
+  gauge(
+    'ternmq_consumer_group_contradiction',
+    '1 while the members of a group differ in topics, filter, model, type or start, or share a clientId',
+    ['consumer_group', 'kind'],
+    ({ broker: { clients, host } }) =>
+      clients.consumerGroups.flatMap((group) =>
+        group
+          .contradictions(host.clock.nowMs())
+          .flatMap(({ kind }) => one(1, { consumer_group: group.name, kind })),
+      ),
+  ),
   gauge('rocketmq_consumer_lag_messages', 'Messages not yet consumed', LAG, (scrape) =>
     ofLags(scrape, ({ behind }) => behind),
   ),

@@ -376,8 +376,16 @@ const checks = {
       (row) => row.group === group,
     )
     assert.deepEqual([lagging.lag, lagging.clients], [3, 0])
-    const findings = await cli.value('doctor')
-    assert.deepEqual([...new Set(findings.map(({ ok }) => ok))], ['yes'], JSON.stringify(findings))
+    const [findings] = (await cli.run('doctor')).values
+    const out = JSON.stringify(findings)
+    const failed = findings.flatMap(({ isOk, what }) => (isOk ? [] : [what]))
+    assert(failed.includes(`backlog of group ${group}`), out)
+    // other checks leave backlogs too
+    assert(
+      failed.every((what) => what.startsWith('backlog of group')),
+      out,
+    )
+    assert.match(out, /was sent and received/)
     const numbered = client.sequencedProducer()
     for (let i = 0; i < 4; i++) await numbered.send({ topic, body: 'numbered' })
     await until(async () => sum(await cli.value('audit', topic, '--group', group), 'stored') === 4)

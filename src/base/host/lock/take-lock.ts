@@ -71,6 +71,14 @@ export async function takeLock(world: LockWorld, request: LockRequest): Promise<
 }
 
 /**
+ * Searches for an owner as `takeLock` does, without a change.
+ * @throws MqError storeLocked
+ */
+export async function checkUnlocked(world: LockWorld, request: LockRequest): Promise<void> {
+  await new OwnerSearch(world, request, world.readSync(request.path) ?? '').run()
+}
+
+/**
  * Like `takeLock`, but synchronous. Detects only processes in the same process id namespace.
  * @throws MqError storeLocked
  */

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { MqError } from '../../errors.ts'
 import type { DiskLock, LogFolder, Logger } from '../../host.ts'
-import { takeLock, takeLockSync } from '../lock/take-lock.ts'
+import { checkUnlocked, takeLock, takeLockSync } from '../lock/take-lock.ts'
 import { RealLockWorld } from './real-lock-world.ts'
 import { withSlashes } from './slashes.ts'
 
@@ -25,6 +25,16 @@ export async function lockFile(path: string, log: Logger, logs?: readonly LogFol
     onReleased()
     throw error
   }
+}
+
+/** Like `lockFile`, but takes no lock. */
+export async function checkFileUnlocked(
+  path: string,
+  log: Logger,
+  logs?: readonly LogFolder[],
+): Promise<void> {
+  const { realPath, onReleased } = hold(path)
+  await checkUnlocked(new RealLockWorld(), { path: realPath, log, logs, onReleased }).finally(onReleased)
 }
 
 /** @throws MqError storeLocked if a visible process holds the lock, including this one */

@@ -10,7 +10,7 @@ import { retryInUse } from './in-use.ts'
 import { isPageLost, isPageLostSync } from './lost-page.ts'
 import { makeDirs } from './make-dirs.ts'
 import { mountOf } from './mount-table.ts'
-import { lockFile, lockFileSync } from './real-disk-lock.ts'
+import { checkFileUnlocked, lockFile, lockFileSync } from './real-disk-lock.ts'
 import { withSlashes } from './slashes.ts'
 
 const { O_CREAT, O_DIRECTORY, O_RDONLY, O_RDWR } = fs.constants
@@ -163,6 +163,10 @@ export class RealDisk implements Disk {
 
   lock(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<DiskLock> {
     return lockFile(path, log, logs)
+  }
+
+  checkUnlocked(path: string, log: Logger, logs?: readonly LogFolder[]): Promise<void> {
+    return checkFileUnlocked(path, log, logs)
   }
 }
 

@@ -19,6 +19,7 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
         clientId: data.clientID,
         connectionId: peer.id,
         address: peer.address,
+        isRelayed: peer.isRelayed ?? false,
         language,
         version,
         channel: clientChannelOf(channels, peer.id, settings),

@@ -3,7 +3,10 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
 import { subscriptionOf } from '../../../broker/pull/implicit-subscription.ts'
 import type { ClientConnection } from '../../../protocol/body/client-connection.ts'
-import { encodeConsumerConnection } from '../../../protocol/body/consumer-connection.ts'
+import {
+  type ConsumerConnection,
+  encodeConsumerConnection,
+} from '../../../protocol/body/consumer-connection.ts'
 import { encodeGroupSubscription } from '../../../protocol/body/group-subscription.ts'
 import { decodeConsumerStatus, encodeConsumerStatusTable } from '../../../protocol/body/offset-table.ts'
 import { encodeProducerConnection, encodeProducerTable } from '../../../protocol/body/producer-connection.ts'
@@ -33,24 +36,8 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
   return {
     ...forwardHandlers(broker, calls),
     [RequestCode.GET_CONSUMER_CONNECTION_LIST]: (request) => {
-      const {
-        clients: members,
-        consumeFromWhere,
-        consumeType,
-        messageModel,
-        subscriptions,
-      } = onlineGroup(broker, request.text('consumerGroup'))
-      const connections = members.map(connectionOf)
-      const subscriptionTable = subscriptions
-      return {
-        body: encodeConsumerConnection({
-          connections,
-          subscriptionTable,
-          consumeType,
-          messageModel,
-          consumeFromWhere,
-        }),
-      }
+      const group = onlineGroup(broker, request.text('consumerGroup'))
+      return { body: encodeConsumerConnection(consumersOf(group, broker.host.clock.nowMs())) }
     },
     [RequestCode.GET_PRODUCER_CONNECTION_LIST]: (request) => {
       const group = request.text('producerGroup')
@@ -202,4 +189,21 @@ function notOnline(group: string, clientId: string | undefined): Response {
 
 function connectionOf({ address, clientId, language, version }: Client): ClientConnection {
   return { clientId, clientAddr: address, language: languageName(language), version }
+}
+
+function consumersOf(group: ConsumerGroup, nowMs: number): ConsumerConnection {
+  const { consumeFromWhere, consumeType, messageModel, subscriptions } = group
+  const contradictions = group.contradictions(nowMs)
+  const isDivided = contradictions.length > 0
+  return {
+    connections: group.clients.map((client) => ({
+      ...connectionOf(client),
+      ...(isDivided && { subscribed: group.subscribedBy(client.connectionId) }),
+    })),
+    subscriptionTable: subscriptions,
+    consumeType,
+    messageModel,
+    consumeFromWhere,
+    ...(isDivided && { contradictions }),
+  }
 }

@@ -138,6 +138,7 @@ export class FrameLink {
     this.#isClosed = true
     this.#isReleased = true
     const released = Object.assign(new WrappedConnection(this.connection), ends)
+    released.isRelayed = ends !== undefined
     released.start = (events): void => {
       this.#heir = events
     }

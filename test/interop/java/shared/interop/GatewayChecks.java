@@ -15,7 +15,8 @@ final class GatewayChecks {
     static List<Check> all() {
         return List.of(
                 Check.together("gateways-wake", GatewayChecks::wake),
-                Check.together("gateways-share", GatewayChecks::share));
+                Check.together("gateways-share", GatewayChecks::share),
+                Check.together("contradicting-members", ContradictionChecks::filters));
     }
 
     /**
@@ -42,6 +43,8 @@ final class GatewayChecks {
         var group = context.name("g");
         var inbox = new Inbox();
         var consumer = PushChecks.start(context, topic, "*", group, inbox);
+        // it takes its queues one by one, so it could have two of them for a moment
+        PushChecks.awaitQueues(consumer, topic, 4);
         try (var line = new Line()) {
             var texts = new ArrayList<String>();
             var receiving = CompletableFuture.runAsync(() -> line.receiveAll(group, topic, texts));

@@ -15,9 +15,7 @@ import {
 } from '../cluster/replication-groups.ts'
 import { hostOf } from '../cluster/slave-entries.ts'
 import { counted } from '../output/rows.ts'
-
-/** Adds a row. Without `todo`, the check has passed. */
-export type Report = (what: string, finding: string, todo?: string) => void
+import type { Report } from './report.ts'
 
 const FILE_SIZE = 'mappedFileSizeCommitLog'
 

@@ -1,0 +1,86 @@
+import { decodeConsumeTimeSpans } from '../../protocol/body/consume-time-span.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { counted } from '../output/rows.ts'
+import { pause, type VerbContext } from '../verb.ts'
+import { type Backlog, type BrokerGroups, backlogsAt, inBatches } from './broker-groups.ts'
+import type { Report } from './report.ts'
+
+const HOUR_MS = 3_600_000
+
+/** A backlog counts as growing if its newest message is younger than this. */
+const GROWING_MS = 10 * 60_000
+
+/** Unread messages are reported when they have reached this share of fileReservedTime. */
+const EXPIRING_SHARE = 2 / 3
+
+/** Consumers without heartbeats, such as those behind a proxy, move their offsets within this time. */
+const WATCH_MS = 1000
+
+interface AgedBacklog extends Backlog {
+  /** Ages of the oldest and the newest unread message. */
+  readonly oldestMs: number
+  readonly newestMs: number
+}
+
+/** Finds groups without consumers whose backlog grows, and messages that will expire unread. */
+export async function checkBacklogs(
+  context: VerbContext,
+  broker: BrokerGroups,
+  report: Report,
+): Promise<void> {
+  const backlogs = await inBatches(broker.backlogs, (backlog) => withAges(context, broker, backlog))
+  const deserted = backlogs.filter(
+    ({ group, newestMs }) => newestMs < GROWING_MS && !broker.consumers.has(group),
+  )
+  for (const { group, lag, newestMs, topic } of await unmoved(context, broker, deserted))
+    report(
+      `backlog of group ${group}`,
+      `grows, and no consumer is connected: ${counted(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
+      `start its consumers. If the group is no longer needed, run ternmq group delete ${group} --offsets`,
+    )
+  const keptMs = Number(broker.config.get('fileReservedTime')) * HOUR_MS
+  for (const { group, lag, oldestMs, topic } of backlogs) {
+    if (!(oldestMs >= keptMs * EXPIRING_SHARE)) continue
+    const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
+    report(
+      `backlog of group ${group}`,
+      `will expire unread: ${counted(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
+      `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ternmq broker set fileReservedTime HOURS. ` +
+        `If they are not needed, run ternmq offset skip ${group} ${topic}`,
+    )
+  }
+}
+
+async function withAges(
+  { clock, cluster }: VerbContext,
+  { address }: BrokerGroups,
+  backlog: Backlog,
+): Promise<AgedBacklog> {
+  const { group, topic } = backlog
+  const { body } = await cluster.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, { group, topic })
+  const aged = { ...backlog, oldestMs: Number.NEGATIVE_INFINITY, newestMs: Number.POSITIVE_INFINITY }
+  for (const { delayTime, maxTimeStamp } of decodeConsumeTimeSpans(body)) {
+    if (delayTime <= 0) continue
+    aged.oldestMs = Math.max(aged.oldestMs, delayTime)
+    aged.newestMs = Math.min(aged.newestMs, Math.max(clock.nowMs() - maxTimeStamp, 0))
+  }
+  return aged
+}
+
+/** Returns the backlogs of which nobody consumes anything for a moment. */
+async function unmoved(
+  context: VerbContext,
+  { address }: BrokerGroups,
+  backlogs: readonly AgedBacklog[],
+): Promise<AgedBacklog[]> {
+  if (backlogs.length === 0) return []
+  await pause(context, WATCH_MS)
+  const keyOf = ({ group, position, topic }: Backlog): string => `${group} ${topic} ${position}`
+  const later = new Set((await backlogsAt(context.cluster, address)).backlogs.map(keyOf))
+  return backlogs.filter((backlog) => later.has(keyOf(backlog)))
+}
+
+function spanText(ms: number): string {
+  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
+  return ms < 2 * HOUR_MS ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / HOUR_MS)} h`
+}

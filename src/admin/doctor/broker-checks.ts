@@ -1,0 +1,159 @@
+import type { Clock } from '../../base/host.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import { localText } from '../output/rows.ts'
+import type { Report } from './report.ts'
+
+/** Smaller differences between clocks have no effect. Brokers report their time in seconds. */
+const CLOCK_MS_MAX = 5000
+
+/** Share of the request queue above which a broker is reported as overloaded. */
+const QUEUE_SHARE_MAX = 0.8
+
+/** `ternmq store rebuild` refuses the store of a member of a Raft group. */
+const COPY_AGAIN = 'stop this member, empty its store folder, and start it: it copies its group again'
+
+type Info = ReadonlyMap<string, string>
+
+interface BrokerState {
+  readonly info: Info
+  readonly clock: Clock
+  /** Whether it is a member of a Raft group. */
+  readonly isMember: boolean
+}
+
+/** Checks address, clock, disks, load and store of a broker by its runtime information. */
+export function checkBroker(
+  { brokerName, brokerId, address }: BrokerAddress,
+  state: BrokerState,
+  report: Report,
+): void {
+  const { clock, info } = state
+  const nowMs = clock.nowMs()
+  const host = address.slice(0, address.lastIndexOf(':'))
+  if (/^(127\.|localhost$|\[?::1)/.test(host))
+    report(
+      `address of ${brokerName}`,
+      `${host} can only be reached from this machine, which is enough if all clients run on it`,
+    )
+  checkClock(brokerName, { brokerMs: brokerNowMs(info), nowMs }, report)
+  const aheadMs = Number(info.get('storeTimeAheadMs') ?? 0)
+  if (aheadMs > 0)
+    report(
+      `times of ${brokerName}`,
+      `a message stored now gets the time ${localText(clock.localTime(nowMs + aheadMs))}, which is ${Math.round(aheadMs / 1000)} s ahead: ` +
+        'its clock was wrong earlier, and times of stored messages never decrease. Delays and retention are correct',
+      'set its clock if it is still wrong. Otherwise add this difference to times in searches and offset resets. ' +
+        'Only a new store has correct times again',
+    )
+  checkDisks(brokerName, info, report)
+  const [size, capacity] = ['Size', 'Capacity'].map((part) => Number(info.get(`sendThreadPoolQueue${part}`)))
+  if (size !== undefined && capacity !== undefined && size > capacity * QUEUE_SHARE_MAX)
+    report(
+      `load of ${brokerName}`,
+      `${size} of at most ${capacity} sends are waiting`,
+      'reduce the load, or add brokers',
+    )
+  checkStore(brokerName, state, report)
+  // slaves are never active
+  if (brokerId === 0 && info.get('brokerActive') === 'false')
+    report(`state of ${brokerName}`, 'not active', 'check its log')
+}
+
+/** Checks the store. Brokers report these values only if there is a problem. */
+function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, report: Report): void {
+  const refusal = info.get('messagesRefused')
+  if (refusal !== undefined)
+    report(
+      `sends to ${brokerName}`,
+      `refused: ${refusal}`,
+      'check that disk. The broker accepts messages again when the disk works',
+    )
+  const failure = info.get('checkpointFailure')
+  if (failure !== undefined) {
+    const since = clock.localTime(clock.nowMs() - Number(info.get('checkpointFailingMs')))
+    report(
+      `checkpoints of ${brokerName}`,
+      `have failed since ${localText(since)}: ${failure}`,
+      'check the disk of that file. No message is lost, but a start after a crash takes longer and longer',
+    )
+  }
+  const unreadable = info.get('unreadableQueues')
+  if (unreadable !== undefined)
+    report(
+      `queues of ${brokerName}`,
+      `messages of ${unreadable} queues cannot be read. Newest error: ${info.get('unreadableQueueNewest')}`,
+      'the messages are still in the log. Stop the broker, check the file system with fsck and the permissions of that folder, and start it again. ' +
+        `If both are correct, ${isMember ? COPY_AGAIN : 'run ternmq store rebuild before the start'}`,
+    )
+  const damaged = info.get('damagedRecords')
+  if (damaged !== undefined)
+    report(
+      `messages of ${brokerName}`,
+      `${damaged} are damaged on the disk. Newest: ${info.get('damagedRecordNewest')}`,
+      'consumers get all other messages, and the log of the broker lists the damaged ones. Check the disk. ' +
+        (isMember ? `Then ${COPY_AGAIN}` : 'To remove them, stop the broker and run ternmq store rebuild'),
+    )
+  const cut = info.get('cutRecords')
+  if (cut !== undefined)
+    report(
+      `log of ${brokerName}`,
+      `the last start has removed ${cut} complete messages that were stored after damage by a power loss`,
+      'ternmq store restore lists them, and sends them again with --send. The next start clears this message',
+    )
+}
+
+/**
+ * Checks disk usage. If the log and the rest of the store are on different disks, a full one is
+ * enough to refuse messages.
+ */
+function checkDisks(brokerName: string, info: Info, report: Report): void {
+  for (const ratioName of ['commitLogDiskRatio', 'consumeQueueDiskRatio']) {
+    const prefix = `${ratioName}_`
+    const dirs = [...info.keys()].filter((name) => name.startsWith(prefix))
+    if (ratioName === 'consumeQueueDiskRatio' && dirs.length === 0) continue
+    const percentOf = (name: string): number => Math.round(Number(info.get(name) ?? 0) * 100)
+    const percent = percentOf(ratioName)
+    const each = dirs.map((name) => {
+      const dir = name.slice(prefix.length)
+      return dirs.length === 1 ? dir : `${dir} ${percentOf(name)} %`
+    })
+    const isFull = percent >= 90
+    report(
+      `disk of ${brokerName}`,
+      `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}`,
+      isFull
+        ? 'free disk space, or lower fileReservedTime. Above diskSpaceWarningLevelRatio the broker refuses messages'
+        : '',
+    )
+  }
+}
+
+function checkClock(
+  brokerName: string,
+  { brokerMs, nowMs }: { brokerMs: number | undefined; nowMs: number },
+  report: Report,
+): void {
+  if (brokerMs === undefined) return
+  const aheadMs = brokerMs - nowMs
+  const isWrong = Math.abs(aheadMs) > CLOCK_MS_MAX
+  const seconds = Math.round(Math.abs(aheadMs) / 1000)
+  report(
+    `clock of ${brokerName}`,
+    isWrong
+      ? `${seconds} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this machine`
+      : 'in sync with this machine',
+    isWrong ? 'Synchronise both clocks (NTP): delays, retention and resets by time depend on them.' : '',
+  )
+}
+
+/**
+ * Present time of a broker, from its start and its uptime: `[ 0 days, 1 hours, 19 minutes, 6
+ * seconds ]`.
+ */
+function brokerNowMs(info: Info): number | undefined {
+  const parts = info.get('runtime')?.match(/\d+/g)?.map(Number)
+  const startedMs = Number(info.get('bootTimestamp'))
+  if (parts?.length !== 4 || !(startedMs > 0)) return undefined
+  const [days = 0, hours = 0, minutes = 0, seconds = 0] = parts
+  return startedMs + (((days * 24 + hours) * 60 + minutes) * 60 + seconds) * 1000
+}

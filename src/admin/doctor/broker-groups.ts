@@ -1,0 +1,73 @@
+import { decodeBrokerConsumeStats } from '../../protocol/body/consume-stats.ts'
+import type { ConsumerConnection } from '../../protocol/body/consumer-connection.ts'
+import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { isSystemGroup } from '../../protocol/model/names.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { consumersIfAny } from '../cluster/group-progress.ts'
+
+/** Requests that are sent together. */
+const TOGETHER_MAX = 32
+
+/** Unread messages of a group in a topic, at one broker. */
+export interface Backlog {
+  readonly group: string
+  readonly topic: string
+  readonly lag: number
+  /** Sum of the group's offsets. It rises while somebody consumes. */
+  readonly position: number
+}
+
+/** The consumer groups of a broker, without its system groups. */
+export interface BrokerGroups extends BrokerAddress {
+  readonly config: ReadonlyMap<string, string>
+  readonly names: readonly string[]
+  /** Members by group, for groups that have some. */
+  readonly consumers: ReadonlyMap<string, ConsumerConnection>
+  readonly backlogs: readonly Backlog[]
+}
+
+/** @throws ClientError */
+export async function groupsAt(cluster: Cluster, broker: BrokerAddress): Promise<BrokerGroups> {
+  const { address } = broker
+  const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
+  const { backlogs, names } = await backlogsAt(cluster, address)
+  const found = await inBatches(names, async (name) => {
+    const consumers = await consumersIfAny(cluster, name, address)
+    return consumers ? [[name, consumers] as const] : []
+  })
+  const config = parseJavaProperties(body.toString())
+  return { ...broker, config, names, backlogs, consumers: new Map(found.flat()) }
+}
+
+/** @throws ClientError */
+export async function backlogsAt(
+  cluster: Cluster,
+  address: string,
+): Promise<Pick<BrokerGroups, 'backlogs' | 'names'>> {
+  const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONSUME_STATS, { isOrder: false })
+  const groups = [...decodeBrokerConsumeStats(body).consumeStats].filter(([name]) => !isSystemGroup(name))
+  const backlogs: Backlog[] = []
+  for (const [group, ofTopics] of groups)
+    for (const { offsetTable } of ofTopics) {
+      const backlog = { group, topic: '', lag: 0, position: 0 }
+      for (const [{ topic }, { brokerOffset, consumerOffset }] of offsetTable) {
+        backlog.topic = topic
+        backlog.lag += Math.max(brokerOffset - consumerOffset, 0)
+        backlog.position += consumerOffset
+      }
+      if (backlog.lag > 0) backlogs.push(backlog)
+    }
+  return { backlogs, names: groups.map(([name]) => name) }
+}
+
+/** Like `map`, with some calls at a time. */
+export async function inBatches<Item, Result>(
+  items: readonly Item[],
+  ask: (item: Item) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += TOGETHER_MAX)
+    results.push(...(await Promise.all(items.slice(at, at + TOGETHER_MAX).map(ask))))
+  return results
+}

@@ -1,0 +1,83 @@
+import { ClientError } from '../../client/client-error.ts'
+import { type ConsumerConnection, contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import {
+  decodeMessageRequestModeTable,
+  type MessageRequestModeTable,
+} from '../../protocol/body/message-request-mode.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { counted } from '../output/rows.ts'
+import type { BrokerGroups } from './broker-groups.ts'
+import type { Report } from './report.ts'
+
+/** Checks the connected members of all groups. Most groups have the same members at all brokers. */
+export async function checkMembers(
+  cluster: Cluster,
+  brokers: readonly BrokerGroups[],
+  report: Report,
+): Promise<void> {
+  const reported = new Set<string>()
+  const once: Report = (what, finding, todo) => {
+    if (!reported.has(`${what} ${todo}`)) report(what, finding, todo)
+    reported.add(`${what} ${todo}`)
+  }
+  for (const broker of brokers) {
+    const modes = await requestModes(cluster, broker)
+    for (const [group, consumers] of broker.consumers) {
+      for (const { kind, text } of consumers.contradictions ?? []) {
+        const { effect, todo } = contradictionAdvice[kind]
+        once(`members of group ${group}`, `contradict each other: ${text}. ${effect}`, todo)
+      }
+      const isPopping = (topic: string): boolean =>
+        (modes.get(topic)?.get(group)?.mode ?? broker.config.get('defaultMessageRequestMode')) === 'POP'
+      await checkIdle(cluster, { group, consumers, isPopping }, once)
+    }
+  }
+}
+
+/** A queue belongs to one member at a time, unless the group broadcasts or pops. */
+async function checkIdle(
+  cluster: Cluster,
+  of: { group: string; consumers: ConsumerConnection; isPopping: (topic: string) => boolean },
+  report: Report,
+): Promise<void> {
+  const { connections, consumeType, messageModel, subscriptionTable } = of.consumers
+  const members = new Set(connections.map(({ clientId }) => clientId)).size
+  const topics = [...subscriptionTable.keys()].filter((topic) => !isRetryTopic(topic))
+  const isShared =
+    messageModel === 'BROADCASTING' || consumeType === 'CONSUME_POP' || topics.some(of.isPopping)
+  if (isShared || members < 2) return
+  let largest = { topic: '', queues: 0 }
+  for (const topic of topics) {
+    const queues = await queueCount(cluster, topic)
+    if (queues > largest.queues) largest = { topic, queues }
+  }
+  const { queues, topic } = largest
+  if (queues === 0 || members <= queues) return
+  report(
+    `members of group ${of.group}`,
+    `are ${members}, but topic ${topic} has ${counted(queues, 'queue')}. So ${counted(members - queues, 'member')} cannot get messages`,
+    `unless they are reserves, add queues with ternmq topic create ${topic} --queues N, stop some members, or let the group pop`,
+  )
+}
+
+async function queueCount(cluster: Cluster, topic: string): Promise<number> {
+  try {
+    return (await cluster.client.admin.queues(topic)).length
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'topicNotExist') return 0
+    throw error
+  }
+}
+
+async function requestModes(cluster: Cluster, { address }: BrokerGroups): Promise<MessageRequestModeTable> {
+  try {
+    const { body } = await cluster.broker(address, RequestCode.GET_ALL_MESSAGE_REQUEST_MODE)
+    return decodeMessageRequestModeTable(body)
+  } catch (error) {
+    // RocketMQ 4 has no pops
+    if (error instanceof ClientError && error.code === 'notSupported') return new Map()
+    throw error
+  }
+}

@@ -1,0 +1,119 @@
+import { messageOf } from '../../base/errors.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { type ClusterInfo, decodeClusterInfo, SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { adviceForMaster, mostComplete } from '../cluster/master-advice.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
+import { hasLeader } from '../cluster/raft-leader.ts'
+import { refusedBrokers, statusAt, statusOfRefused } from '../cluster/refused-brokers.ts'
+import { runtimeInfo } from '../cluster/runtime-info.ts'
+import type { Report } from './report.ts'
+
+/** Checks that each broker has a master, as producers only send to masters. */
+export async function checkMasters(
+  cluster: Cluster,
+  all: readonly BrokerAddress[],
+  report: Report,
+): Promise<void> {
+  for (const brokerName of new Set(all.map((broker) => broker.brokerName))) {
+    const addresses = all.filter((broker) => broker.brokerName === brokerName)
+    if (addresses.some(({ brokerId }) => brokerId === 0)) continue
+    const best = await mostComplete(cluster, addresses)
+    const raft = (await statusAt(cluster, best.address))?.raft
+    // a Raft group without a leader is reported with its members
+    if (raft && !hasLeader(raft)) continue
+    const found = addresses.map(({ address, brokerId }) => `${address} with id ${brokerId}`).join(', ')
+    report(
+      `master of ${brokerName}`,
+      `no master, only ${found}. Clients cannot send to this broker`,
+      await adviceForMaster(cluster, best),
+    )
+  }
+}
+
+/** Checks that all NameServers have the same brokers, as clients may use any of them. */
+export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<void> {
+  const known = new Map<string, string>()
+  for (const address of cluster.client.admin.namesrvAddresses) {
+    try {
+      const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_INFO)
+      known.set(address, brokersIn(decodeClusterInfo(body)))
+      report(`NameServer ${address}`, 'responds')
+    } catch (error) {
+      report(
+        `NameServer ${address}`,
+        messageOf(error),
+        'check that it is running and listens on this address',
+      )
+    }
+  }
+  if (new Set(known.values()).size <= 1) return
+  const finding = [...known].map(([address, brokers]) => `${address}: ${brokers || 'none'}`).join('; ')
+  const todo = 'set namesrvAddr of every broker to all NameServers, joined by ";"'
+  report('NameServers', `have different brokers (${finding})`, todo)
+}
+
+function brokersIn({ brokerAddrTable }: ClusterInfo): string {
+  const addresses = [...brokerAddrTable].flatMap(([name, { brokerAddrs }]) =>
+    [...brokerAddrs].map(([id, address]) => `${name}/${id} ${address}`),
+  )
+  return addresses.sort().join(', ')
+}
+
+/** @param at the broker that has the name, and the one that is not registered because of it */
+export async function reportSameName(
+  cluster: Cluster,
+  brokerName: string,
+  at: { readonly holder: string; readonly out: string; readonly brokerId?: number },
+  report: Report,
+): Promise<void> {
+  const refused = (await statusOfRefused(cluster, at.out))?.self
+  if (refused?.brokerId === 0) {
+    const { advice, reason } = partsOfProblem(refused.problem)
+    report(`name of ${brokerName}`, `${at.out} waits: ${reason}`, advice ?? 'check its log')
+    return
+  }
+  const brokerId = refused?.brokerId ?? at.brokerId
+  if (brokerId) {
+    report(
+      `id ${brokerId} of ${brokerName}`,
+      `is used by the slave at ${at.holder} and by the one at ${at.out}. The second one is not registered. It may copy nothing, and clients do not find it`,
+      `set another brokerId for the broker at ${at.out}, and restart it`,
+    )
+    return
+  }
+  report(
+    `name of ${brokerName}`,
+    `is used by the broker at ${at.holder} and by the one at ${at.out}. Clients cannot find the second one and its messages`,
+    `if the broker at ${at.out} was the master before, or should copy the other one, set brokerRole=SLAVE and a brokerId from 1 there. If not, give it its own brokerName. Then restart it`,
+  )
+}
+
+/**
+ * Reports brokers that could not register because another broker has the same name. They write an
+ * entry to the NameServers, as the other broker may not have noticed them.
+ */
+export async function checkNames(cluster: Cluster, known: Set<string>, report: Report): Promise<void> {
+  for (const namesrv of cluster.client.admin.namesrvAddresses) {
+    for (const [address, brokerName] of await refusedBrokers(cluster, namesrv)) {
+      if (known.has(address)) continue
+      known.add(address)
+      const holder = await holderOfName(cluster, address)
+      if (holder !== undefined) await reportSameName(cluster, brokerName, { holder, out: address }, report)
+    }
+  }
+}
+
+/**
+ * Address of the broker that has the name. Undefined if the broker at `address` is gone: after a
+ * crash its entry stays.
+ */
+async function holderOfName(cluster: Cluster, address: string): Promise<string | undefined> {
+  try {
+    return (await runtimeInfo(cluster, address)).get(SAME_NAME_INFO)
+  } catch (error) {
+    if (error instanceof ClientError) return undefined
+    throw error
+  }
+}

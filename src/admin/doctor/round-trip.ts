@@ -1,0 +1,149 @@
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { isReadable, isWritable } from '../../protocol/model/permission.ts'
+import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
+import { QueueReader } from '../cluster/queue-reader.ts'
+import { pause, type VerbContext } from '../verb.ts'
+import { isForbidden, type Report } from './report.ts'
+
+/** The topic of test messages. It is kept if it existed before. */
+export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'
+
+/** Longest wait for the route of the new topic, and for a stored message. */
+const WAIT_MS_MAX = 3000
+const POLL_MS = 20
+
+/** A step that has not worked, although no request has failed. */
+class Stuck extends Error {
+  readonly todo: string
+
+  constructor(finding: string, todo: string) {
+    super(finding)
+    this.todo = todo
+  }
+}
+
+/** Does with each master what clients do: gets a route, sends a message, and reads it. */
+export async function checkRoundTrips(
+  context: VerbContext,
+  masters: readonly BrokerAddress[],
+  report: Report,
+): Promise<void> {
+  const trips = masters.map((master) => new RoundTrip(context, master))
+  const results = await Promise.all(trips.map((trip) => trip.run()))
+  for (const [index, { finding, todo }] of results.entries())
+    report(`test message of ${masters[index]?.brokerName}`, finding, todo)
+  const created = masters.filter((_, index) => trips[index]?.hasCreated)
+  if (created.length === 0 || trips.some(({ hasFound }) => hasFound)) return
+  const fields = { topic: DOCTOR_TOPIC }
+  try {
+    for (const { address } of created)
+      await context.cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, fields)
+    await context.cluster.cleanNamesrvs([[RequestCode.DELETE_TOPIC_IN_NAMESRV, fields]])
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    report(`topic ${DOCTOR_TOPIC}`, `could not be deleted after the test: ${error.message}`)
+  }
+}
+
+class RoundTrip {
+  /** Whether the broker had the topic before, and whether this test has created it. */
+  hasFound = false
+  hasCreated = false
+  readonly #context: VerbContext
+  readonly #master: BrokerAddress
+  readonly #queue: MessageQueue
+  /** What is being done, for errors. */
+  #step = `get the route of topic ${DOCTOR_TOPIC}`
+
+  constructor(context: VerbContext, master: BrokerAddress) {
+    this.#context = context
+    this.#master = master
+    this.#queue = { topic: DOCTOR_TOPIC, brokerName: master.brokerName, queueId: 0 }
+  }
+
+  async run(): Promise<{ finding: string; todo: string }> {
+    try {
+      await this.#prepare()
+      return { finding: `was sent and received in ${(await this.#sendAndRead()).toFixed(1)} ms`, todo: '' }
+    } catch (error) {
+      if (error instanceof Stuck) return { finding: error.message, todo: error.todo }
+      if (!(error instanceof ClientError)) throw error
+      if (isForbidden(error))
+        return {
+          finding: `not tested, because the broker does not allow to ${this.#step}: ${error.message}`,
+          todo: '',
+        }
+      const todo = isSilence(error)
+        ? `check the other findings and the log of the broker at ${this.#master.address}, and that clients can reach it`
+        : 'check the other findings, and the log of the broker'
+      return { finding: `could not ${this.#step}: ${error.message}`, todo }
+    }
+  }
+
+  /** Creates the topic, and waits until clients would get its queue. */
+  async #prepare(): Promise<void> {
+    const { brokerName } = this.#master
+    this.hasFound = (await this.#permission()) !== undefined
+    if (!this.hasFound) {
+      this.#step = `create topic ${DOCTOR_TOPIC}`
+      await this.#context.cluster.client.admin.createTopic({ topic: DOCTOR_TOPIC, queueCount: 1, brokerName })
+      this.hasCreated = true
+    }
+    this.#step = `get the route of topic ${DOCTOR_TOPIC}`
+    const perm = await this.#until(() => this.#permission())
+    if (perm === undefined)
+      throw new Stuck(
+        `the NameServer has no route of the new topic ${DOCTOR_TOPIC}, so clients would not find new topics`,
+        'check the log of the broker for errors of the registration',
+      )
+    if (isWritable(perm) && isReadable(perm)) return
+    throw new Stuck(
+      `the route of topic ${DOCTOR_TOPIC} does not let clients ${isWritable(perm) ? 'read from' : 'send to'} this broker`,
+      `unless that is intended, run ternmq broker set brokerPermission 6 --broker ${brokerName}, and ternmq namesrv add-write ${brokerName}`,
+    )
+  }
+
+  /** @returns the time that both took, in ms */
+  async #sendAndRead(): Promise<number> {
+    const { clock, cluster } = this.#context
+    const queue = this.#queue
+    const producer = cluster.client.producer({ group: 'ternmq-doctor', retries: 0 })
+    const body = `test message of ternmq doctor, ${clock.nowMs()}`
+    const beganMs = clock.monoMs()
+    this.#step = `send to topic ${DOCTOR_TOPIC}`
+    const { queueOffset, status } = await producer.send({ topic: DOCTOR_TOPIC, body }, { queue })
+    if (status !== 'SEND_OK')
+      throw new Stuck(
+        `was stored, but its status is ${status}`,
+        'check the findings about the disk and the slaves of this broker',
+      )
+    this.#step = `read topic ${DOCTOR_TOPIC}`
+    const reader = new QueueReader(cluster, this.#master.address, { queue, offset: queueOffset })
+    const message = await this.#until(async () => (await reader.next(1))[0])
+    if (message?.body.toString() === body) return clock.monoMs() - beganMs
+    throw new Stuck('was acknowledged, but consumers do not get it', 'check the log of the broker')
+  }
+
+  /** The permissions of this broker's queues in the route. Undefined if it has none. */
+  async #permission(): Promise<number | undefined> {
+    try {
+      const { queueDatas } = await this.#context.cluster.client.admin.route(DOCTOR_TOPIC)
+      return queueDatas.find(({ brokerName }) => brokerName === this.#master.brokerName)?.perm
+    } catch (error) {
+      if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+      throw error
+    }
+  }
+
+  async #until<Value>(ask: () => Promise<Value | undefined>): Promise<Value | undefined> {
+    const { clock, signal } = this.#context
+    const endMs = clock.monoMs() + WAIT_MS_MAX
+    for (;;) {
+      const value = await ask()
+      if (value !== undefined || signal.aborted || clock.monoMs() >= endMs) return value
+      await pause(this.#context, POLL_MS)
+    }
+  }
+}

@@ -1,0 +1,126 @@
+import type { Contradiction, ContradictionKind } from '../../protocol/body/consumer-connection.ts'
+import type { ConsumerData } from '../../protocol/body/heartbeat-data.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
+import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
+import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
+
+/**
+ * Clients send a heartbeat every 30 s. After a reconnect, the old connection may still look open.
+ * It does not count as a second member for longer than this.
+ */
+const HEARTBEAT_MS_MAX = 45_000
+
+/** Longer names and filters are cut in texts for people. */
+const SHOWN_LENGTH_MAX = 200
+
+/** What one member has declared in its heartbeats. */
+export interface Declaration extends Omit<ConsumerData, 'subscriptionDataSet' | 'groupName' | 'unitMode'> {
+  /** Filters by topic, without retry topics. Filters with the same tags have the same text. */
+  readonly filters: ReadonlyMap<string, string>
+}
+
+/** A member of a group, on one connection. */
+export interface DeclaredMember {
+  readonly client: { readonly clientId: string; readonly address: string; readonly isRelayed?: boolean }
+  readonly declaration: Declaration
+  readonly heartbeatMs: number
+}
+
+type Comparison = (one: Declaration, other: Declaration) => readonly [string, string] | undefined
+
+const TYPES = { CONSUME_ACTIVELY: 'a pull', CONSUME_PASSIVELY: 'a push', CONSUME_POP: 'a pop' } as const
+
+/** Each returns what the two members do, if it differs. */
+const comparisons: readonly (readonly [ContradictionKind, Comparison])[] = [
+  ['topics', differentTopics],
+  ['filter', differentFilters],
+  ['model', by(({ messageModel }) => `is in ${messageModel.toLowerCase()} mode`)],
+  ['type', by(({ consumeType }) => `is ${TYPES[consumeType]} consumer`)],
+  ['start', by(({ consumeFromWhere }) => `starts new queues with ${consumeFromWhere}`)],
+]
+
+/** @param filters the member's previous ones, if this heartbeat has no subscriptions (heartbeat V2) */
+export function declarationOf(data: ConsumerData, filters?: Declaration['filters']): Declaration {
+  const { consumeFromWhere, consumeType, messageModel, subscriptionDataSet } = data
+  const own = subscriptionDataSet.filter(({ topic }) => !isRetryTopic(topic))
+  return {
+    consumeFromWhere,
+    consumeType,
+    messageModel,
+    filters: filters ?? new Map(own.map((each) => [each.topic, filterText(each)])),
+  }
+}
+
+/** `orders(A || B), payments(*)` */
+export function subscriptionsText({ filters }: Declaration): string {
+  const all = [...filters].map(([topic, filter]) => `${shown(topic)}(${shown(filter)})`)
+  return all.toSorted().join(', ')
+}
+
+/** Returns the differences between the members of a group: for each kind, that of two members. */
+export function contradictionsOf(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
+  // pull consumers declare topics only after their first pull
+  const first = members.find(({ declaration }) => declaration.filters.size > 0) ?? members[0]
+  if (!first) return []
+  const found: Contradiction[] = []
+  for (const [kind, compare] of comparisons)
+    for (const other of members) {
+      const does = other === first ? undefined : compare(first.declaration, other.declaration)
+      if (!does) continue
+      found.push({ kind, text: `${nameOf(first)} ${does[0]}, but ${nameOf(other)} ${does[1]}` })
+      break
+    }
+  return [...found, ...sharedId(members, nowMs)]
+}
+
+function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
+  const addresses = new Map<string, string>()
+  for (const { client, heartbeatMs } of members) {
+    // a client of a Raft group reaches the leader directly, and through each of the other members
+    if (client.isRelayed || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
+    const other = addresses.get(client.clientId)
+    if (other !== undefined) {
+      const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`
+      return [{ kind: 'clientId', text }]
+    }
+    addresses.set(client.clientId, client.address)
+  }
+  return []
+}
+
+function differentTopics(one: Declaration, other: Declaration): ReturnType<Comparison> {
+  if (other.filters.size === 0) return undefined
+  for (const topic of one.filters.keys())
+    if (!other.filters.has(topic)) return [`subscribes to ${shown(topic)}`, 'does not']
+  for (const topic of other.filters.keys())
+    if (!one.filters.has(topic)) return [`does not subscribe to ${shown(topic)}`, 'does']
+  return undefined
+}
+
+function differentFilters(one: Declaration, other: Declaration): ReturnType<Comparison> {
+  for (const [topic, filter] of one.filters) {
+    const second = other.filters.get(topic) ?? filter
+    if (second !== filter)
+      return [`filters ${shown(topic)} by "${shown(filter)}"`, `filters it by "${shown(second)}"`]
+  }
+  return undefined
+}
+
+function by(textOf: (declaration: Declaration) => string): Comparison {
+  return (one, other) => (textOf(one) === textOf(other) ? undefined : [textOf(one), textOf(other)])
+}
+
+function filterText({ expressionType, subString }: SubscriptionData): string {
+  if (expressionType === ExpressionType.SQL92) return `SQL92: ${subString.trim()}`
+  const tags = new Set(subString.split('||').map((tag) => tag.trim()))
+  tags.delete('')
+  return [...tags].sort().join(' || ') || SUBSCRIBE_ALL
+}
+
+function nameOf({ client }: DeclaredMember): string {
+  return `${shown(client.clientId)} at ${client.address}`
+}
+
+function shown(text: string): string {
+  return text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text
+}

@@ -1,0 +1,103 @@
+import { dirname, join } from 'node:path'
+import type { Report } from '../../admin/doctor/report.ts'
+import type { Host } from '../../base/host.ts'
+import type { LiveConfig } from '../config/live-config.ts'
+import type { Config } from '../config/settings.ts'
+import { readSettingsFile } from '../config/settings-file.ts'
+import { warnOfForeignAccounts } from '../security/foreign-accounts.ts'
+import { PlainAclFile } from '../security/plain-acl-file.ts'
+import { TlsFiles } from '../security/tls-files.ts'
+import { Examination } from './examination.ts'
+import { checkPorts, checkReach } from './network-checks.ts'
+import { checkSettings, isOfNamesrv, isOfOtherProgram } from './settings-checks.ts'
+import { checkStore } from './store-checks.ts'
+
+/**
+ * Reports what a start would do with a settings file of RocketMQ, and with its store. Changes nothing, so
+ * RocketMQ may be running.
+ * @throws MqError badSetting if the file cannot be read
+ */
+export async function examineInstallation(
+  host: Host,
+  { file, notify, report }: { file: string; report: Report; notify: (text: string) => void },
+): Promise<void> {
+  const examination = new Examination(host, file, report)
+  const written = await readSettingsFile(file, '--from')
+  if (isOfOtherProgram(examination, written)) return
+  const config = await checkSettings(examination, written)
+  if (!config) {
+    report('other checks', 'need valid settings', 'run this command again after the corrections')
+    return
+  }
+  const isNamesrv = isOfNamesrv(file, written)
+  if (!isNamesrv) {
+    reportIdentity(report, config)
+    await checkStore(examination, config, notify)
+    await checkUsers(examination, config)
+  }
+  checkReach(examination, config)
+  await checkPorts(examination, config.values, isNamesrv)
+  if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each)))
+    reportTls(report, config.values)
+  report('logs', 'go to standard output, not to ~/logs/rocketmqlogs')
+  report('command', `ternmq ${isNamesrv ? 'mqnamesrv' : 'mqbroker'} -c ${file}`)
+}
+
+function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
+  const { brokerClusterName, brokerId, brokerName, brokerRole, dLegerGroup, dLegerSelfId, namesrvAddr } =
+    values
+  const origin = sources.get('brokerName') === 'default' ? '. The file has no brokerName' : ''
+  report('name', `${brokerName} in cluster ${brokerClusterName}${origin}`)
+  report(
+    'role',
+    values.enableDLegerCommitLog
+      ? `member ${dLegerSelfId} of the Raft group ${dLegerGroup}. All its members must be brokers of TernMQ`
+      : `${brokerRole} with id ${brokerId}. Its ${brokerRole === 'SLAVE' ? 'master' : 'slaves'} may be of RocketMQ or TernMQ`,
+  )
+  report('NameServers', namesrvAddr || 'the file has none: add -n HOST:9876 to the command, as with RocketMQ')
+}
+
+async function checkUsers(examination: Examination, { sources, values }: LiveConfig): Promise<void> {
+  const { file, report } = examination
+  const { aclEnable, authenticationEnabled, initAuthenticationUser } = values
+  // RocketMQ has it in the folder conf of its installation, as it has most settings files
+  const beside = join(dirname(file), 'plain_acl.yml')
+  const { disk } = examination.hostFor(() => undefined)
+  const isBeside =
+    aclEnable &&
+    sources.get('plainAclFile') === 'default' &&
+    !disk.statSync(values.plainAclFile) &&
+    disk.statSync(beside)
+  if (isBeside)
+    report(
+      'users',
+      `the accounts are in ${beside}, but TernMQ would look for ${values.plainAclFile} in the current folder`,
+      `add plainAclFile=${beside} to ${file}`,
+    )
+  const plainAclFile = isBeside ? beside : values.plainAclFile
+  await examination.attempt('users', async (host) => {
+    warnOfForeignAccounts(host, { ...values, plainAclFile })
+    if (!aclEnable) return
+    const { accounts } = await PlainAclFile.open(host, plainAclFile)
+    report('users', `accounts of ACL 1.0 in ${plainAclFile}: ${accounts.length}`)
+  })
+  if (!aclEnable && !authenticationEnabled) report('users', 'none are needed: authentication is off')
+  if (!authenticationEnabled) return
+  if (initAuthenticationUser !== '')
+    report('users', 'a new store has the super user of initAuthenticationUser')
+  else if (!aclEnable && !disk.statSync(`${values.storePathRootDir}/ternmq`))
+    report(
+      'users',
+      'authentication is on without a first user, so all clients are refused',
+      'set initAuthenticationUser',
+    )
+}
+
+function reportTls(report: Report, { tlsServerCertPath, tlsServerMode }: Config): void {
+  report(
+    'TLS',
+    tlsServerCertPath === '' || tlsServerMode === 'disabled'
+      ? 'is off. TernMQ reads no options of the JVM: if RocketMQ has a tls.properties, copy its lines into the settings file'
+      : `${tlsServerMode}, with ${tlsServerCertPath}`,
+  )
+}

@@ -1,0 +1,114 @@
+import { hostname } from 'node:os'
+import { basename } from 'node:path'
+import type { Host } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
+import { homeDir } from '../cli/home-dir.ts'
+import { readConfig } from '../config/config.ts'
+import { meantSetting } from '../config/foreign-settings.ts'
+import type { LiveConfig } from '../config/live-config.ts'
+import { loadConfig } from '../config/load-config.ts'
+import { isSettingName } from '../config/settings.ts'
+import type { SettingsFile } from '../config/settings-file.ts'
+import type { Examination } from './examination.ts'
+
+/** Keys of RocketMQ's programs that TernMQ does not have, with what to do. */
+const otherPrograms = [
+  {
+    key: 'brokerConfigPaths',
+    finding: 'is the file of a broker container, which TernMQ does not have',
+    todo: 'check each file of brokerConfigPaths, and start a broker for each',
+  },
+  {
+    key: 'controllerDLegerPeers',
+    finding: 'is the file of a controller, which TernMQ does not have',
+    todo: 'let the brokers elect their leader as a Raft group (enableDLegerCommitLog)',
+  },
+] as const
+
+/** Settings of RocketMQ that users may rely on, and what happens without them. */
+const missed: Readonly<Record<string, string>> = {
+  storePathConsumeQueue: 'queues are always in storePathRootDir',
+  storePathIndex: 'the index is always in storePathRootDir',
+  storeCheckpoint: 'the checkpoint is always in storePathRootDir',
+  abortFile: 'this file is always in storePathRootDir',
+  fetchNamesrvAddrByAddressServer: 'only the NameServers of namesrvAddr are used',
+  allAckInSyncStateSet: 'inSyncReplicas decides how many brokers a send waits for',
+}
+
+/** @returns whether the file is for a program that TernMQ does not have, which is then reported */
+export function isOfOtherProgram({ file, report }: Examination, { texts }: SettingsFile): boolean {
+  // such a NameServer works without its controller
+  if (Object.hasOwn(texts, 'enableControllerInNamesrv')) return false
+  const other = otherPrograms.find(({ key }) => Object.hasOwn(texts, key))
+  if (other) report('file', `${file} ${other.finding}`, other.todo)
+  return other !== undefined
+}
+
+/** Files of both kinds have `listenPort`, so the name decides if no key does. */
+export function isOfNamesrv(file: string, { texts }: SettingsFile): boolean {
+  const names = Object.keys(texts)
+  if (names.some((name) => name.startsWith('broker'))) return false
+  return names.includes('kvConfigPath') || /name_?s(rv|erver)/i.test(basename(file))
+}
+
+/**
+ * Reports all keys that are refused or ignored; a start ends at the first refusal.
+ * @returns the settings without those keys, with the store that RocketMQ uses. Undefined if they contradict each other
+ */
+export async function checkSettings(
+  examination: Examination,
+  written: SettingsFile,
+): Promise<LiveConfig | undefined> {
+  const { file, report } = examination
+  const names = Object.keys(written.texts)
+  const silent = examination.hostFor(() => undefined)
+  const refused: string[] = []
+  for (const name of names)
+    if (!(await examination.attempt(`setting ${name}`, () => readAlone(silent, file, written, name))))
+      refused.push(name)
+  const unknown = names.filter((name) => !isSettingName(name) && !refused.includes(name))
+  report('settings', `${names.length - refused.length - unknown.length} of ${names.length} are used`)
+  reportIgnored(examination, written, unknown)
+  const isNamesrvOnly = isOfNamesrv(file, written)
+  const { bindAddress, brokerIP1 = '', proxyProtocolAddresses, storePathRootDir } = written.texts
+  const flags = {
+    ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
+    // reported with the network
+    ...(bindAddress === undefined &&
+      proxyProtocolAddresses === undefined &&
+      brokerIP1 !== '' &&
+      !isLoopback(brokerIP1) && { bindAddress: '0.0.0.0' }),
+  }
+  const line = {
+    ...{ file, flags, environment: {}, leftOut: [...refused, ...unknown], isInsecureOpen: true },
+    ...{ isNamesrvOnly, hasBroker: !isNamesrvOnly, machine: { hostName: hostname(), isForNewStores: true } },
+  }
+  return (await examination.attempt('settings', (host) => loadConfig(host, line)))?.value
+}
+
+/** @throws MqError badSetting */
+function readAlone({ disk, log }: Host, file: string, written: SettingsFile, name: string): void {
+  const { backslashes, places, texts } = written
+  const only = Object.entries(texts).filter(([each]) => each === name || each === 'acceptOddPaths')
+  const given = {
+    flags: {},
+    environment: {},
+    runTime: {},
+    file: Object.fromEntries(only),
+    backslashes,
+    places,
+  }
+  const isThere = (path: string): boolean => disk.statSync(path) !== undefined
+  readConfig({ ...given, isThere, paths: { file, 'run time': '' } }, log)
+}
+
+function reportIgnored({ report }: Examination, { texts }: SettingsFile, unknown: readonly string[]): void {
+  const harmless: string[] = []
+  for (const name of unknown) {
+    const effect = Object.hasOwn(missed, name) && texts[name] !== 'false' ? missed[name] : undefined
+    const meant = meantSetting(name)
+    if (effect) report(`setting ${name}`, `is ignored: ${effect}`)
+    else harmless.push(meant === undefined ? name : `${name} (did you mean ${meant}?)`)
+  }
+  if (harmless.length > 0) report('settings', `have no effect: ${harmless.join(', ')}`)
+}

@@ -1,0 +1,94 @@
+import { MqError } from '../../base/errors.ts'
+import type { Disk, Host } from '../../base/host.ts'
+import { LockedDisk } from '../../base/locked-disk.ts'
+import { Turn } from '../../base/turn.ts'
+import { hasMetadata } from '../../broker/metadata/metadata.ts'
+import { filesIn } from '../../store/files/file-folders.ts'
+import { MessageStore } from '../../store/message-store.ts'
+import { refuseForeignLog } from '../../store/recovery/foreign-log.ts'
+import { StoreInspector } from '../../store/store-inspector.ts'
+import { allLogDirs } from '../../store/store-settings.ts'
+import { homeDir } from '../cli/home-dir.ts'
+import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
+import type { LiveConfig } from '../config/live-config.ts'
+import { type Config, settings } from '../config/settings.ts'
+import { ledgerFolders, refuseLedgerStore } from '../dledger/ledger-store.ts'
+import { holdsMessages } from '../system/store-contents.ts'
+import { checkForLogAtHome } from '../system/stored-shards.ts'
+import type { Examination } from './examination.ts'
+
+/** Checks the store that RocketMQ uses with these settings: its place, its lock and its format. */
+export async function checkStore(
+  examination: Examination,
+  config: LiveConfig,
+  notify: (text: string) => void,
+): Promise<void> {
+  const { report } = examination
+  const { values } = config
+  const { storePathRootDir: rootDir } = values
+  const waiting = examination.hostFor(notify)
+  const found = await examination.attempt('store', ({ disk }) => isUsed(disk, values))
+  if (!found) return
+  reportPlace(examination, config, found.value)
+  if (!found.value) return
+  const [commitLogDir, ...moreLogDirs] = allLogDirs(logPlaceOf(values))
+  const isFree = await examination.attempt(
+    'lock',
+    () => LockedDisk.checkUnlocked(waiting.disk, { rootDir, commitLogDir, moreLogDirs }, waiting.log),
+    'stop that broker before the start, and wait until its process has ended',
+  )
+  if (isFree) report('lock', 'no process uses the store')
+  const opened = await examination.attempt('format', (host) => checkFormat(host, config))
+  if (opened) report('format', `${opened.value}. ternmq store check ${rootDir} reads all messages`)
+}
+
+function isUsed(disk: Disk, config: Config): boolean {
+  return holdsMessages(disk, config) || ledgerFolders(disk, config.storePathRootDir).length > 0
+}
+
+function reportPlace({ file, report }: Examination, { sources, values }: LiveConfig, isThere: boolean): void {
+  const { storePathRootDir: rootDir } = values
+  const own = settings.storePathRootDir.fallback
+  if (sources.get('storePathRootDir') === 'file')
+    report(
+      'store',
+      isThere ? `${rootDir} is used as it is` : `${rootDir} has no messages: a new store is created`,
+    )
+  else if (isThere)
+    report(
+      'store',
+      `RocketMQ's store is in ${rootDir}, but TernMQ would create an empty one in ${own}`,
+      `add storePathRootDir=${rootDir} to ${file}`,
+    )
+  else
+    report(
+      'store',
+      `${rootDir}, the default of RocketMQ for this user, has no messages: a new store is created in ${own}`,
+    )
+}
+
+/**
+ * The checks of a start that come before its first change.
+ * @returns a description of the log
+ * @throws MqError badSetting, storeUnreadable
+ */
+function checkFormat(machine: Host, config: LiveConfig): string {
+  const { values } = config
+  const { storePathRootDir: rootDir } = values
+  const disk = LockedDisk.unlocked(machine.disk, rootDir)
+  const host = { ...machine, disk }
+  const store = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId: 0 })
+  refuseLedgerStore(disk, values, config.properties().storePathDLedgerCommitLog)
+  checkForLogAtHome(disk, values, homeDir())
+  if (!store.acceptsLostLog) refuseForeignLog(disk, store, () => hasMetadata(disk, rootDir))
+  new MessageStore(host, new Turn(host.clock), store).logGuard.check()
+  const { logFileBytes } = new StoreInspector(host, rootDir, store)
+  if (logFileBytes !== store.commitLogFileBytes)
+    throw new MqError(
+      'badSetting',
+      `the files of the log have ${logFileBytes} bytes: set mappedFileSizeCommitLog=${logFileBytes}`,
+    )
+  const dirs = allLogDirs(store)
+  const count = dirs.reduce((sum, dir) => sum + filesIn(disk, dir).length, 0)
+  return `TernMQ reads the log in ${dirs.join(', ')} (${count} ${count === 1 ? 'file' : 'files'})`
+}
