@@ -20,7 +20,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   broker: ['base', 'protocol', 'store'],
   client: ['base', 'protocol', 'transport', 'remoting'],
   'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
-  admin: ['base', 'protocol', 'client'],
+  admin: ['base', 'protocol', 'auth', 'client'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],

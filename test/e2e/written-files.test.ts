@@ -23,7 +23,15 @@ describe('a cluster file', () => {
     const cli = await cliOf(t)
     const text =
       '# Größe\ntopics:\n  0123: { readQueues: 2, writeQueues: "2", order: Yes }\ngroups:\n  007:\n'
-    const topic = { readQueues: 2, writeQueues: 2, perm: 6, order: true, attributes: {} }
+    const topic = {
+      readQueues: 2,
+      writeQueues: 2,
+      perm: 6,
+      order: true,
+      filterType: 'SINGLE_TAG',
+      sysFlag: 0,
+      attributes: {},
+    }
     for (const [form, content] of savedForms(text)) {
       cli.files.set('c.yaml', content)
       const changes = await cli.json<Change[]>('diff', 'c.yaml')
@@ -72,18 +80,34 @@ describe('a cluster file', () => {
 
   it('changes nothing if it has a mistake, and names its place', async (t) => {
     const cli = await cliOf(t)
+    await cli.json('topic', 'create', 'old', '--attributes', '+queue.type=SimpleCQ')
+    const queues = 'readQueues: 1, writeQueues: 1'
     const good = 'topics:\n  good: { readQueues: 1, writeQueues: 1 }\n'
     const mistakes: [string, RegExp][] = [
       ['  a b: { readQueues: 1, writeQueues: 1 }', /c\.yaml:3:3: .*"a b"/],
       ['  t: { readQueues: 1 }', /c\.yaml:3:3: topics\.t\.writeQueues is missing/],
       ['  t: { readQueue: 1 }', /c\.yaml:3:8: topics\.t\.readQueue is unknown\. Did you mean readQueues\?/],
+      ['  TBW102: { readQueues: 1, writeQueues: 1 }', /c\.yaml:3:3: topics\.TBW102 is a system topic/],
+      [
+        `  t: { ${queues}, attributes: { mesage.type: FIFO } }`,
+        /c\.yaml:3:53: attribute mesage\.type does not exist/,
+      ],
+      [
+        `  t: { ${queues}, attributes: { message.type: fifo } }`,
+        /c\.yaml:3:53: attribute message\.type must be one of/,
+      ],
+      ['  old: { attributes: {} }', /c\.yaml:3:10: attribute queue\.type can only be set when/],
+      ['groups: { g: { attributes: { priority.factor: 200 } } }', /c\.yaml:3:30: attribute priority\.factor/],
+      ['groups: { g: { unreadable: [goood] } }', /c\.yaml:3:29: .* names a topic that does not exist/],
       ['group: {}', /c\.yaml:3:1: group is unknown\. Did you mean groups\?/],
     ]
     for (const [line, message] of mistakes) {
       cli.files.set('c.yaml', good + line)
-      const { error, exitCode } = await cli.run('apply', 'c.yaml')
-      assert.match(error, message)
-      assert.equal(exitCode, 2)
+      for (const command of ['diff', 'apply']) {
+        const { error, exitCode } = await cli.run(command, 'c.yaml')
+        assert.match(error, message)
+        assert.equal(exitCode, 2)
+      }
     }
     assert.doesNotMatch((await cli.run('export')).out, /good/)
   })

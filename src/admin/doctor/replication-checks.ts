@@ -2,7 +2,6 @@ import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { objectsOf } from '../cluster/acl-file.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
@@ -14,6 +13,7 @@ import {
   replicationGroups,
 } from '../cluster/replication-groups.ts'
 import { hostOf } from '../cluster/slave-entries.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
 import { counted } from '../output/rows.ts'
 import type { Report } from './report.ts'
 

@@ -1,10 +1,11 @@
+import { parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
-import { objectsOf } from '../cluster/acl-file.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
 import { joined, oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
@@ -444,8 +445,11 @@ function aclOf(input: {
 
 /** Brokers accept the type of a resource in any letter case. */
 function isRevoked({ policy, resource }: Row, wanted: string | undefined): boolean {
-  const plain = (name: string): string => name.replace(/^[^:]*:/, (type) => type.toLowerCase())
-  return wanted === undefined || (policy === 'Custom' && plain(String(resource)) === plain(wanted))
+  if (wanted === undefined) return true
+  return (
+    policy === 'Custom' &&
+    (resource === wanted || resource === resourcePatternText(parseResourcePattern(wanted)))
+  )
 }
 
 function partsOf(list: string): string[] {

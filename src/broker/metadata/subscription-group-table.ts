@@ -7,6 +7,7 @@ import { checkGroup, hasSystemPrefix, SystemGroup } from '../../protocol/model/n
 import {
   decodeSubscriptionGroupConfig,
   decodeSubscriptionGroupTable,
+  FORBIDDEN_READ,
   type SubscriptionGroupTable as GroupTableBody,
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
@@ -178,6 +179,3 @@ export class SubscriptionGroupTable implements MetadataTable {
     this.onChange(text)
   }
 }
-
-/** Bit for reading in the table of forbidden actions (PermName.INDEX_PERM_READ). */
-const FORBIDDEN_READ = 1 << 2

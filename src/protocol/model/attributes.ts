@@ -9,7 +9,8 @@ interface AttributeRule {
   readonly faultOf: (value: string) => string | undefined
 }
 
-type AttributeRules = Readonly<Record<string, AttributeRule>>
+/** Rules by the names of attributes. */
+export type AttributeRules = Readonly<Record<string, AttributeRule>>
 
 /**
  * Attributes of topics (RocketMQ's TopicAttributes), without those that this broker does not

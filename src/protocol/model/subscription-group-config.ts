@@ -3,6 +3,9 @@ import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, readInteger, readText } from '../json/json-fields.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from './data-version.ts'
 
+/** Bit for reading in the table of forbidden actions (PermName.INDEX_PERM_READ). */
+export const FORBIDDEN_READ = 1 << 2
+
 /** Delays between the retries of a message: a list, or a delay that grows by a factor. */
 export interface GroupRetryPolicy {
   readonly type: 'EXPONENTIAL' | 'CUSTOMIZED'

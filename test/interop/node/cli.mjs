@@ -431,6 +431,32 @@ const checks = {
     assert.equal((await cli.value('apply', 'own.yaml')).length, 2)
     assert.deepEqual(await cli.value('apply', 'own.yaml'), [], 'a second run changes nothing')
     assert.equal((await cli.value('group', 'config', 'cli-files-2'))[0].retryMaxTimes, 2)
+    const policy = 'retryPolicy: { type: EXPONENTIAL, initial: 1000, max: 9000, multiplier: 3 }'
+    const topics = 'unreadable: [cli-files], modes: { cli-files: { mode: POP, shareQueues: 2 } }'
+    const others = 'notify: false, timeoutMinutes: 7, attributes: { priority.factor: 10 }'
+    const typed = 'cli-files: { filterType: MULTI_TAG, attributes: { message.type: NORMAL } }'
+    cli.files.set(
+      'all.yaml',
+      `topics: { ${typed} }\ngroups: { cli-files-2: { ${policy}, ${topics}, ${others} } }`,
+    )
+    assert.equal((await cli.value('apply', 'all.yaml')).length, 2)
+    assert.deepEqual(await cli.value('diff', 'all.yaml'), [], 'the broker has stored every field')
+    cli.files.set('wrong.yaml', 'topics:\n  cli-files: { attributes: { message.type: fifo } }')
+    assert.match(await cli.fail('apply', 'wrong.yaml'), /wrong\.yaml:2:/)
+    cli.files.set('m.csv', 'body;tag;property.city\r\none;A;Bern\r\n"t;wo";B;\r\n')
+    assert.equal((await cli.value('message', 'send', 'cli-files', '--file', 'm.csv')).sent, 2)
+    await until(async () => (await cli.value('message', 'print', 'cli-files')).length === 2)
+    assert.deepEqual(
+      (await cli.value('message', 'print', 'cli-files')).map(({ body, tag, propertyMap }) => [
+        body,
+        tag,
+        propertyMap.city,
+      ]),
+      [
+        ['one', 'A', 'Bern'],
+        ['t;wo', 'B', undefined],
+      ],
+    )
     await cli.value('cluster', 'configs', '--dir', '/out')
     assert.equal(
       JSON.parse(cli.files.get('/out/configs.json')).brokerConfigs[brokerName].brokerName,
@@ -461,6 +487,13 @@ const checks = {
     assert.equal((await cli.value('apply', 'till.yaml')).length, 2)
     assert.deepEqual(await cli.value('apply', 'till.yaml'), [], 'a second run changes nothing')
     assert.equal((await cli.value('acl', 'list', '--subject', 'User:till'))[0].actions, 'Sub')
+    cli.files.set('till.yaml', `${till}\ndefaultRights: { 'User:till': { 'Group:*': { actions: [Sub] } } }`)
+    assert.equal((await cli.value('apply', 'till.yaml', '--set-passwords')).length, 2)
+    assert.deepEqual(await cli.value('diff', 'till.yaml'), [])
+    assert.match(
+      await cli.fail('acl', 'revoke', 'User:till', '--resource', 'Topic:none', '--yes'),
+      /no permissions for/,
+    )
     await cli.value('acl', 'delete-user', 'till', '--yes')
     await cli.value('acl', 'revoke', 'User:shop', '--yes')
     await cli.value('acl', 'delete-user', 'shop', '--yes')
@@ -506,6 +539,7 @@ const checks = {
     assert.equal((await cli.value('namesrv', 'get', 'cli', 'k')).value, 'v')
     assert.equal((await cli.value('namesrv', 'list', 'cli')).length, 1)
     await cli.value('namesrv', 'delete', 'cli', 'k')
+    assert.match(await cli.fail('namesrv', 'delete', 'cli', 'k'), /has no key k/)
     const [wiped] = await cli.value('namesrv', 'wipe-write', brokerName)
     assert(Number(wiped.topics) > 0)
     await cli.value('namesrv', 'add-write', brokerName)

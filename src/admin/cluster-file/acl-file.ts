@@ -1,18 +1,21 @@
+import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
+import { isAddressRange } from '../../auth/address-range.ts'
+import { ACTIONS, type PolicyType } from '../../auth/policy.ts'
+import { parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
+import { checkUsername } from '../../auth/user.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type FastJsonObject, readFastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../../protocol/json/json-fields.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
-import type { Cluster } from './cluster.ts'
-import { type Named, sortedTable } from './file-entries.ts'
-
-const ACTIONS = ['All', 'Any', 'Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List']
+import { entryOf, type Named, sortedTable } from './file-entries.ts'
 
 export interface FileUser {
   readonly type: 'Normal' | 'Super'
   readonly status: 'enable' | 'disable'
-  /** Secret key of the user. Required for a new user, ignored for an existing one, never exported. */
+  /** Secret key of the user. Required for a new user, never exported. */
   readonly password?: string | undefined
 }
 
@@ -22,13 +25,22 @@ export interface FileRight {
   readonly from: readonly string[]
 }
 
-export type FileUsers = Named<FileUser>
+type FileUsers = Named<FileUser>
 
 /** Permissions by subject and resource. */
-export type FileRights = Named<Named<FileRight>>
+type FileRights = Named<Named<FileRight>>
+
+/** Users and permissions in the format of a cluster file. */
+export interface FileAcl {
+  readonly users: FileUsers
+  readonly rights: FileRights
+  /** They apply where none of `rights` does. */
+  readonly defaultRights: FileRights
+}
 
 /** @param now has what the entry does not name */
-export function readUser(entry: YamlValue, now: FileUser | undefined): FileUser {
+export function readUser(entry: YamlValue, now: FileUser | undefined, name: string): FileUser {
+  if (!now) entry.check(() => checkUsername(name))
   const { password, status, type } = entry.fields(['type', 'status', 'password'])
   const user = {
     type: type.given?.word(['Normal', 'Super']) ?? now?.type ?? 'Normal',
@@ -39,27 +51,58 @@ export function readUser(entry: YamlValue, now: FileUser | undefined): FileUser 
   return user
 }
 
-/** @param now has what the entry does not name */
-export function readRight(entry: YamlValue, now: FileRight | undefined): FileRight {
+/**
+ * Reads permissions. Subjects and resources get the spelling of brokers.
+ * @param about `users`: those that exist once the file is applied
+ */
+export function readRights(
+  value: YamlValue,
+  now: FileRights | undefined,
+  { users, isTernmq }: { readonly users: FileUsers; readonly isTernmq: boolean },
+): FileRights {
+  const subjects = [...value.table()].map(([written, resources]) => {
+    const username = resources.check(() => usernameOf(written))
+    if (!entryOf(users, username)) throw resources.error('is not a user. Add it to users')
+    const subject = subjectOf(username)
+    const rights = [...resources.table()].map(([name, entry]) => {
+      const known = entryOf(now, subject)
+      const resource = entryOf(known, name)
+        ? name
+        : entry.check(() => resourcePatternText(parseResourcePattern(name)))
+      return [resource, readRight(entry, entryOf(known, resource), isTernmq)] as const
+    })
+    return [subject, Object.fromEntries(rights)] as const
+  })
+  return Object.fromEntries(subjects)
+}
+
+function readAddress(item: YamlValue): string {
+  if (isAddressRange(item.text())) return item.text()
+  throw item.error('must be an IP address, or a range such as 10.0.0.0/8')
+}
+
+function readRight(entry: YamlValue, now: FileRight | undefined, isTernmq: boolean): FileRight {
+  const words = isTernmq ? ACTIONS : [...ACTIONS, 'Any']
   const { actions, decision, from } = entry.fields(['actions', 'decision', 'from'])
   const right = {
-    actions: actions.whole?.list().map((item) => item.word(ACTIONS)) ?? now?.actions ?? [],
+    actions: actions.whole?.list().map((item) => item.word(words)) ?? now?.actions ?? [],
     decision: decision.given?.word(['Allow', 'Deny']) ?? now?.decision ?? 'Allow',
-    from: from.whole?.list().map((item) => item.text()) ?? now?.from ?? [],
+    from: from.whole?.list().map(readAddress) ?? now?.from ?? [],
   }
   if (right.actions.length === 0) throw actions.error('must have at least one action, such as [Pub]')
   return right
 }
 
 /** Users and permissions of a broker in the format of the file. Undefined if ACL 2.0 is off. */
-export async function heldAcl(
-  cluster: Cluster,
-  address: string,
-): Promise<{ users: FileUsers; rights: FileRights } | undefined> {
+export async function heldAcl(cluster: Cluster, address: string): Promise<FileAcl | undefined> {
   try {
     const users = await cluster.broker(address, RequestCode.AUTH_LIST_USER)
     const rights = await cluster.broker(address, RequestCode.AUTH_LIST_ACL)
-    return { users: usersOf(users.body), rights: rightsOf(rights.body) }
+    return {
+      users: usersOf(users.body),
+      rights: rightsOf(rights.body, 'Custom'),
+      defaultRights: rightsOf(rights.body, 'Default'),
+    }
   } catch (error) {
     // RocketMQ without ACL 2.0 returns an exception
     if (error instanceof ClientError && error.responseCode !== undefined && error.code !== 'noPermission')
@@ -76,12 +119,7 @@ export function flatRights(rights: FileRights): Record<string, FileRight> {
   return Object.fromEntries(flat)
 }
 
-/** Users without their passwords, for comparisons: brokers do not return passwords. */
-export function plainUsers(users: FileUsers): Record<string, Omit<FileUser, 'password'>> {
-  return Object.fromEntries(Object.entries(users).map(([name, { type, status }]) => [name, { type, status }]))
-}
-
-/** Creates or changes a user. */
+/** Creates or changes a user. Without a password, an existing user keeps its own. */
 export async function putUser(
   cluster: Cluster,
   address: string,
@@ -94,7 +132,7 @@ export async function putUser(
     await send(RequestCode.AUTH_CREATE_USER, { password, userType, username })
     if (userStatus === 'enable') return
   }
-  await send(RequestCode.AUTH_UPDATE_USER, { userStatus, userType, username })
+  await send(RequestCode.AUTH_UPDATE_USER, { password, userStatus, userType, username })
 }
 
 /**
@@ -104,12 +142,17 @@ export async function putUser(
 export async function putRight(
   cluster: Cluster,
   address: string,
-  { name, right, isNew }: { name: string; right: FileRight; isNew: boolean },
+  {
+    name,
+    right,
+    policyType,
+    isNew,
+  }: { name: string; right: FileRight; policyType: PolicyType; isNew: boolean },
 ): Promise<void> {
   const [subject, resource] = partsOf(name)
   const { actions, decision, from: sourceIps } = right
   const entries = [{ actions, decision, resource, sourceIps }]
-  const body = fastJsonBytes({ policies: [{ entries, policyType: 'Custom' }], subject })
+  const body = fastJsonBytes({ policies: [{ entries, policyType }], subject })
   const code = isNew ? RequestCode.AUTH_CREATE_ACL : RequestCode.AUTH_UPDATE_ACL
   await cluster.broker(address, code, { subject }, body)
 }
@@ -118,9 +161,14 @@ export async function deleteUser(cluster: Cluster, address: string, username: st
   await cluster.broker(address, RequestCode.AUTH_DELETE_USER, { username })
 }
 
-export async function deleteRight(cluster: Cluster, address: string, name: string): Promise<void> {
+export async function deleteRight(
+  cluster: Cluster,
+  address: string,
+  name: string,
+  policyType: PolicyType,
+): Promise<void> {
   const [subject, resource] = partsOf(name)
-  await cluster.broker(address, RequestCode.AUTH_DELETE_ACL, { subject, resource })
+  await cluster.broker(address, RequestCode.AUTH_DELETE_ACL, { subject, resource, policyType })
 }
 
 /** Subject and resource of a key of `flatRights`. */
@@ -141,13 +189,11 @@ function usersOf(body: Buffer): FileUsers {
   )
 }
 
-/**
- * Permissions in the format of the file. Default policies are left out, as they have no resource.
- */
-function rightsOf(body: Buffer): FileRights {
+/** Permissions of one type in the format of the file. */
+function rightsOf(body: Buffer, type: PolicyType): FileRights {
   const subjects = objectsOf(body, 'rights').map((acl): [string, Record<string, FileRight>] => {
     const policies = acl.objects('policies', (policy) => ({
-      isCustom: policy.text('policyType', '') === 'Custom',
+      isWanted: policy.text('policyType', '') === type,
       entries: policy.objects('entries', (entry): [string, FileRight] => [
         entry.text('resource', ''),
         {
@@ -157,10 +203,10 @@ function rightsOf(body: Buffer): FileRights {
         },
       ]),
     }))
-    const entries = policies.filter(({ isCustom }) => isCustom).flatMap((policy) => policy.entries)
+    const entries = policies.filter(({ isWanted }) => isWanted).flatMap((policy) => policy.entries)
     return [acl.text('subject', ''), sortedTable(entries)]
   })
-  return sortedTable(subjects)
+  return sortedTable(subjects.filter(([, rights]) => Object.keys(rights).length > 0))
 }
 
 /** Reads a body with one object, a list of objects, or nothing. */

@@ -1,0 +1,208 @@
+import { ClientError } from '../../client/client-error.ts'
+import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-group-config.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { putTopics } from '../cluster/unread-queues.ts'
+import {
+  deleteRight,
+  deleteUser,
+  type FileAcl,
+  flatRights,
+  heldAcl,
+  partsOf,
+  putRight,
+  putUser,
+} from './acl-file.ts'
+import { type ClusterFile, isRefusal, type WantedCluster } from './cluster-file.ts'
+import { type ApplyRules, type Change, changesOf } from './file-changes.ts'
+import { entryOf, type Named } from './file-entries.ts'
+import { type FileGroup, groupOfEntry, NEW_GROUP } from './group-entry.ts'
+import { type Held, heldAt } from './held-state.ts'
+import { topicOfEntry } from './topic-entry.ts'
+
+const RIGHT_KINDS = [
+  { what: 'right', part: 'rights', policyType: 'Custom' },
+  { what: 'default right', part: 'defaultRights', policyType: 'Default' },
+] as const
+
+interface PlanParts {
+  readonly cluster: Cluster
+  readonly broker: BrokerAddress
+  readonly file: WantedCluster
+  readonly rules: ApplyRules
+}
+
+/** The changes that a file means for one broker. */
+export class BrokerPlan {
+  readonly changes: readonly Change[]
+  readonly broker: BrokerAddress
+  readonly #parts: PlanParts
+  readonly #held: Held
+  readonly #acl: FileAcl | undefined
+  readonly #wanted: ClusterFile
+
+  private constructor(parts: PlanParts, held: Held, acl: FileAcl | undefined) {
+    this.#parts = parts
+    this.#held = held
+    this.#acl = acl
+    this.#wanted = parts.file.of(held, acl, parts.rules.prune)
+    this.broker = parts.broker
+    this.changes = changesOf({ held, acl, wanted: this.#wanted }, parts.rules)
+  }
+
+  /**
+   * Compares a broker with the file. Changes nothing.
+   * @throws MqError invalidParameter with the place of a mistake; ClientError
+   */
+  static async of(parts: PlanParts): Promise<BrokerPlan> {
+    const { cluster, broker, file } = parts
+    const acl = file.hasAcl ? await heldAcl(cluster, broker.address) : undefined
+    if (file.hasAcl && !acl)
+      throw new ClientError(
+        'notSupported',
+        `${broker.brokerName} has no users and permissions: set authenticationEnabled and authorizationEnabled on it`,
+      )
+    return new BrokerPlan(parts, await heldAt(cluster, broker.address), acl)
+  }
+
+  /** Users whose password in the file has no effect: brokers do not return theirs for a comparison. */
+  get keptPasswords(): string[] {
+    const users = this.#parts.rules.setPasswords ? [] : Object.entries(this.#wanted.users ?? {})
+    return users.flatMap(([name, { password }]) =>
+      password && entryOf(this.#acl?.users, name) ? [name] : [],
+    )
+  }
+
+  /**
+   * Makes the changes. Users come last, as a new password or a deletion can lock this command out.
+   * @returns notes for the user
+   */
+  async apply(): Promise<string[]> {
+    const { cluster } = this.#parts
+    const { address } = this.broker
+    const notes = await this.#putTopics()
+    await this.#putGroups()
+    for (const groupName of this.#names('group', 'delete'))
+      await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName, cleanOffset: false })
+    for (const topic of this.#names('topic', 'delete')) {
+      await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
+      notes.push(...(await cluster.cleanNamesrvs([[RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic }]])))
+    }
+    // permissions require their user
+    await this.#putUsers('create')
+    await this.#applyRights()
+    await this.#putUsers('change')
+    for (const name of this.#names('user', 'delete')) await deleteUser(cluster, address, name)
+    return notes
+  }
+
+  #names(what: Change['what'], ...kinds: readonly Change['change'][]): string[] {
+    return this.changes
+      .filter((each) => each.what === what && kinds.includes(each.change))
+      .map(({ name }) => name)
+  }
+
+  /** Entries of the file that are new or changed. */
+  #entries<Entry>(what: Change['what'], all: Named<Entry>): [string, Entry][] {
+    const names = new Set(this.#names(what, 'create', 'change'))
+    return Object.entries(all).filter(([name]) => names.has(name))
+  }
+
+  async #putTopics(): Promise<string[]> {
+    const notes: string[] = []
+    const configs = this.#entries('topic', this.#wanted.topics).map(
+      ([name, entry]) => [name, topicOfEntry(name, entry, entryOf(this.#held.topics, name))] as const,
+    )
+    await this.#putAll('topics', configs, async (list) => {
+      notes.push(
+        ...(await putTopics(this.#parts.cluster, this.broker, { configs: list, known: this.#held.configs })),
+      )
+    })
+    return notes
+  }
+
+  async #putGroups(): Promise<void> {
+    const { cluster, file } = this.#parts
+    const entries = this.#entries('group', this.#wanted.groups)
+    const configs = entries.map(
+      ([name, entry]) => [name, groupOfEntry(name, entry, entryOf(this.#held.groups, name))] as const,
+    )
+    const code = RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST
+    await this.#putAll('groups', configs, (list) =>
+      cluster.broker(this.broker.address, code, {}, encodeSubscriptionGroupList(list)),
+    )
+    for (const [name, entry] of entries)
+      await file.change('groups', name, () => this.#putTopicsOfGroup(name, entry))
+  }
+
+  /**
+   * Sends one request for many entries. If the broker refuses it, single requests show the entry.
+   * Changes of attributes cannot be repeated, so they are always single.
+   */
+  async #putAll<Config extends { readonly attributes: ReadonlyMap<string, string> }>(
+    part: 'topics' | 'groups',
+    all: readonly (readonly [name: string, config: Config])[],
+    put: (configs: readonly Config[]) => Promise<unknown>,
+  ): Promise<void> {
+    const together = all.flatMap(([, config]) => (config.attributes.size === 0 ? [config] : []))
+    let singles = all.filter(([, config]) => config.attributes.size > 0)
+    try {
+      if (together.length > 0) await put(together)
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      singles = [...all]
+    }
+    for (const [name, config] of singles) await this.#parts.file.change(part, name, () => put([config]))
+  }
+
+  async #putTopicsOfGroup(group: string, wanted: FileGroup): Promise<void> {
+    const { cluster } = this.#parts
+    const { address } = this.broker
+    const now = entryOf(this.#held.groups, group) ?? NEW_GROUP
+    for (const topic of new Set([...now.unreadable, ...wanted.unreadable])) {
+      const readable = !wanted.unreadable.includes(topic)
+      if (readable === now.unreadable.includes(topic))
+        await cluster.broker(address, RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN, { group, topic, readable })
+    }
+    for (const [topic, { mode, shareQueues }] of Object.entries(wanted.modes)) {
+      const known = entryOf(now.modes, topic)
+      if (known?.mode === mode && known.shareQueues === shareQueues) continue
+      const body = encodeMessageRequestMode({
+        topic,
+        consumerGroup: group,
+        mode,
+        popShareQueueNum: shareQueues,
+      })
+      await cluster.broker(address, RequestCode.SET_MESSAGE_REQUEST_MODE, {}, body)
+    }
+  }
+
+  async #putUsers(kind: 'create' | 'change'): Promise<void> {
+    const { cluster, file, rules } = this.#parts
+    const isNew = kind === 'create'
+    for (const username of this.#names('user', kind)) {
+      const entry = entryOf(this.#wanted.users, username)
+      if (!entry) continue
+      const user = isNew || rules.setPasswords ? entry : { ...entry, password: undefined }
+      await file.change('users', username, () =>
+        putUser(cluster, this.broker.address, { username, user, isNew }),
+      )
+    }
+  }
+
+  async #applyRights(): Promise<void> {
+    const { cluster, file } = this.#parts
+    const { address } = this.broker
+    const subjects = new Set(Object.keys({ ...this.#acl?.rights, ...this.#acl?.defaultRights }))
+    for (const { what, part, policyType } of RIGHT_KINDS)
+      for (const [name, right] of this.#entries(what, flatRights(this.#wanted[part] ?? {}))) {
+        const [subject] = partsOf(name)
+        const isNew = !subjects.has(subject)
+        await file.change(part, subject, () => putRight(cluster, address, { name, right, policyType, isNew }))
+        subjects.add(subject)
+      }
+    for (const { what, policyType } of RIGHT_KINDS)
+      for (const name of this.#names(what, 'delete')) await deleteRight(cluster, address, name, policyType)
+  }
+}

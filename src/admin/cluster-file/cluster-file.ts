@@ -1,0 +1,87 @@
+import { MqError } from '../../base/errors.ts'
+import type { WrittenFile } from '../../base/written/text.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
+import { type FileAcl, readRights, readUser } from './acl-file.ts'
+import { entriesOf, entryOf } from './file-entries.ts'
+import { readGroup } from './group-entry.ts'
+import type { Held, TopicsAndGroups } from './held-state.ts'
+import { readTopic } from './topic-entry.ts'
+
+/**
+ * Topics, groups, users and permissions of a cluster, in the format for `ternmq export`, `diff` and
+ * `apply`.
+ */
+export type ClusterFile = TopicsAndGroups & { readonly [Part in keyof FileAcl]?: FileAcl[Part] | undefined }
+
+/** Reads the state that a file means for a broker. What an entry does not name stays as it is there. */
+export class WantedCluster {
+  readonly #fields: Record<keyof ClusterFile, YamlValue>
+
+  /** @throws MqError invalidParameter with the place in the file */
+  constructor(file: WrittenFile) {
+    this.#fields = readYaml(file).fields(['topics', 'groups', 'users', 'rights', 'defaultRights'])
+  }
+
+  get isEmpty(): boolean {
+    return !Object.values(this.#fields).some(({ given }) => given)
+  }
+
+  get hasAcl(): boolean {
+    const { users, rights, defaultRights } = this.#fields
+    return (users.given ?? rights.given ?? defaultRights.given) !== undefined
+  }
+
+  /**
+   * @param prune whether all that the file lacks is deleted
+   * @throws MqError invalidParameter with the place in the file, also for what the broker would refuse
+   */
+  of(now: Held, acl: FileAcl | undefined, prune: boolean): ClusterFile {
+    const { isTernmq } = now
+    const fields = this.#fields
+    const topics = entriesOf(fields.topics, now.topics, (entry, known, name) => {
+      if (now.isSystem(name)) throw entry.error('is a system topic, which cannot be changed')
+      return readTopic(entry, known, { name, isTernmq })
+    })
+    const stays = (name: string): boolean => !(prune && entryOf(now.created.topics, name))
+    const hasTopic = (name: string): boolean =>
+      Object.hasOwn(topics, name) || (now.configs.has(name) && stays(name))
+    const users = fields.users.given && entriesOf(fields.users, acl?.users, readUser)
+    const all = prune && users ? users : { ...acl?.users, ...users }
+    const rightsOf = (part: 'rights' | 'defaultRights'): FileAcl['rights'] | undefined =>
+      fields[part].given && readRights(fields[part], acl?.[part], { users: all, isTernmq })
+    return {
+      topics,
+      groups: entriesOf(fields.groups, now.groups, (entry, known, name) =>
+        readGroup(entry, known, { name, isTernmq, hasTopic }),
+      ),
+      users,
+      rights: rightsOf('rights'),
+      defaultRights: rightsOf('defaultRights'),
+    }
+  }
+
+  /**
+   * Makes the change for an entry.
+   * @throws MqError with the place of the entry if the broker refuses it
+   */
+  async change<Result>(part: keyof ClusterFile, name: string, make: () => Promise<Result>): Promise<Result> {
+    try {
+      return await make()
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      const entry = this.#fields[part].table().get(name) ?? this.#fields[part]
+      const { message } = entry.error(`was refused: ${error.message}`)
+      throw new MqError(
+        'refused',
+        `${message}\n  Other changes may have been made. ternmq diff shows those that are left.`,
+      )
+    }
+  }
+}
+
+/** Whether a broker has refused the content of a request. */
+export function isRefusal(error: unknown): error is ClientError {
+  if (!(error instanceof ClientError) || error.responseCode === undefined) return false
+  return error.code === 'invalidParameter' || error.code === 'refused'
+}

@@ -1,0 +1,92 @@
+import { ClientError } from '../../client/client-error.ts'
+import {
+  decodeMessageRequestModeTable,
+  type MessageRequestModeTable,
+} from '../../protocol/body/message-request-mode.ts'
+import { decodeTopicList } from '../../protocol/body/topic-list.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { isDlqTopic, isRetryTopic, isSystemGroup, isSystemTopic } from '../../protocol/model/names.ts'
+import {
+  decodeSubscriptionGroupTable,
+  FORBIDDEN_READ,
+} from '../../protocol/model/subscription-group-config.ts'
+import { decodeTopicConfigTable, type TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { statusAt } from '../cluster/refused-brokers.ts'
+import { type Named, sortedTable } from './file-entries.ts'
+import { type FileGroup, type FileMode, groupEntry } from './group-entry.ts'
+import { type FileTopic, topicEntry } from './topic-entry.ts'
+
+/** Topics and groups in the format of a cluster file. */
+export interface TopicsAndGroups {
+  readonly topics: Named<FileTopic>
+  readonly groups: Named<FileGroup>
+}
+
+/** All topics and groups of a broker. */
+export interface Held extends TopicsAndGroups {
+  /** Without those that brokers create for themselves. Only these are exported and pruned. */
+  readonly created: TopicsAndGroups
+  readonly configs: ReadonlyMap<string, TopicConfig>
+  /** Whether a topic belongs to the broker itself, and cannot be changed. */
+  readonly isSystem: (topic: string) => boolean
+  readonly isTernmq: boolean
+}
+
+/** @throws ClientError */
+export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
+  const bodyOf = async (code: number): Promise<Buffer> => (await cluster.broker(address, code)).body
+  const configs = decodeTopicConfigTable(await bodyOf(RequestCode.GET_ALL_TOPIC_CONFIG)).topicConfigTable
+  const table = decodeSubscriptionGroupTable(await bodyOf(RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG))
+  const own = new Set(decodeTopicList(await bodyOf(RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER)).topics)
+  const isSystem = (topic: string): boolean => own.has(topic) || isSystemTopic(topic)
+  const isCreated = (topic: string): boolean => !isSystem(topic) && !isRetryTopic(topic) && !isDlqTopic(topic)
+  // entries of deleted topics stay in these two tables
+  const modes = modesByGroup(await modesAt(cluster, address), configs)
+  const unreadableOf = (group: string): string[] =>
+    [...(table.forbiddenTable.get(group) ?? [])]
+      .flatMap(([topic, bits]) => ((bits & FORBIDDEN_READ) !== 0 && configs.has(topic) ? [topic] : []))
+      .toSorted()
+  const topics = [...configs].map(([name, config]) => [name, topicEntry(config)] as const)
+  const groups = [...table.subscriptionGroupTable].map(
+    ([name, config]) =>
+      [
+        name,
+        groupEntry(config, { unreadable: unreadableOf(name), modes: sortedTable(modes.get(name) ?? []) }),
+      ] as const,
+  )
+  return {
+    topics: sortedTable(topics),
+    groups: sortedTable(groups),
+    created: {
+      topics: sortedTable(topics.filter(([name]) => isCreated(name))),
+      groups: sortedTable(groups.filter(([name]) => !isSystemGroup(name))),
+    },
+    configs,
+    isSystem,
+    isTernmq: (await statusAt(cluster, address)) !== undefined,
+  }
+}
+
+/** Empty for brokers of RocketMQ 4, which have no modes. */
+async function modesAt(cluster: Cluster, address: string): Promise<MessageRequestModeTable> {
+  try {
+    return decodeMessageRequestModeTable(
+      (await cluster.broker(address, RequestCode.GET_ALL_MESSAGE_REQUEST_MODE)).body,
+    )
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'notSupported') return new Map()
+    throw error
+  }
+}
+
+function modesByGroup(
+  table: MessageRequestModeTable,
+  topics: ReadonlyMap<string, unknown>,
+): Map<string, [string, FileMode][]> {
+  const byGroup = new Map<string, [string, FileMode][]>()
+  for (const [topic, groups] of table)
+    for (const [group, { mode, popShareQueueNum: shareQueues }] of topics.has(topic) ? groups : [])
+      byGroup.set(group, [...(byGroup.get(group) ?? []), [topic, { mode, shareQueues }]])
+  return byGroup
+}
