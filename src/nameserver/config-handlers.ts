@@ -3,6 +3,7 @@ import type { Logger } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
+import { changeResponse } from '../protocol/model/unused-settings.ts'
 import type { NamesrvConfig } from './namesrv-config.ts'
 
 /** Parts that the settings requests use. */
@@ -14,20 +15,19 @@ export interface ConfigPort {
    */
   readonly mayChangeConfig: (peer: Peer) => boolean
   /** Stores changed settings for the next start. */
-  readonly keepSettings: (changed: ReadonlyMap<string, string>) => void | Promise<void>
+  readonly keepSettings: (content: object) => void
   readonly log: Logger
 }
 
 /** Handlers for the settings of the NameServer. */
 export function configHandlers({ config, mayChangeConfig, keepSettings, log }: ConfigPort): HandlerFamily {
   return {
-    [RequestCode.UPDATE_NAMESRV_CONFIG]: async ({ peer, body }) => {
+    [RequestCode.UPDATE_NAMESRV_CONFIG]: ({ peer, body }) => {
       if (!mayChangeConfig(peer))
         throw new MqError('noPermission', `${peer.address} is not allowed to change settings`)
-      const changed = config.change(body)
-      log.info({ settings: Object.fromEntries(changed), from: peer.address }, 'settings changed')
-      await keepSettings(changed)
-      return {}
+      const { applied, unusedNames } = config.change(body, keepSettings)
+      log.info({ settings: applied, withoutEffect: unusedNames, from: peer.address }, 'settings changed')
+      return changeResponse(unusedNames, Object.keys(config.values))
     },
     [RequestCode.GET_NAMESRV_CONFIG]: () => ({ body: Buffer.from(config.text()) }),
   }

@@ -175,7 +175,7 @@ export class KvConfig {
 function ignored(): void {}
 
 /** Creates a folder and syncs its name, so that it survives a power failure. */
-function makeDirectory(disk: Disk, path: string): void {
+export function makeDirectory(disk: Disk, path: string): void {
   if (disk.statSync(path)) return
   disk.mkdirSync(path)
   disk.syncDirSync(dirname(path))

@@ -341,13 +341,11 @@ describe('NameServer and administrators', () => {
     await trial.server.stop()
   })
 
-  it('lets only authorised clients change settings, and passes the changes on to be stored', async () => {
-    const kept: [string, string][] = []
+  it('lets only authorised clients change settings, and has them after a restart', async () => {
+    const settingsPath = '/data/dynamic.json'
     const trial = new Trial({
       mayChangeConfig: ({ id }) => id === 1,
-      keepSettings: (changed) => {
-        kept.push(...changed)
-      },
+      settingsPath,
       facts: { listenPort: '9876' },
     })
     const body = Buffer.from('enableAllTopicList=false')
@@ -355,7 +353,15 @@ describe('NameServer and administrators', () => {
     assert.equal((await trial.ask(206)).code, undefined)
     assert.deepEqual(await trial.ask(318, {}, { body }), {})
     assert.equal((await trial.ask(206)).code, 1)
-    assert.deepEqual(kept, [['enableAllTopicList', 'false']])
+    const { remark } = await trial.ask(318, {}, { body: Buffer.from('enableTopicLists=false') })
+    assert.match(remark ?? '', /no effect\. Did you mean enableTopicList\?/)
+    const log = { debug() {}, info() {}, warn() {}, error() {} }
+    const again = new Trial({ host: { clock: trial.clock, disk: trial.disk, log }, settingsPath })
+    assert.equal((await again.ask(206)).code, 1)
+    assert.match(
+      (await again.ask(319)).body?.toString() ?? '',
+      /^enableTopicLists=false$.*^settingsWithoutEffect=enableTopicLists$/ms,
+    )
     await assert.rejects(trial.ask(318, {}, { body: Buffer.from('kvConfigPath=/x') }), {
       kind: 'noPermission',
     })

@@ -1,9 +1,11 @@
+import { dirname } from 'node:path'
+import { readNewest, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Clock, Disk, Logger, Timer } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { configHandlers } from './config-handlers.ts'
-import { KvConfig, ORDER_TOPIC_CONFIG } from './kv-config.ts'
+import { KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-config.ts'
 import { kvHandlers } from './kv-handlers.ts'
 import { NamesrvConfig, type NamesrvSettings } from './namesrv-config.ts'
 import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
@@ -28,11 +30,8 @@ export interface NameServerOptions {
   readonly settings?: Partial<NamesrvSettings>
   /** Further read-only values to show with the settings, such as `listenPort`. */
   readonly facts?: Readonly<Record<string, string>>
-  /**
-   * Stores settings that were changed at run time for the next start. Default: they are lost in a
-   * restart.
-   */
-  readonly keepSettings?: (changed: ReadonlyMap<string, string>) => void | Promise<void>
+  /** Path of the file with settings that were changed at run time. Default: they are lost in a restart. */
+  readonly settingsPath?: string
 }
 
 /**
@@ -49,12 +48,14 @@ export class NameServer {
 
   /**
    * Reads the KV configuration and begins to check for inactive brokers.
-   * @throws MqError storeUnreadable if the KV configuration is invalid
+   * @throws MqError storeUnreadable if the KV configuration or the stored settings are invalid
    */
   constructor(options: NameServerOptions) {
-    const { host, kvConfigPath, settings, facts } = options
+    const { host, kvConfigPath, settings, settingsPath, facts } = options
     this.#options = options
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
+    if (settingsPath !== undefined)
+      readNewest(host.disk, settingsPath, (content) => this.#config.restore(JSON.parse(content.toString())))
     this.#kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
     this.#startedMs = host.clock.monoMs()
@@ -68,7 +69,7 @@ export class NameServer {
    */
   handlers(sendToPeer: SendToPeer = unreachable): HandlerFamily {
     const [routes, kv, config] = [this.#routes, this.#kv, this.#config]
-    const { host, mayChangeConfig, keepSettings = () => {} } = this.#options
+    const { host, mayChangeConfig } = this.#options
     const { values: settings } = config
     const { log } = host
     return {
@@ -88,7 +89,7 @@ export class NameServer {
       }),
       ...topicHandlers({ routes, settings, log }),
       ...kvHandlers(kv),
-      ...configHandlers({ config, mayChangeConfig, keepSettings, log }),
+      ...configHandlers({ config, mayChangeConfig, keepSettings: (content) => this.#keep(content), log }),
     }
   }
 
@@ -102,6 +103,13 @@ export class NameServer {
     this.#scan?.cancel()
     this.#scan = undefined
     await this.#kv.settled()
+  }
+
+  #keep(content: object): void {
+    const { host, settingsPath } = this.#options
+    if (settingsPath === undefined) return
+    makeDirectory(host.disk, dirname(settingsPath))
+    replaceFileSync(host.disk, settingsPath, Buffer.from(`${JSON.stringify(content, undefined, 2)}\n`))
   }
 
   #isReady(): boolean {

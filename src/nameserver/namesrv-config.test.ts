@@ -3,7 +3,8 @@ import { describe, it } from 'node:test'
 import { parseJavaProperties } from '../protocol/bytes/java-properties.ts'
 import { NamesrvConfig } from './namesrv-config.ts'
 
-const change = (config: NamesrvConfig, text: string) => config.change(Buffer.from(text))
+const change = (config: NamesrvConfig, text: string) =>
+  config.change(Buffer.from(text), () => undefined).applied
 
 describe('NamesrvConfig', () => {
   it('returns settings and read-only values with RocketMQ’s names, sorted', () => {
@@ -24,8 +25,8 @@ describe('NamesrvConfig', () => {
     const changed = change(config, 'orderMessageEnable=TRUE\nscanNotActiveBrokerInterval= 1000\n')
     assert.equal(values.orderMessageEnable, true)
     assert.equal(values.scanNotActiveBrokerInterval, 1000)
-    assert.deepEqual([...changed.keys()], ['orderMessageEnable', 'scanNotActiveBrokerInterval'])
-    assert.equal(change(config, '').size, 0)
+    assert.deepEqual(Object.keys(changed), ['orderMessageEnable', 'scanNotActiveBrokerInterval'])
+    assert.deepEqual(change(config, ''), {})
   })
 
   it('changes nothing if one of them is refused', () => {
@@ -37,8 +38,7 @@ describe('NamesrvConfig', () => {
       'waitSecondsForService=3601',
       'waitSecondsForService=1e1',
       'waitSecondsForService=',
-      'noSuchThing=1',
-      'constructor=1',
+      `noSuchThing=${'x'.repeat(1025)}`,
       '__proto__=1',
     ]
     for (const line of refused) {
@@ -60,6 +60,16 @@ describe('NamesrvConfig', () => {
     for (const name of names) {
       assert.throws(() => change(config, `${name}=/tmp/x`), { kind: 'noPermission' }, name)
     }
+  })
+
+  it('never applies a key that was stored as unknown (R24), and changes nothing that it cannot store', () => {
+    const config = new NamesrvConfig()
+    config.restore({ settingsWithoutEffect: { orderMessageEnable: 'true' } })
+    assert.throws(
+      () => config.change(Buffer.from('orderMessageEnable=true'), () => assert.fail('full')),
+      /full/,
+    )
+    assert.equal(config.text(), new NamesrvConfig().text())
   })
 
   it('refuses long texts without parsing them', () => {

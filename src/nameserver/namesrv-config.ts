@@ -1,6 +1,13 @@
 import { MqError } from '../base/errors.ts'
 import { booleanOf, integerOf } from '../base/written/values.ts'
 import { javaPropertiesText, parseJavaProperties } from '../protocol/bytes/java-properties.ts'
+import {
+  shownUnused,
+  storedSettings,
+  type UnusedSettings,
+  unusedIn,
+  withUnused,
+} from '../protocol/model/unused-settings.ts'
 
 /** A setting of the NameServer that can be changed at run time. */
 interface Setting<Value> {
@@ -58,6 +65,8 @@ const TEXT_BYTES_MAX = 65_536
 export class NamesrvConfig {
   readonly #facts: Readonly<Record<string, string>>
   readonly #values: { -readonly [Name in keyof NamesrvSettings]: NamesrvSettings[Name] }
+  #changed: Readonly<Record<string, string>> = {}
+  #unused: UnusedSettings = new Map()
 
   /**
    * @param given settings that differ from the defaults
@@ -76,41 +85,69 @@ export class NamesrvConfig {
   }
 
   /**
-   * Changes the settings in a properties text: all, or none if one is invalid.
-   * @returns the changed settings as text
-   * @throws MqError noPermission for a setting that needs a restart, badSetting for an unknown or
-   *   invalid one
+   * Applies the changes of an earlier run.
+   * @param content as `change` has passed it to `keep`
+   * @throws MqError badSetting
    */
-  change(properties: Buffer): Map<string, string> {
+  restore(content: object): void {
+    const known = Object.entries(content).filter(([name]) => isSetting(name))
+    const changed = Object.fromEntries(known.map(([name, text]) => [name, String(text)]))
+    Object.assign(this.#values, valuesOf(changed))
+    this.#changed = changed
+    this.#unused = unusedIn(content)
+  }
+
+  /**
+   * Changes the settings in a properties text: all, or none if one is invalid or `keep` fails.
+   * @param keep stores all changes so far, for `restore`
+   * @returns the changed settings as text, and the names that are no settings
+   * @throws MqError noPermission for a setting that needs a restart, badSetting for an invalid one
+   */
+  change(
+    properties: Buffer,
+    keep: (content: object) => void,
+  ): { applied: Record<string, string>; unusedNames: string[] } {
     if (properties.length > TEXT_BYTES_MAX)
       throw new MqError(
         'badSetting',
         `the settings have ${properties.length} bytes, more than ${TEXT_BYTES_MAX}`,
       )
-    const texts = parseJavaProperties(properties.toString('utf8'))
-    const values: Record<string, unknown> = {}
-    for (const [name, text] of texts) values[name] = this.#parse(name, text)
+    const applied: Record<string, string> = {}
+    const unknown = new Map<string, string>()
+    for (const [name, text] of parseJavaProperties(properties.toString('utf8'))) {
+      if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#facts, name))
+        throw new MqError('noPermission', `setting ${name} cannot be changed at run time`)
+      if (isSetting(name)) applied[name] = text.trim()
+      else unknown.set(name, text)
+    }
+    const values = valuesOf(applied)
+    const [changed, unused] = [{ ...this.#changed, ...applied }, withUnused(this.#unused, unknown)]
+    keep(storedSettings(changed, unused))
     Object.assign(this.#values, values)
-    return texts
+    this.#changed = changed
+    this.#unused = unused
+    return { applied, unusedNames: [...unknown.keys()] }
   }
 
   /** Returns all settings as a properties text, sorted by name, for GET_NAMESRV_CONFIG. */
   text(): string {
-    const texts = new Map<string, string>(Object.entries(this.#facts))
+    const unused = shownUnused([...this.#unused].filter(([name]) => !isSetting(name)))
+    const texts = new Map<string, string>(Object.entries({ ...unused, ...this.#facts }))
     for (const [name, value] of Object.entries(this.#values)) texts.set(name, String(value))
     return javaPropertiesText([...texts].sort(([one], [other]) => (one < other ? -1 : 1)))
   }
+}
 
-  #parse(name: string, text: string): unknown {
-    if (Object.hasOwn(namesrvSettings, name)) {
-      return namesrvSettings[name as keyof NamesrvSettings].parse(name, text.trim())
-    }
-    const shown = name.slice(0, 80)
-    if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#facts, name)) {
-      throw new MqError('noPermission', `setting ${shown} cannot be changed at run time`)
-    }
-    throw new MqError('badSetting', `unknown setting "${shown}"`)
-  }
+function isSetting(name: string): name is keyof NamesrvSettings {
+  return Object.hasOwn(namesrvSettings, name)
+}
+
+/** @throws MqError badSetting */
+function valuesOf(texts: Readonly<Record<string, string>>): Record<string, unknown> {
+  const values: Record<string, unknown> = {}
+  for (const [name, text] of Object.entries(texts))
+    if (isSetting(name)) values[name] = namesrvSettings[name].parse(name, text)
+  return values
 }
 
 function flag(fallback: boolean, about: string): Setting<boolean> {

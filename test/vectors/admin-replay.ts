@@ -239,7 +239,7 @@ export class AdminReplay {
       ...brokerConfigHandlers({
         version: DATA_VERSION_ZERO,
         properties: () => ({ brokerName: broker.settings.brokerName }),
-        change: () => undefined,
+        change: () => [],
         mayChange: () => true,
       }),
     }

@@ -3,13 +3,15 @@ import { booleanOf } from '../../base/written/values.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeBrokerStats } from '../../protocol/body/broker-stats-data.ts'
 import { decodeBrokerConsumeStats } from '../../protocol/body/consume-stats.ts'
-import { javaPropertiesText, parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
+import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { lagRow } from '../cluster/group-progress.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { flag, integer, moment, required, text, timeMs } from '../option.ts'
 import { counted, namesOf, timeCells } from '../output/rows.ts'
+import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { done, JsonOnly, type Row, shownNames, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice, groupsOf, systemTopics, topicsOf } from './topic-verbs.ts'
 
@@ -67,10 +69,10 @@ const config = verb('broker', 'config', {
     const rows: Row[] = []
     for (const { brokerName, address } of await cluster.readable(input)) {
       const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
-      for (const [name, value] of [...parseJavaProperties(body.toString())].toSorted(byName))
-        if (input.name === undefined || input.name === name) rows.push({ broker: brokerName, name, value })
+      for (const row of settingRows(body))
+        if (input.name === undefined || input.name === row.name) rows.push({ broker: brokerName, ...row })
     }
-    return table(rows, ['broker', 'name', 'value'])
+    return settingsTable(rows, 'broker')
   },
 })
 
@@ -89,9 +91,10 @@ const set = verb('broker', 'set', {
   async run({ cluster }, input) {
     const body = Buffer.from(javaPropertiesText([[input.name, input.value]]))
     const masters = await cluster.masters(input)
+    const responses: RemotingCommand[] = []
     for (const { address } of masters)
-      await cluster.broker(address, RequestCode.UPDATE_BROKER_CONFIG, {}, body)
-    return done(`${input.name} is now ${input.value} on ${namesOf(masters)}.`, { [input.name]: input.value })
+      responses.push(await cluster.broker(address, RequestCode.UPDATE_BROKER_CONFIG, {}, body))
+    return settingChanged(responses, input, `${input.name} is now ${input.value} on ${namesOf(masters)}.`)
   },
 })
 

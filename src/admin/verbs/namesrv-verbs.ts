@@ -1,8 +1,9 @@
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
-import { javaPropertiesText, parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { required } from '../option.ts'
+import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
 
 const broker = required('name', 'name of the broker')
@@ -19,9 +20,8 @@ const config = verb('namesrv', 'config', {
   async run({ cluster }) {
     const rows: Row[] = []
     for (const [address, { body }] of await cluster.eachNamesrv(RequestCode.GET_NAMESRV_CONFIG))
-      for (const [name, value] of parseJavaProperties(body.toString()))
-        rows.push({ namesrv: address, name, value })
-    return table(rows, ['namesrv', 'name', 'value'])
+      rows.push(...settingRows(body).map((row) => ({ namesrv: address, ...row })))
+    return settingsTable(rows, 'namesrv')
   },
 })
 
@@ -32,8 +32,12 @@ const set = verb('namesrv', 'set', {
   mqadmin: { name: 'updateNamesrvConfig', flags: { 'k,key': 'name', 'v,value': 'value' } },
   async run({ cluster }, { name, value }) {
     const body = Buffer.from(javaPropertiesText([[name, value]]))
-    await cluster.eachNamesrv(RequestCode.UPDATE_NAMESRV_CONFIG, {}, body)
-    return done(`${name} is now ${value}.`, { [name]: value })
+    const responses = await cluster.eachNamesrv(RequestCode.UPDATE_NAMESRV_CONFIG, {}, body)
+    return settingChanged(
+      [...responses].map(([, response]) => response),
+      { name, value },
+      `${name} is now ${value}.`,
+    )
   },
 })
 

@@ -45,7 +45,7 @@ describe('the settings that a Raft group has changed', () => {
   it('do not include unknown settings, or those of the start', async () => {
     const live = await machine()()
     live.take({ ofALaterVersion: '1', storePathRootDir: '/other', transactionCheckMax: '4' })
-    assert.deepEqual([live.changed, live.values.storePathRootDir], [{ transactionCheckMax: '4' }, '/store'])
+    assert.deepEqual([live.stored, live.values.storePathRootDir], [{ transactionCheckMax: '4' }, '/store'])
   })
 
   it('change nothing if one is invalid', async () => {
@@ -53,6 +53,6 @@ describe('the settings that a Raft group has changed', () => {
     assert.throws(() => live.take({ fileReservedTime: '5', transactionCheckMax: 'x' }), {
       kind: 'badSetting',
     })
-    assert.deepEqual([live.changed, live.values.fileReservedTime], [{}, 72])
+    assert.deepEqual([live.stored, live.values.fileReservedTime], [{}, 72])
   })
 })

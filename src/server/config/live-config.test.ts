@@ -33,7 +33,7 @@ function withoutKnown(file: Record<string, string>): Record<string, string> {
   return Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name)))
 }
 
-const change = (live: LiveConfig, texts: Record<string, string>): void =>
+const change = (live: LiveConfig, texts: Record<string, string>): string[] =>
   live.change(new Map(Object.entries(texts)))
 
 describe('R24: what may be changed at run time', () => {
@@ -64,17 +64,20 @@ describe('R24: what may be changed at run time', () => {
     const before = live.values.maxMessageSize
     for (const texts of [
       { maxMessageSize: '1024', brokerName: 'other' },
-      { maxMessageSize: '1024', nothing: '1' },
+      { maxMessageSize: '1024', nothing: 'x'.repeat(1025) },
       { maxMessageSize: '1024', fileReservedTime: '-1' },
       { maxMessageSize: '1024', __proto__x: '1', constructor: 'x' },
     ]) {
       assert.throws(() => change(live, texts))
       assert.equal(live.values.maxMessageSize, before)
-      assert.deepEqual(readDynamicSettings(disk, PATH), {})
+      assert.deepEqual(readDynamicSettings(disk, PATH).changed, {})
     }
     change(live, { maxMessageSize: '1024', fileReservedTime: '24' })
     assert.equal(live.values.maxMessageSize, 1024)
-    assert.deepEqual(readDynamicSettings(disk, PATH), { maxMessageSize: '1024', fileReservedTime: '24' })
+    assert.deepEqual(readDynamicSettings(disk, PATH).changed, {
+      maxMessageSize: '1024',
+      fileReservedTime: '24',
+    })
   })
 
   it('R25: shows no secrets, known or unknown (CVE-2024-23321)', (t) => {
@@ -94,6 +97,46 @@ describe('R24: what may be changed at run time', () => {
     const { live } = liveConfig(t)
     for (const name of ['brokerConfigPath', 'configBlackList'])
       assert.throws(() => change(live, { [name]: 'x' }), { kind: 'noPermission' })
-    assert.throws(() => change(live, { noSuchSetting: 'x' }), { kind: 'badSetting' })
+  })
+})
+
+describe('R24: an unknown key of a change', () => {
+  it('is stored, shown as without effect, copied to other members, and removed by an empty value', (t) => {
+    const { live, disk } = liveConfig(t, { inFile: '1' })
+    change(live, { sendMessageThreadPoolNums: '8', maxMessageSize: '1024', someToken: 'hidden-1' })
+    assert.equal(live.values.maxMessageSize, 1024)
+    const { changed, unused } = readDynamicSettings(disk, PATH)
+    assert.deepEqual(changed, { maxMessageSize: '1024' })
+    assert.deepEqual(Object.fromEntries(unused), { sendMessageThreadPoolNums: '8', someToken: '(hidden)' })
+    assert.equal(live.shown().sendMessageThreadPoolNums, '8')
+    assert.equal(live.shown().settingsWithoutEffect, 'inFile,sendMessageThreadPoolNums,someToken')
+    assert.equal(live.properties().sendMessageThreadPoolNums, undefined, 'not printed as a file for -c')
+    const member = liveConfig(t).live
+    member.take(live.stored)
+    change(live, { someToken: '' })
+    member.take(live.stored)
+    assert.equal(member.shown().settingsWithoutEffect, 'sendMessageThreadPoolNums')
+  })
+
+  it('is not applied by a version that knows it', (t) => {
+    const { live, disk } = liveConfig(t)
+    live.take({ settingsWithoutEffect: { fileReservedTime: '1' } })
+    assert.deepEqual([live.values.fileReservedTime, live.shown().fileReservedTime], [72, '72'])
+    assert.deepEqual(readDynamicSettings(disk, PATH).changed, {})
+  })
+
+  it('is refused beyond the limits, and if somebody would rely on it', (t) => {
+    const { live } = liveConfig(t)
+    const many = Object.fromEntries(Array.from({ length: 513 }, (_, index) => [`key${index}`, '1']))
+    for (const texts of [
+      many,
+      { 'a b': '1' },
+      { a: 'x\ny' },
+      { settingsWithoutEffect: 'a' },
+      { enableControllerMode: 'true' },
+      { authenticationEnable: 'true' },
+    ])
+      assert.throws(() => change(live, texts), { kind: 'badSetting' })
+    assert.deepEqual(live.stored, {})
   })
 })

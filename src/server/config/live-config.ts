@@ -2,20 +2,26 @@ import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
+import {
+  maybeSecret,
+  shownUnused,
+  storedSettings,
+  type UnusedSettings,
+  unusedIn,
+  withUnused,
+} from '../../protocol/model/unused-settings.ts'
 import type { SettingSource } from './config.ts'
+import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { type Config, isSettingName, type SettingName, settingNames, settingOf } from './settings.ts'
 import type { BrokerRole, Role } from './stored-role.ts'
 
 /** RocketMQ's settings that cannot be changed at run time there either (configBlackList). */
 const BLACK_LIST = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']
 
-/** Unknown keys of a file that may contain secrets. */
-const SECRET_NAME = /password|passwd|secret|credential|token|access_?key/i
-
 /**
  * The configuration of a running broker. `updateBrokerConfig` changes values in place. They are
  * validated by the types of the settings, and stored in `config/dynamic.json` for the next start
- * (R24).
+ * (R24). Unknown keys are stored there too, but never applied.
  */
 export class LiveConfig {
   readonly values: Config
@@ -25,7 +31,7 @@ export class LiveConfig {
   onRequest: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
   onChange: (name: SettingName) => void = () => undefined
-  /** Called when `changed` has changed. */
+  /** Called when `stored` has changed. */
   onStored: () => void = () => undefined
   #disk: Disk
   readonly #unchanged: (name: SettingName) => unknown
@@ -36,6 +42,7 @@ export class LiveConfig {
   readonly #role: BrokerRole | undefined
   #version: DataVersion
   #changed: Record<string, string> = {}
+  #unused: UnusedSettings
 
   constructor(parts: {
     config: Config
@@ -45,6 +52,7 @@ export class LiveConfig {
     path: string
     unknown: Readonly<Record<string, string>>
     changed: Readonly<Record<string, string>>
+    unused?: UnusedSettings
     /** Returns the value that a setting has without changes at run time. Default: that in `config`. */
     unchanged?: (name: SettingName) => unknown
     /** Undefined in a process without a broker. */
@@ -57,6 +65,7 @@ export class LiveConfig {
     this.#path = parts.path
     this.#unknown = parts.unknown
     this.#changed = { ...parts.changed }
+    this.#unused = parts.unused ?? new Map()
     this.#role = parts.role
     this.#unchanged = parts.unchanged ?? ((name) => parts.config[name])
     this.#version = { counter: 0, stateVersion: 0, timestamp: parts.clock.nowMs() }
@@ -98,7 +107,7 @@ export class LiveConfig {
   properties(): Record<string, string> {
     const properties: Record<string, string> = {}
     for (const [name, value] of Object.entries(this.#unknown)) {
-      if (!SECRET_NAME.test(name)) properties[name] = value
+      if (!maybeSecret(name)) properties[name] = value
     }
     for (const name of settingNames) {
       const setting = settingOf(name)
@@ -107,37 +116,54 @@ export class LiveConfig {
     return properties
   }
 
+  /** Like `properties`, for tools: with the unknown keys of changes, and the list of all keys without effect. */
+  shown(): Record<string, string> {
+    const properties = this.properties()
+    const unused = [...Object.entries(properties), ...this.#unused].filter(([name]) => !isSettingName(name))
+    return { ...properties, ...shownUnused(unused) }
+  }
+
   /**
    * Changes settings at run time, all or none.
-   * @throws MqError badSetting when one is unknown or invalid, noPermission when one can only be
+   * @returns the names that are no settings
+   * @throws MqError badSetting when one is invalid, noPermission when one can only be
    *   set at the start; the error of the disk when they cannot be stored, and then none has changed
    */
-  change(texts: ReadonlyMap<string, string>): void {
+  change(texts: ReadonlyMap<string, string>): string[] {
     const parsed = new Map<SettingName, unknown>()
     const changed = { ...this.#changed }
+    const unknown = new Map<string, string>()
     for (const [name, text] of texts) {
       if (BLACK_LIST.includes(name)) throw new MqError('noPermission', `${name} can only be set at the start`)
-      if (!isSettingName(name)) throw new MqError('badSetting', `unknown setting ${name.slice(0, 100)}`)
+      if (!isSettingName(name)) {
+        unknown.set(name, text)
+        continue
+      }
       const setting = settingOf(name)
       if (!setting.isDynamic) throw new MqError('noPermission', `${name} can only be set at the start`)
       const value = setting.parse(name, text)
       parsed.set(name, value)
       changed[name] = setting.print(value)
     }
+    const unused = withUnused(this.#unused, unknown)
+    // whoever sets one of these relies on its effect
+    refuseForeign(Object.fromEntries(unknown), () => 'in the request')
+    refuseMisspelt([...unknown.keys()], () => 'in the request')
     this.onRequest(Object.fromEntries(parsed))
-    this.#store(changed, parsed)
+    this.#store(changed, unused, parsed)
+    return [...unknown.keys()]
   }
 
-  /** The settings that were changed at run time, by name. */
-  get changed(): Readonly<Record<string, string>> {
-    return this.#changed
+  /** All changes at run time, as in their file. */
+  get stored(): object {
+    return storedSettings(this.#changed, this.#unused)
   }
 
   /**
    * Replaces the changes by those of a Raft group. Ignores settings that this version cannot change.
    * @throws MqError badSetting; the error of the disk
    */
-  take(given: Readonly<Record<string, string>>): void {
+  take(given: object): void {
     const changed = dynamicOf(given)
     const parsed = new Map<SettingName, unknown>()
     for (const name of settingNames) {
@@ -145,12 +171,23 @@ export class LiveConfig {
       if (text === this.#changed[name]) continue
       parsed.set(name, text === undefined ? this.#unchanged(name) : settingOf(name).parse(name, text))
     }
-    if (parsed.size > 0) this.#store(changed, parsed)
+    const unused = unusedIn(given)
+    if (parsed.size > 0 || JSON.stringify([...unused]) !== JSON.stringify([...this.#unused]))
+      this.#store(changed, unused, parsed)
   }
 
-  #store(changed: Record<string, string>, parsed: ReadonlyMap<SettingName, unknown>): void {
-    replaceFileSync(this.#disk, this.#path, Buffer.from(`${JSON.stringify(changed, undefined, 2)}\n`))
+  #store(
+    changed: Record<string, string>,
+    unused: UnusedSettings,
+    parsed: ReadonlyMap<SettingName, unknown>,
+  ): void {
+    replaceFileSync(
+      this.#disk,
+      this.#path,
+      Buffer.from(`${JSON.stringify(storedSettings(changed, unused), undefined, 2)}\n`),
+    )
     this.#changed = changed
+    this.#unused = unused
     const values: Partial<Record<SettingName, unknown>> = this.values
     for (const [name, value] of parsed) values[name] = value
     this.#version = nextDataVersion(this.#version, this.#clock.nowMs())
@@ -160,9 +197,13 @@ export class LiveConfig {
 }
 
 /** Reads the settings that were changed at run time before this start. */
-export function readDynamicSettings(disk: Disk, path: string): Record<string, string> {
+export function readDynamicSettings(
+  disk: Disk,
+  path: string,
+): { changed: Record<string, string>; unused: UnusedSettings } {
   const found = readNewest(disk, path, (content): unknown => JSON.parse(content.toString()))
-  return dynamicOf(found?.value ?? {})
+  const content: object = Object(found?.value)
+  return { changed: dynamicOf(content), unused: unusedIn(content) }
 }
 
 function dynamicOf(given: object): Record<string, string> {

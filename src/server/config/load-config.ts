@@ -67,7 +67,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   // files there may have the format of a newer version
   checkStoreFormat(disk, rootDir)
   const path = `${rootDir}/config/dynamic.json`
-  const runTime = readDynamicSettings(disk, path)
+  const { changed: runTime, unused } = readDynamicSettings(disk, path)
   const paths = { ...given.paths, 'run time': path }
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
@@ -109,6 +109,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     path,
     unknown,
     changed: runTime,
+    unused,
     unchanged: (name) => readSetting(name, given).value,
     role,
   })

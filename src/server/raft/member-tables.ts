@@ -66,6 +66,6 @@ export class MemberTables implements RaftTables {
   }
 
   get #settings(): Buffer {
-    return Buffer.from(JSON.stringify(this.#config.changed))
+    return Buffer.from(JSON.stringify(this.#config.stored))
   }
 }

@@ -34,7 +34,7 @@ export const rocketmqGateway = {
         get version() {
           return config.version
         },
-        properties: () => config.properties(),
+        properties: () => config.shown(),
         change: (texts) => config.change(texts),
         mayChange: mayChangeSettings,
       },
@@ -83,6 +83,7 @@ export function makeNamesrvGateway({
   const nameServer = new NameServer({
     host,
     kvConfigPath: kvConfigPathOf(host, config.values),
+    settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
     mayChangeConfig: mayChangeSettings,
     facts: { listenPort: String(namesrvPort), bindAddress },
   })

@@ -18,10 +18,11 @@ class FakeConfig implements BrokerConfigPort {
     return { ...this.values }
   }
 
-  change(texts: ReadonlyMap<string, string>): void {
+  change(texts: ReadonlyMap<string, string>): string[] {
     for (const name of texts.keys())
       if (name !== 'maxMessageSize') throw new MqError('noPermission', `${name} can only be set at the start`)
     Object.assign(this.values, Object.fromEntries(texts))
+    return []
   }
 
   mayChange({ address }: { readonly address: string }): boolean {

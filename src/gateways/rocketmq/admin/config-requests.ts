@@ -1,10 +1,11 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { type DataVersion, dataVersionJson } from '../../../protocol/model/data-version.ts'
+import { changeResponse } from '../../../protocol/model/unused-settings.ts'
 
 /**
  * Configuration of a running broker, provided by its server (R24: an allow-list of typed settings).
@@ -16,10 +17,11 @@ export interface BrokerConfigPort {
   properties(): Record<string, string>
   /**
    * Changes all settings, or none if one is invalid.
-   * @throws MqError badSetting if a setting is unknown or out of bounds, noPermission if it can
+   * @returns the names that have no effect
+   * @throws MqError badSetting if a setting is out of bounds, noPermission if it can
    *   only be set at the start
    */
-  change(texts: ReadonlyMap<string, string>): void
+  change(texts: ReadonlyMap<string, string>): readonly string[]
   /** Whether this client may change settings. */
   mayChange(peer: Peer): boolean
 }
@@ -41,19 +43,27 @@ export function brokerConfigHandlers(config: BrokerConfigPort): HandlerFamily {
       }
     },
     [RequestCode.UPDATE_BROKER_CONFIG]: ({ body, peer }) => {
-      if (!config.mayChange(peer)) {
-        throw new MqError(
-          'noPermission',
-          `without users, settings can only be changed on the machine of the broker, not from ${peer.address}: run the command there`,
-        )
-      }
-      if (body.length > TEXT_BYTES_MAX)
-        throw new MqError(
-          'badSetting',
-          `the settings may have at most ${TEXT_BYTES_MAX} bytes, got ${body.length}`,
-        )
-      config.change(parseJavaProperties(body.toString()))
-      return {}
+      checkChange(config, { body, peer })
+      const unused = config.change(parseJavaProperties(body.toString()))
+      return changeResponse(
+        unused,
+        Object.keys(config.properties()).filter((name) => !unused.includes(name)),
+      )
     },
   }
+}
+
+/** @throws MqError noPermission if this client may not change settings, badSetting if its request is too long */
+export function checkChange(config: BrokerConfigPort, { body, peer }: Pick<Request, 'body' | 'peer'>): void {
+  if (!config.mayChange(peer)) {
+    throw new MqError(
+      'noPermission',
+      `without users, settings can only be changed on the machine of the broker, not from ${peer.address}: run the command there`,
+    )
+  }
+  if (body.length > TEXT_BYTES_MAX)
+    throw new MqError(
+      'badSetting',
+      `the settings may have at most ${TEXT_BYTES_MAX} bytes, got ${body.length}`,
+    )
 }

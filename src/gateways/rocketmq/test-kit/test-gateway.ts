@@ -18,7 +18,7 @@ const ROUND_TRIP_MS = 250
 const NO_CONFIG = {
   version: { counter: 0, stateVersion: 0, timestamp: 0 },
   properties: () => ({}),
-  change: () => undefined,
+  change: () => [],
   mayChange: () => false,
 }
 

@@ -1,0 +1,34 @@
+import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
+import { WITHOUT_EFFECT } from '../../protocol/model/unused-settings.ts'
+import { done, type Output, type Row, table } from '../verb.ts'
+
+/** Returns the settings in the response of a server, sorted by name. */
+export function settingRows(body: Buffer): Row[] {
+  const settings = parseJavaProperties(body.toString())
+  const unused = new Set(settings.get(WITHOUT_EFFECT)?.split(','))
+  settings.delete(WITHOUT_EFFECT)
+  return [...settings]
+    .toSorted(([one], [other]) => one.localeCompare(other))
+    .map(([name, value]) => ({ name, value, ...(unused.has(name) && { effect: 'none' }) }))
+}
+
+/** @param server column with the name of the server */
+export function settingsTable(rows: readonly Row[], server: string): Output {
+  const hasUnused = rows.some(({ effect }) => effect !== undefined)
+  return table(rows, [server, 'name', 'value', ...(hasUnused ? ['effect'] : [])])
+}
+
+/** Reports a changed setting, or that the servers do not use it. */
+export function settingChanged(
+  responses: Iterable<RemotingCommand>,
+  { name, value }: { name: string; value: string },
+  text: string,
+): Output {
+  const unused = [...responses].find(({ extFields }) => extFields[WITHOUT_EFFECT] !== undefined)
+  if (!unused) return done(text, { [name]: value })
+  return done(`${value === '' ? 'Removed' : 'Stored'} ${name}. ${unused.remark}`, {
+    [name]: value,
+    [WITHOUT_EFFECT]: name,
+  })
+}

@@ -1,0 +1,77 @@
+import { MqError } from '../../base/errors.ts'
+import { nearestName } from '../../base/written/nearest-name.ts'
+import type { Response } from '../frame/request.ts'
+
+/**
+ * Name under which a server lists the keys that have no effect: among its settings, in its response
+ * to a change, and in its file. Their values are in a table of their own there, so that a later
+ * version that knows such a key does not apply it (R24).
+ */
+export const WITHOUT_EFFECT = 'settingsWithoutEffect'
+
+/** Keys that a server was given at run time and does not know, with their values. */
+export type UnusedSettings = ReadonlyMap<string, string>
+
+/** RocketMQ's broker has some 430 keys. */
+const COUNT_MAX = 512
+const NAME = /^[A-Za-z][\w.-]{0,99}$/
+const VALUE = /^\P{Cc}{0,1024}$/u
+
+/** Whether the value of an unknown key may be a secret. */
+export function maybeSecret(name: string): boolean {
+  return /password|passwd|secret|credential|token|access_?key/i.test(name)
+}
+
+/**
+ * Returns the table after a change. An empty value removes a key. Secrets are not kept (R25).
+ * @throws MqError badSetting
+ */
+export function withUnused(current: UnusedSettings, changes: UnusedSettings): UnusedSettings {
+  const unused = new Map(current)
+  for (const [name, value] of changes) {
+    if (!NAME.test(name) || name === WITHOUT_EFFECT)
+      throw new MqError('badSetting', `${JSON.stringify(name.slice(0, 100))} cannot be the name of a setting`)
+    if (!VALUE.test(value))
+      throw new MqError('badSetting', `${name} must have at most 1024 characters, without control characters`)
+    if (value === '') unused.delete(name)
+    else unused.set(name, maybeSecret(name) ? '(hidden)' : value)
+  }
+  if (unused.size <= COUNT_MAX) return unused
+  throw new MqError(
+    'badSetting',
+    `at most ${COUNT_MAX} settings without effect can be stored: remove some by setting them to an empty value`,
+  )
+}
+
+/** Reads the table from the content of a file of settings. */
+export function unusedIn(content: object): UnusedSettings {
+  const table: unknown = Reflect.get(content, WITHOUT_EFFECT)
+  const entries: [string, unknown][] =
+    typeof table === 'object' && table !== null ? Object.entries(table) : []
+  return new Map(entries.flatMap(([name, value]) => (typeof value === 'string' ? [[name, value]] : [])))
+}
+
+/** Returns the content of a file of settings. */
+export function storedSettings(changed: Readonly<Record<string, string>>, unused: UnusedSettings): object {
+  return { ...changed, ...(unused.size > 0 && { [WITHOUT_EFFECT]: Object.fromEntries(unused) }) }
+}
+
+/** Returns the entries that show these keys to tools. */
+export function shownUnused(unused: Iterable<readonly [string, string]>): Record<string, string> {
+  const shown = Object.fromEntries(unused)
+  const names = Object.keys(shown).sort()
+  return names.length > 0 ? { ...shown, [WITHOUT_EFFECT]: names.join(',') } : {}
+}
+
+/** Returns the successful response to a change. Its remark names the keys without effect. */
+export function changeResponse(unusedNames: readonly string[], known: readonly string[]): Response {
+  const [first] = unusedNames
+  if (first === undefined) return {}
+  const meant = nearestName(first, known)
+  const names = unusedNames.join(',')
+  const hint = meant === undefined ? '' : ` Did you mean ${meant}?`
+  return {
+    remark: `TernMQ does not use ${names}: the change has no effect.${hint}`,
+    extFields: { [WITHOUT_EFFECT]: names },
+  }
+}
