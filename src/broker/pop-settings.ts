@@ -4,6 +4,10 @@ import type { MessageRequestMode } from '../protocol/body/message-request-mode.t
 export interface PopSettings {
   /** Percentage of pops that read the retry topic first. */
   readonly popFromRetryProbability: number
+  /** The same for pops that follow the priority. */
+  readonly popFromRetryProbabilityForPriority: number
+  /** Whether a higher number is a higher priority. */
+  readonly priorityOrderAsc: boolean
   /** Whether retry topics have names of version 2. */
   readonly enableRetryTopicV2: boolean
   /** Whether retry topics with names of version 1 are still read if version 2 is on. */

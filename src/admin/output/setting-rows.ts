@@ -9,7 +9,7 @@ export function settingRows(body: Buffer): Row[] {
   const unused = new Set(settings.get(WITHOUT_EFFECT)?.split(','))
   settings.delete(WITHOUT_EFFECT)
   return [...settings]
-    .toSorted(([one], [other]) => one.localeCompare(other))
+    .toSorted(([one], [other]) => (one < other ? -1 : 1))
     .map(([name, value]) => ({ name, value, ...(unused.has(name) && { effect: 'none' }) }))
 }
 

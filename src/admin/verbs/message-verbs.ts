@@ -14,7 +14,7 @@ import { matchesTag, parseTagExpression } from '../../protocol/model/tag-express
 import type { Cluster } from '../cluster/cluster.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
-import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
+import { integer, moment, oneOf, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { keysOf, messageRecord, messageRow } from '../output/message-text.ts'
 import { type Output, type Row, record, table, type Verb, verb } from '../verb.ts'
 import { sendVerb } from './send-verb.ts'
@@ -88,11 +88,13 @@ const get = verb('message', 'get', {
 })
 
 const byKey = verb('message', 'find', {
-  about: 'find messages by a key',
-  empty: ({ key, topic }) => `No messages of ${topic} have the key ${key} in this time.`,
+  about: 'find messages by a key or by their tag',
+  empty: ({ by, key, topic }) =>
+    `No messages of ${topic} have the ${isByTag(by) ? 'tag' : 'key'} ${key} in this time.`,
   options: {
     topic,
-    key: required('key', 'one of the keys of the messages'),
+    key: required('key', 'one of the keys of the messages, or their tag'),
+    by: oneOf('key', ['key', 'tag', 'K', 'T'], 'what to search for'),
     from: moment('only messages stored at or after this time'),
     to: moment('only messages stored before this time'),
     max: integer(64, { min: 1, max: 64 }, 'maximum number of messages per broker'),
@@ -107,19 +109,23 @@ const byKey = verb('message', 'find', {
       'e,endTimestamp': 'to',
       'm,maxNum': 'max',
       'c,cluster': '',
-      'p,keyType': '',
+      'p,keyType': 'by',
       'l,lastKey': '',
     },
   },
   async run({ cluster, clock }, input) {
     const window = windowOf(input, clock.nowMs())
+    const isTag = isByTag(input.by)
     const found = await queryMessages(cluster, {
       ...window,
       topic: input.topic,
       key: input.key,
       max: input.max,
+      isTag,
     })
-    const exact = found.filter((message) => keysOf(message).includes(input.key))
+    const exact = found.filter((message) =>
+      isTag ? message.properties.get(PropertyName.TAGS) === input.key : keysOf(message).includes(input.key),
+    )
     return messageTable(exact.map((message) => messageRow(message, clock)))
   },
 })
@@ -341,7 +347,15 @@ export async function* messagesOf(reader: QueueReader, signal: AbortSignal): Asy
 /** Messages with a key, or a unique id, on all brokers of the topic. */
 export async function queryMessages(
   cluster: Cluster,
-  query: { topic: string; key: string; from: number; to: number; max: number; isUnique?: boolean },
+  query: {
+    topic: string
+    key: string
+    from: number
+    to: number
+    max: number
+    isUnique?: boolean
+    isTag?: boolean
+  },
 ): Promise<MessageExt[]> {
   const found: MessageExt[] = []
   for (const { address } of await cluster.readableOf(query.topic)) {
@@ -351,6 +365,7 @@ export async function queryMessages(
       maxNum: query.max,
       beginTimestamp: query.from,
       endTimestamp: query.to,
+      ...(query.isTag && { indexType: 'T' }),
       ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
     }
     try {
@@ -408,6 +423,11 @@ async function messageAt(cluster: Cluster, address: string, offset: number): Pro
     if (isResponse) return undefined
     throw error
   }
+}
+
+/** K and T are the words of mqadmin. */
+function isByTag(by: string): boolean {
+  return by === 'tag' || by === 'T'
 }
 
 function messageTable(rows: readonly Row[]): Output {

@@ -24,8 +24,9 @@ const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 /** A query by key (QUERY_MESSAGE). */
 interface KeyQuery {
   readonly topic: string
-  /** One word of KEYS, or the unique key. */
+  /** One word of KEYS, the unique key, or a tag. */
   readonly key: string
+  readonly isTag?: boolean
   readonly countMax: number
   /** Whether the key is a unique key. `countMax` is then ignored. */
   readonly isUniqueKey: boolean
@@ -102,12 +103,13 @@ export class MessageQuery {
    * Whether a message has the requested topic, key and time. The index only contains hashes and
    * seconds.
    */
-  #isMeant(record: Buffer, physicalOffset: number, { topic, key, beginMs, endMs }: KeyQuery): boolean {
+  #isMeant(record: Buffer, physicalOffset: number, { topic, key, isTag, beginMs, endMs }: KeyQuery): boolean {
     const scan = this.#record
     if (scan.read(record, 0, record.length, physicalOffset) !== 'message') return false
     if (scan.topic !== topic || scan.storeTimestampMs < beginMs || scan.storeTimestampMs > endMs) return false
     const properties = this.#properties
     properties.read(record, scan.propertiesAt, scan.propertiesEnd)
+    if (isTag) return properties.optionalText(PropertyName.TAGS) === key
     if (properties.optionalText(PropertyName.UNIQ_KEY) === key) return true
     return properties.optionalText(PropertyName.KEYS)?.split(' ').includes(key) ?? false
   }

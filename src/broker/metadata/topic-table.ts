@@ -28,6 +28,7 @@ import {
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { QueueTraffic } from '../counts/queue-traffic.ts'
+import type { MessageType } from '../message/message-type.ts'
 import type { MetadataTable } from './metadata.ts'
 
 /**
@@ -49,6 +50,8 @@ export interface Topic {
   readonly isRetry: boolean
   /** Counts stored messages. */
   readonly puts: QueueTraffic
+  /** The part of `puts` that is not normal. */
+  typedPuts: Map<MessageType, { count: number; bytes: number }> | undefined
   isDeleted: boolean
 }
 
@@ -338,6 +341,7 @@ export class TopicTable implements MetadataTable {
         isSystem: this.isSystem(name),
         isRetry: isRetryTopic(name),
         puts: new QueueTraffic(),
+        typedPuts: undefined,
         isDeleted: false,
       })
     }

@@ -219,12 +219,21 @@ export class MessagePopper {
   #placesFor({ request, topic }: Pop): Place[] {
     const { random, settings } = this.#parts
     const chance = random.u32() % 100
-    const places = this.#placesIn(topic, request.queueId, chance)
+    const isByPriority = !request.isOrdered && chance < this.#priorityFactor(request.group, topic)
+    const places = this.#placesIn(topic, request.queueId, isByPriority ? 0 : chance)
     if (request.isOrdered) return places
+    const { popFromRetryProbability, popFromRetryProbabilityForPriority, priorityOrderAsc } = settings.pop
+    if (isByPriority && priorityOrderAsc) places.reverse()
     const retryPlaces = this.#retryPlaces(request.group, topic)
-    return chance < settings.pop.popFromRetryProbability
+    return chance < (isByPriority ? popFromRetryProbabilityForPriority : popFromRetryProbability)
       ? [...retryPlaces, ...places]
       : [...places, ...retryPlaces]
+  }
+
+  /** Returns the percentage of pops that read the queues in the order of their priority. */
+  #priorityFactor(group: string, topic: Topic): number {
+    if (topic.config.attributes.get('message.type') !== 'PRIORITY') return 0
+    return Number(this.#parts.groups.get(group)?.attributes.get('priority.factor') ?? 100)
   }
 
   #placesIn(topic: Topic, queueId: number, first: number): Place[] {

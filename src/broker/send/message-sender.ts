@@ -18,6 +18,8 @@ import type { FirstMessage } from '../dedup/first-message.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
+import { type MessageType, messageTypeOf } from '../message/message-type.ts'
+import { applyPriority } from '../message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,
   INCOMING_PROPERTIES_MAX,
@@ -63,6 +65,9 @@ export class MessageSender {
   #draftedLayout = NO_LAYOUT
   /** Earlier message with the same deduplication key as the prepared one. */
   #first: FirstMessage | undefined
+  /** Type of the prepared message or batch, and the property layout of a message that it applies to. */
+  #type: MessageType = 'normal'
+  #typedLayout = NO_LAYOUT
 
   constructor(parts: {
     settings: BrokerSettings
@@ -121,7 +126,14 @@ export class MessageSender {
    */
   prepare(message: IncomingMessage, isStoredAgain = false): void {
     this.properties.finish(this.#nextUniqueKey, isStoredAgain)
-    if (!isStoredAgain) checkMarks(message, this.properties.scan)
+    const { scan } = this.properties
+    if (!isStoredAgain) checkMarks(message, scan)
+    if (scan.layout !== this.#typedLayout) {
+      this.#type = messageTypeOf(scan)
+      this.#typedLayout = scan.layout
+    }
+    if (!isStoredAgain && scan.find(PropertyName.PRIORITY) >= 0)
+      applyPriority(message, this.properties, this.#type)
     this.#diversion = undefined
     this.#first = undefined
     if (this.dedup) {
@@ -227,6 +239,8 @@ export class MessageSender {
     this.#stats.batched(topic, message.queueId, count)
     this.#diversion = undefined
     this.#first = undefined
+    this.#type = messageTypeOf(this.properties.shared)
+    this.#typedLayout = NO_LAYOUT
     this.#draftPlace(message)
     this.#draftedLayout = NO_LAYOUT
   }
@@ -289,7 +303,7 @@ export class MessageSender {
     const watched = this.#stats.timed(waiter, countedFor)
     try {
       const physicalOffset = this.#store.append(draft, watched, token)
-      this.#stats.put(countedFor, draft.queueId, this.#store.log.end - physicalOffset)
+      this.#stats.put(countedFor, draft.queueId, this.#store.log.end - physicalOffset, this.#type)
       return physicalOffset
     } catch (error) {
       this.#stats.refused(watched)
@@ -350,11 +364,12 @@ export class MessageSender {
     const draft = this.#draft
     const { properties } = this
     if (!hasShared || properties.doTagsVary) draft.tagsCode = tagHashOf(properties.scanOf(PropertyName.TAGS))
-    if (!hasShared || properties.doKeysVary) {
+    if (!hasShared || properties.doKeysVary || properties.doTagsVary) {
       draft.keys.collect(
         draft.keyHash,
         properties.scanOf(PropertyName.UNIQ_KEY),
         properties.scanOf(PropertyName.KEYS),
+        properties.scanOf(PropertyName.TAGS),
       )
     }
     if (hasShared && !properties.doesWaitVary) return

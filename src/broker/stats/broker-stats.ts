@@ -3,6 +3,7 @@ import type { BrokerStats as BrokerStatsItems } from '../../protocol/body/broker
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import { Traffic, type TrafficUnit } from '../counts/traffic.ts'
+import type { MessageType } from '../message/message-type.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'
@@ -75,10 +76,11 @@ export class BrokerStats {
   }
 
   /** Counts a stored message and its bytes in the commit log. */
-  put(topic: Topic, queueId: number, bytes: number): void {
+  put(topic: Topic, queueId: number, bytes: number, type: MessageType = 'normal'): void {
     const { puts } = topic
     if (puts.times === 0) this.#watched.set(puts, topic)
     puts.addIn(queueId, 1, bytes)
+    if (type !== 'normal') countTyped(topic, type, bytes)
     this.#counters.put++
     this.#counters.putRecordBytes += bytes
     if (!topic.isSystem) this.#counters.userPut++
@@ -90,7 +92,7 @@ export class BrokerStats {
    */
   delivered(topicName: string, queueId: number, bytes: number): void {
     const topic = this.#topics.get(topicName)
-    if (topic) this.put(topic, queueId, bytes)
+    if (topic) this.put(topic, queueId, bytes, 'delay')
   }
 
   /** Counts a due message of a delay level. RocketMQ counts it as fetched by a system group. */
@@ -296,4 +298,13 @@ export class BrokerStats {
     this.#userPuts.count = userPut
     this.#userGets.count = userFetched
   }
+}
+
+function countTyped(topic: Topic, type: MessageType, bytes: number): void {
+  topic.typedPuts ??= new Map()
+  const counted = topic.typedPuts.get(type)
+  if (counted) {
+    counted.count++
+    counted.bytes += bytes
+  } else topic.typedPuts.set(type, { count: 1, bytes })
 }

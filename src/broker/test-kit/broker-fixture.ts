@@ -28,6 +28,8 @@ const ADDRESS = { host: '127.0.0.1', port: 10_911 }
 /** Pop settings with RocketMQ's defaults. */
 export const TEST_POP_SETTINGS: PopSettings = {
   popFromRetryProbability: 20,
+  popFromRetryProbabilityForPriority: 0,
+  priorityOrderAsc: true,
   enableRetryTopicV2: false,
   retrieveMessageFromPopRetryTopicV1: true,
   popResponseReturnActualRetryTopic: false,

@@ -340,6 +340,12 @@ export const settings = {
   popFromRetryProbability: dynamic(
     integer(20, { min: 0, max: 100, unit: '%' }, 'share of pops that read the retry topic first'),
   ),
+  popFromRetryProbabilityForPriority: dynamic(
+    integer(0, { min: 0, max: 100, unit: '%' }, 'the same for pops that follow the priority of messages'),
+  ),
+  priorityOrderAsc: dynamic(
+    flag(true, 'pop messages with a higher number as their priority first. Off: 0 is the highest priority'),
+  ),
   enableRetryTopicV2: dynamic(flag(false, 'name retry topics of pop consumers %RETRY%group+topic')),
   retrieveMessageFromPopRetryTopicV1: dynamic(
     flag(true, 'with enableRetryTopicV2, also read retry topics named %RETRY%group_topic'),

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { TestPops } from '../../broker/pop/test-pops.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
 
@@ -11,6 +12,48 @@ async function valuesOf(test: BrokerFixture, name: string): Promise<string[]> {
 }
 
 describe('brokerMetrics', () => {
+  it('count messages by their own type, and retries when they are due', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders')
+    const physicalOffset = await test.send({ topic: 'orders' })
+    for (const properties of [{ __SHARDINGKEY: 'k' }, {}, { DELAY: '1' }, { TRAN_MSG: 'true', PGROUP: 'g' }])
+      await test.send({ topic: 'orders', properties })
+    const given = { group: 'g', physicalOffset, delayLevel: 1, reconsumeTimesMax: 16, isUnitMode: false }
+    await Promise.all([test.broker.retry.sendBack(given), test.clock.advance(2000)])
+    assert.deepEqual((await valuesOf(test, 'rocketmq_messages_in_total')).sort(), [
+      '%RETRY%g delay false 1',
+      'RMQ_SYS_TRANS_HALF_TOPIC transaction true 1',
+      'SCHEDULE_TOPIC_XXXX delay true 1',
+      'orders delay false 1',
+      'orders fifo false 1',
+      'orders normal false 2',
+    ])
+  })
+
+  it('show messages that are popped again under their topic', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders')
+    await test.send({ topic: 'orders' })
+    const pops = new TestPops(test, { group: 'TOOLS_CONSUMER' })
+    await pops.pop()
+    await test.clock.advance(15_000)
+    await pops.pop()
+    assert.deepEqual(await valuesOf(test, 'rocketmq_messages_out_total'), [
+      'orders TOOLS_CONSUMER false false 1',
+      'orders TOOLS_CONSUMER false true 1',
+    ])
+    assert.deepEqual(
+      (await valuesOf(test, 'rocketmq_consumer_lag_messages')).map((line) => line.slice(0, -2)),
+      ['orders TOOLS_CONSUMER false false', 'orders TOOLS_CONSUMER false true'],
+    )
+    const { freeBytes, totalBytes } = test.host.disk.space(test.broker.store.settings.rootDir)
+    assert.deepEqual(await valuesOf(test, 'rocketmq_storage_size_bytes'), [
+      `local disk ${totalBytes - freeBytes}`,
+    ])
+  })
+
   it('include timers, transactions and dead letters', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
@@ -26,6 +69,8 @@ describe('brokerMetrics', () => {
     assert.deepEqual(await valuesOf(test, 'rocketmq_send_to_dlq_messages_total'), ['orders billing false 1'])
     await test.send({ topic: 'orders', properties: { TIMER_DELAY_SEC: '5' } })
     assert.deepEqual(await valuesOf(test, 'rocketmq_timing_messages'), ['orders 1'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_dequeue_lag'), ['1'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_latency_milliseconds'), ['0'])
     await test.clock.advance(6000)
     assert.deepEqual(await valuesOf(test, 'rocketmq_timing_messages'), [])
     assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_total'), ['1'])

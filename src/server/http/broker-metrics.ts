@@ -7,7 +7,13 @@ import { storedMsAt } from '../../broker/offsets/stored-time.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { versionName } from '../../protocol/frame/client-version.ts'
 import { languageName } from '../../protocol/frame/language.ts'
-import { isDlqTopic, isRetryTopic, isSystemGroup } from '../../protocol/model/names.ts'
+import {
+  hasSystemPrefix,
+  isDlqTopic,
+  isRetryTopic,
+  poppedTopicOf,
+  SystemTopic,
+} from '../../protocol/model/names.ts'
 import type { Metric, Sample } from './metric.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
@@ -52,16 +58,16 @@ const LOCAL_DISK = { storage_type: 'local', storage_medium: 'disk' }
  */
 export const brokerMetrics: readonly Metric<Scrape>[] = [
   counter('rocketmq_messages_in_total', 'Messages stored', TOPIC, ({ broker }) =>
-    ofTopics(broker, ({ puts }) => puts.count),
+    ofTopics(broker, ({ count }) => count),
   ),
   counter('rocketmq_throughput_in_total', 'Bytes of stored messages', TOPIC, ({ broker }) =>
-    ofTopics(broker, ({ puts }) => puts.bytes),
+    ofTopics(broker, ({ bytes }) => bytes),
   ),
-  counter('rocketmq_messages_out_total', 'Messages sent to consumers', GROUP, ({ broker }) =>
-    ofGroups(broker, ({ gets }) => gets.count),
+  counter('rocketmq_messages_out_total', 'Messages sent to consumers', LAG, ({ broker }) =>
+    ofGets(broker, ({ count }) => count),
   ),
-  counter('rocketmq_throughput_out_total', 'Bytes sent to consumers', GROUP, ({ broker }) =>
-    ofGroups(broker, ({ gets }) => gets.bytes),
+  counter('rocketmq_throughput_out_total', 'Bytes sent to consumers', LAG, ({ broker }) =>
+    ofGets(broker, ({ bytes }) => bytes),
   ),
   counter('rocketmq_send_to_dlq_messages_total', 'Messages that became dead letters', GROUP, ({ broker }) =>
     ofGroups(broker, ({ deadLetters }) => deadLetters?.count ?? 0),
@@ -123,8 +129,17 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   gauge('rocketmq_consumer_ready_messages', 'Messages not yet fetched', LAG, (scrape) =>
     ofLags(scrape, ({ behind, inFlight }) => behind - inFlight),
   ),
-  gauge('rocketmq_storage_size_bytes', 'Bytes of the log', STORAGE, ({ broker: { store } }) =>
-    one(store.log.end - store.log.minOffset, LOCAL_DISK),
+  gauge(
+    'rocketmq_storage_size_bytes',
+    'Used bytes of the disk of the store',
+    STORAGE,
+    ({ broker: { host, store } }) => {
+      const { freeBytes, totalBytes } = host.disk.space(store.settings.rootDir)
+      return one(totalBytes - freeBytes, LOCAL_DISK)
+    },
+  ),
+  gauge('ternmq_log_size_bytes', 'Bytes of the log', [], ({ broker: { store } }) =>
+    one(store.log.end - store.log.minOffset),
   ),
   gauge(
     'rocketmq_storage_flush_behind_bytes',
@@ -167,6 +182,23 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ),
   gauge('rocketmq_timer_enqueue_lag', 'Timer messages not yet indexed', [], ({ broker: { timers } }) =>
     one(timers.progress.end - timers.progress.indexed),
+  ),
+  gauge(
+    'rocketmq_timer_enqueue_latency_milliseconds',
+    'Age of the oldest timer message not yet indexed',
+    [],
+    ({ broker: { store, timers } }) => {
+      const { end, indexed } = timers.progress
+      const storedMs =
+        indexed < end ? storedMsAt(store, { topic: SystemTopic.TIMER, queueId: 0 }, indexed) : undefined
+      return one(storedMs === undefined ? 0 : store.time.ageMs(storedMs))
+    },
+  ),
+  gauge(
+    'rocketmq_timer_dequeue_lag',
+    'Timer messages that are indexed and not yet delivered',
+    [],
+    ({ broker: { timers } }) => one(timers.counts().waiting.reduce((sum, { count }) => sum + count, 0)),
   ),
   gauge(
     'rocketmq_timer_dequeue_latency_milliseconds',
@@ -221,21 +253,51 @@ function one(value: number, labels: Sample['labels'] = {}): Sample[] {
   return [{ labels, value }]
 }
 
-/** As in RocketMQ, messages of retry and dead-letter topics are not counted. */
+interface Amount {
+  readonly count: number
+  readonly bytes: number
+}
+
+/** As in RocketMQ, sends to retry and dead-letter topics, and pulls from them, are not counted. */
 function isCounted(topic: string): boolean {
   return !isRetryTopic(topic) && !isDlqTopic(topic)
 }
 
-function* ofTopics({ topics }: Broker, value: (topic: Topic) => number): Iterable<Sample> {
+function* ofTopics({ topics }: Broker, value: (amount: Amount) => number): Iterable<Sample> {
   for (const topic of topics.all()) {
-    if (topic.puts.count === 0 || !isCounted(topic.name)) continue
-    const messageType = topic.config.attributes.get('message.type') ?? 'NORMAL'
-    const labels = {
-      topic: topic.name,
-      message_type: messageType.toLowerCase(),
-      is_system: String(topic.isSystem),
+    for (const [type, amount] of putsByType(topic)) {
+      // retries arrive in their topic as delayed messages
+      if (amount.count === 0 || !(isCounted(topic.name) || (topic.isRetry && type === 'delay'))) continue
+      yield {
+        labels: { topic: topic.name, message_type: type, is_system: String(topic.isSystem) },
+        value: value(amount),
+      }
     }
-    yield { labels, value: value(topic) }
+  }
+}
+
+function putsByType({ puts, typedPuts }: Topic): [string, Amount][] {
+  const typed = [...(typedPuts ?? [])]
+  const normal = { count: puts.count, bytes: puts.bytes }
+  for (const [, { count, bytes }] of typed) {
+    normal.count -= count
+    normal.bytes -= bytes
+  }
+  return [['normal', normal], ...typed]
+}
+
+function* ofGets(broker: Broker, value: (amount: Amount) => number): Iterable<Sample> {
+  for (const offsets of broker.offsets.all()) {
+    if (offsets.gets.count > 0 && isCounted(poppedTopicOf(offsets.group, offsets.topic)))
+      yield { labels: retryLabels(broker, offsets), value: value(offsets.gets) }
+  }
+}
+
+/** Messages that pops deliver again are shown under their original topic. */
+function retryLabels(broker: Broker, { group, topic }: GroupTopicState): Record<string, string> {
+  return {
+    ...groupLabels(broker, { group, topic: poppedTopicOf(group, topic) }),
+    is_retry: String(isRetryTopic(topic)),
   }
 }
 
@@ -246,8 +308,11 @@ function* ofGroups(broker: Broker, value: (offsets: GroupTopicState) => number):
   }
 }
 
-function groupLabels({ topics }: Broker, { group, topic }: GroupTopicState): Record<string, string> {
-  const isSystem = topics.isSystem(topic) || isSystemGroup(group)
+function groupLabels(
+  { topics }: Broker,
+  { group, topic }: Pick<GroupTopicState, 'group' | 'topic'>,
+): Record<string, string> {
+  const isSystem = topics.isSystem(topic) || hasSystemPrefix(group)
   return { topic, consumer_group: group, is_system: String(isSystem) }
 }
 
@@ -264,7 +329,7 @@ function consumerConnections({ broker: { clients } }: Scrape): Iterable<Sample> 
       consumer_group: group.name,
       ...clientLabels(client),
       consume_mode: group.consumeType === 'CONSUME_PASSIVELY' ? 'push' : 'pull',
-      is_system: String(isSystemGroup(group.name)),
+      is_system: String(hasSystemPrefix(group.name)),
     })),
   )
   return counted(connections)
@@ -297,18 +362,20 @@ async function ofLags(scrape: Scrape, value: (lag: Lag) => number): Promise<Samp
 /** Reads all queues in slices, so that requests are handled in between. */
 async function lagsOf(broker: Broker): Promise<Lag[]> {
   const slices = new WorkSlices(broker.host.clock)
-  const lags: Lag[] = []
+  const lags = new Map<string, Lag>()
   for (const offsets of [...broker.offsets.all()]) {
     if (!broker.topics.get(offsets.topic) || offsets.offsets.length === 0) continue
-    const labels = { ...groupLabels(broker, offsets), is_retry: String(isRetryTopic(offsets.topic)) }
-    const lag = { labels, behind: 0, inFlight: 0, latencyMs: 0 }
-    lags.push(lag)
+    const labels = retryLabels(broker, offsets)
+    // a group can have two retry topics for a topic, with names of both versions
+    const key = Object.values(labels).join(' ')
+    const lag = lags.get(key) ?? { labels, behind: 0, inFlight: 0, latencyMs: 0 }
+    lags.set(key, lag)
     for (const queueId of offsets.offsets.keys()) {
       if (slices.isDue()) await slices.pause()
       addQueue(lag, broker, offsets, queueId)
     }
   }
-  return lags
+  return [...lags.values()]
 }
 
 function addQueue(lag: Lag, { queries, store }: Broker, offsets: GroupTopicState, queueId: number): void {

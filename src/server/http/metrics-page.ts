@@ -35,7 +35,7 @@ export async function metricsPage(
   const { gc, lag } = loopWatch.read()
   const lags = new Gauge({
     name: 'ternmq_event_loop_lag_seconds',
-    help: 'Delay of the event loop since the last scrape',
+    help: 'Delay of the event loop: the highest value of any 10 s in the last minute',
     labelNames: ['quantile'],
     registers,
   })
@@ -56,7 +56,7 @@ export async function metricsPage(
   new Counter(pauseTime).inc(gc.totalSeconds)
   const longest = {
     name: 'ternmq_gc_pause_max_seconds',
-    help: 'Longest garbage collector pause since the last scrape',
+    help: 'Longest garbage collector pause in the last minute',
     registers,
   }
   new Gauge(longest).set(gc.maxSeconds)

@@ -18,6 +18,13 @@ const PAGE_SLOTS = 1024
 const PAGE_BYTES = PAGE_SLOTS * SLOT_BYTES
 const TAIL_ENTRIES = 4096
 
+/**
+ * A tag can have millions of entries in one slot. A search that has made this many reads continues
+ * with runs of entries.
+ */
+const SINGLE_READS_MAX = 256
+const RUN_ENTRIES = 4096
+
 const NO_VIEW = viewOf(Buffer.alloc(0))
 
 /** Pages that a flush writes before it lets other work run. Adjacent pages are written together. */
@@ -235,15 +242,22 @@ export class IndexFile {
     const hits: IndexHit[] = []
     const slot = keyHash % this.#shape.slotCount
     let number = await this.#newestOf(slot)
+    let run: Buffer = Buffer.alloc(0)
+    let first = Number.POSITIVE_INFINITY
+    let readCount = 0
     while (number > 0 && number < this.nextEntry && hits.length < countMax) {
-      const entry = await this.#entry(number)
+      if (number < first) {
+        run = await this.#entriesUpTo(number, readCount++)
+        first = number + 1 - run.length / ENTRY_BYTES
+      }
+      const at = (number - first) * ENTRY_BYTES
       // RocketMQ counts the seconds of the first entry from the end of the previous file
-      const storedMs = this.beginMs + (number === 1 ? 0 : int32At(entry, 12) * 1000)
+      const storedMs = this.beginMs + (number === 1 ? 0 : int32At(run, at + 12) * 1000)
       // seconds are rounded down, so the whole first second is included
       const isInTime = storedMs + 999 >= range.beginMs && storedMs <= range.endMs
-      if (int32At(entry, 0) === keyHash && isInTime)
-        hits.push({ physicalOffset: int64At(entry, 4), storedMs })
-      const before = int32At(entry, 16)
+      if (int32At(run, at) === keyHash && isInTime)
+        hits.push({ physicalOffset: int64At(run, at + 4), storedMs })
+      const before = int32At(run, at + 16)
       if (before >= number || storedMs + 999 < range.beginMs) break
       number = before
     }
@@ -390,14 +404,16 @@ export class IndexFile {
     this.#writtenEntry = this.nextEntry
   }
 
-  async #entry(number: number): Promise<Buffer> {
+  /** Returns this entry, and consecutive earlier ones if a search has made many reads. */
+  async #entriesUpTo(number: number, readCount: number): Promise<Buffer> {
     if (number >= this.#writtenEntry && this.#tail) {
       const at = (number - this.#writtenEntry) * ENTRY_BYTES
       return Buffer.from(this.#tail.subarray(at, at + ENTRY_BYTES))
     }
-    const entry = Buffer.alloc(ENTRY_BYTES)
-    await this.#file.read(entry, this.#entryAt(number))
-    return entry
+    const count = readCount < SINGLE_READS_MAX ? 1 : Math.min(RUN_ENTRIES, number)
+    const entries = Buffer.alloc(count * ENTRY_BYTES)
+    await this.#file.read(entries, this.#entryAt(number + 1 - count))
+    return entries
   }
 
   /** Follows the chain of a dropped entry to the newest one that is kept. */

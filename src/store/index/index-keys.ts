@@ -3,10 +3,17 @@ import { javaHashCode, javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 
 const SPACE = 32
+const LETTER_T = 84
+const NUMBER_SIGN = 35
 
 /** Hash of the prefix of every index key of a topic: `topic#`. */
 export function topicKeyHash(topic: string): number {
   return javaHashCode(`${topic}#`)
+}
+
+/** Hash of the prefix of the tags of a topic, `topic#T#`, from its `topicKeyHash`. */
+export function topicTagHash(topicHash: number): number {
+  return (Math.imul(topicHash, 31 * 31) + LETTER_T * 31 + NUMBER_SIGN) | 0
 }
 
 /**
@@ -19,8 +26,8 @@ export function indexHash(javaHash: number): number {
 }
 
 /**
- * The index keys of one message: its UNIQ_KEY, then each word of KEYS
- * (docs/protocol/storage.md#key-index), as hashes of `topic#key`. One instance is reused for all
+ * The index keys of one message: its UNIQ_KEY, then each word of KEYS, as hashes of `topic#key`, then its tag as that of
+ * `topic#T#tag` (docs/protocol/storage.md#key-index). One instance is reused for all
  * messages.
  */
 export class IndexKeys {
@@ -30,14 +37,20 @@ export class IndexKeys {
   /**
    * @param topicHash see `topicKeyHash`
    * @param others properties that contain KEYS, if not `properties`
+   * @param tagged the same for TAGS
    */
-  collect(topicHash: number, properties: PropertyScan, others: PropertyScan = properties): void {
+  collect(topicHash: number, properties: PropertyScan, others = properties, tagged = properties): void {
     this.count = 0
     const unique = properties.find('UNIQ_KEY')
     if (unique >= 0)
       this.#add(topicHash, properties.buffer, properties.valueAt(unique), properties.valueEnd(unique))
     const keys = others.find('KEYS')
-    if (keys < 0) return
+    if (keys >= 0) this.#addWords(topicHash, others, keys)
+    const tag = tagged.find('TAGS')
+    if (tag >= 0) this.#add(topicTagHash(topicHash), tagged.buffer, tagged.valueAt(tag), tagged.valueEnd(tag))
+  }
+
+  #addWords(topicHash: number, others: PropertyScan, keys: number): void {
     const { buffer } = others
     const end = others.valueEnd(keys)
     let wordAt = others.valueAt(keys)

@@ -404,3 +404,20 @@ async function checkRewound(disk: FaultyDisk, position: IndexPosition, outcome: 
   assert.deepEqual(await offsets(again, 'all'), newestFirst(30), outcome)
   for (let at = 1; at <= 15; at++) assert.deepEqual(await offsets(again, `id${at}`), [at], outcome)
 }
+
+describe('a key with very many entries', () => {
+  it('is found at an early time, among the entries of other keys', async () => {
+    const { index } = bench(undefined, { slotCount: 7, entryCount: 40_000 })
+    index.open(undefined, false)
+    for (let offset = 0; offset < 10_000; offset++) put(index, offset, ['hot', `key${offset}`])
+    for (const last of [2, 4321, 9999])
+      assert.deepEqual(
+        await offsets(index, 'hot', {
+          beginMs: TEST_START_MS + (last - 2) * 1000,
+          endMs: TEST_START_MS + last * 1000,
+        }),
+        [last, last - 1, last - 2],
+      )
+    assert.deepEqual(await offsets(index, 'key0'), [0])
+  })
+})

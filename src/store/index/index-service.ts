@@ -3,7 +3,7 @@ import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { foundShape } from './found-shape.ts'
 import { IndexFile, type IndexHit, type IndexShape } from './index-file.ts'
-import { indexHash, topicKeyHash } from './index-keys.ts'
+import { indexHash, topicKeyHash, topicTagHash } from './index-keys.ts'
 
 /**
  * Maximum number of full files that wait for a flush. Beyond it, the oldest is written
@@ -26,6 +26,8 @@ export interface IndexPosition {
 export interface IndexQuery {
   readonly topic: string
   readonly key: string
+  /** Whether `key` is a tag. */
+  readonly isTag?: boolean
   readonly beginMs: number
   readonly endMs: number
   readonly countMax: number
@@ -155,7 +157,8 @@ export class IndexService {
    * caller must compare topic and key.
    */
   async query(query: IndexQuery): Promise<IndexHit[]> {
-    const hash = indexHash(javaHashCode(query.key, topicKeyHash(query.topic)))
+    const topicHash = topicKeyHash(query.topic)
+    const hash = indexHash(javaHashCode(query.key, query.isTag ? topicTagHash(topicHash) : topicHash))
     const hits: IndexHit[] = []
     for (const file of [...this.#files].reverse()) {
       if (!file.isInTime(query) || file.isClosed) continue

@@ -1,9 +1,18 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { BrokerFixture, type StoreSettings } from '../../../broker/test-kit/broker-fixture.ts'
+import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
+import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { IncomingMessage } from '../../../broker/message/incoming-message.ts'
+import {
+  BrokerFixture,
+  type StoreSettings,
+  TEST_START_MS,
+  testHost,
+} from '../../../broker/test-kit/broker-fixture.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { encodeBatch } from '../../../protocol/message/message-batch.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { messageHandlers } from './messages.ts'
@@ -35,6 +44,43 @@ function bodiesOf(messages: readonly MessageExt[]): string[] {
 }
 
 describe('messageHandlers', () => {
+  it('finds messages by their tag, also those of a batch, and after a crash', async (t) => {
+    const clock = new VirtualClock(TEST_START_MS)
+    const disk = new FaultyDisk({ clock })
+    const test = BrokerFixture.open({ host: testHost(disk, clock) })
+    test.topic('orders')
+    await test.send({ topic: 'orders', body: 'tag', properties: { TAGS: 'Ä b' } })
+    await test.send({ topic: 'orders', body: 'key', properties: { KEYS: 'A', TAGS: 'B' } })
+    // as in the batches of the Go client, all have the unique key of the batch
+    const messages = ['A', 'B', 'A'].map((tag, index) => ({
+      flag: 0,
+      body: Buffer.from(`batch${index}`),
+      propertiesBytes: Buffer.from(`TAGS\u0001${tag}\u0002`),
+    }))
+    const batch = Object.assign(new IncomingMessage(), {
+      topic: test.broker.topics.require('orders'),
+      body: encodeBatch(messages),
+    })
+    test.broker.sender.properties.begin()
+    test.broker.sender.properties.addPair('UNIQ_KEY', 'id')
+    test.broker.batches.send(batch, 0, batch.body.length, undefined)
+    await test.clock.settle()
+    const search = (family: HandlerFamily): Promise<string[][]> =>
+      Promise.all(
+        [
+          { key: 'Ä b', indexType: 'T' },
+          { key: 'A', indexType: 'T' },
+          { key: 'A', indexType: 'K' },
+        ].map((fields) => found(family, fields)),
+      )
+    const expected = [['tag'], ['batch0', 'batch2'], ['key']]
+    assert.deepEqual(await search(messageHandlers(test.broker)), expected)
+    const again = BrokerFixture.open({ host: testHost(disk.afterProcessKill()) })
+    t.after(() => again.close())
+    await again.clock.advance(1000)
+    assert.deepEqual(await search(messageHandlers(again.broker)), expected)
+  })
+
   it('returns the message at an offset of the log, and an error if none begins there', async (t) => {
     const { family, test } = setUp(t)
     await test.send({ topic: 'orders', body: 'first' })

@@ -23,6 +23,7 @@ export function messageHandlers({ messages }: Broker): HandlerFamily {
         key: request.text('key'),
         countMax: request.integer('maxNum'),
         isUniqueKey: request.boolean(UNIQUE_KEY_FLAG),
+        isTag: request.optionalText('indexType') === 'T' && !request.boolean(UNIQUE_KEY_FLAG),
         beginMs: timeOf(request, 'beginTimestamp'),
         endMs: timeOf(request, 'endTimestamp'),
       })

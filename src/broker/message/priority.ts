@@ -1,0 +1,21 @@
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import type { IncomingMessage } from './incoming-message.ts'
+import type { MessageType } from './message-type.ts'
+import { javaInteger } from './number-properties.ts'
+import type { StoredProperties } from './stored-properties.ts'
+
+/**
+ * Moves a message to the queue of its priority, whatever the type of its topic is. A message of
+ * another type loses its priority. Both as in RocketMQ's SendMessageProcessor.
+ */
+export function applyPriority(
+  message: IncomingMessage,
+  properties: StoredProperties,
+  type: MessageType,
+): void {
+  const priority = javaInteger(properties.scan.optionalText(PropertyName.PRIORITY) ?? '')
+  if (!(priority >= 0) || !message.topic) return
+  if (type === 'normal')
+    message.queueId = Math.max(Math.min(priority, message.topic.config.writeQueueNums - 1), 0)
+  else properties.set([], [PropertyName.PRIORITY])
+}
