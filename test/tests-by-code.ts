@@ -4,6 +4,12 @@ import type { RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'src/client/consumer/lite-pull-consumer.test.ts': ['LITE_PULL_MESSAGE'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
+  'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [
+    'UPDATE_COLD_DATA_FLOW_CTR_CONFIG',
+    'REMOVE_COLD_DATA_FLOW_CTR_CONFIG',
+    'GET_COLD_DATA_FLOW_CTR_INFO',
+    'SET_COMMITLOG_READ_MODE',
+  ],
   'src/gateways/rocketmq/admin/config-requests.test.ts': ['UPDATE_BROKER_CONFIG', 'GET_BROKER_CONFIG'],
   'src/gateways/rocketmq/admin/broker-info.test.ts': [
     'GET_BROKER_RUNTIME_INFO',

@@ -13,7 +13,6 @@ export interface SupportedRequests {
 
 const CONTROLLER = 'no: controllers'
 const LITE = 'no: lite topics'
-const COLD = 'no: throttling of cold reads, mapped files'
 const UNUSED = 'no: RocketMQ 5 does not support it either'
 const ACTING = 'no: acting masters'
 const PLAIN_ACL = 'broker, if aclEnable is on'
@@ -79,10 +78,6 @@ const missingReasons: Readonly<Partial<Record<RequestCodeName, string>>> = {
   GET_BROKER_LIVE_INFO_REQUEST: JRAFT,
   GET_SYNC_STATE_DATA_REQUEST: JRAFT,
   RAFT_BROKER_HEART_BEAT_EVENT_REQUEST: JRAFT,
-  UPDATE_COLD_DATA_FLOW_CTR_CONFIG: COLD,
-  REMOVE_COLD_DATA_FLOW_CTR_CONFIG: COLD,
-  GET_COLD_DATA_FLOW_CTR_INFO: COLD,
-  SET_COMMITLOG_READ_MODE: COLD,
 }
 
 const replicationDoc: readonly string[] = [

@@ -135,7 +135,7 @@ const files: readonly VerbFile[] = [
   },
   {
     words: ['cold-read'],
-    load: async () => (await import('./rocketmq-only/cold-read-verbs.ts')).coldReadVerbs,
+    load: async () => (await import('./verbs/cold-read-verbs.ts')).coldReadVerbs,
   },
   {
     words: ['rocksdb'],

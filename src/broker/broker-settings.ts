@@ -1,5 +1,6 @@
 import type { Endpoint } from '../base/host.ts'
 import type { PopSettings } from './pop-settings.ts'
+import type { ColdSettings } from './quotas/cold-reads.ts'
 
 /**
  * Settings of a broker at its start. `server` creates them from the settings table. The names are
@@ -67,6 +68,7 @@ export interface BrokerSettings {
   /** Whether replies to requests are also stored, and not only pushed to the waiting clients. */
   readonly storeReplyMessageEnable: boolean
   readonly pop: PopSettings
+  readonly cold: ColdSettings
   /** Maximum delay of a message in seconds. */
   readonly timerMaxDelaySec: number
   /**

@@ -39,6 +39,7 @@ import { PopRequests } from './pop/pop-requests.ts'
 import { PopService } from './pop/pop-service.ts'
 import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
+import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import type { Replication } from './replication/replication.ts'
 import { MessageRetry } from './retry/message-retry.ts'
@@ -107,6 +108,7 @@ export class Broker {
   readonly counters: BrokerCounters
   readonly stats: BrokerStats
   readonly quotas = new Quotas()
+  readonly coldReads: ColdReads
   readonly closingQueues: ClosingQueues
   readonly announcedDeletions = new AnnouncedDeletions()
   /** Set if the broker has slaves or a master. */
@@ -206,7 +208,8 @@ export class Broker {
       slaveReads: this.slaveReads,
       isMasterUp,
     })
-    this.pulls = new Pulls({ ...core, puller: this.puller, isMasterUp })
+    this.coldReads = new ColdReads(settings.cold, host)
+    this.pulls = new Pulls({ ...core, coldReads: this.coldReads, puller: this.puller, isMasterUp })
     this.queries = new OffsetQueries({ ...core, readersAhead })
     const deletedUnread = new DeletedUnread({ ...core, queries: this.queries })
     // the offsets of a slave are behind those of its master

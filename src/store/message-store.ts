@@ -157,7 +157,7 @@ export class MessageStore {
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
     const holes = new LogHoles({ disk, path: `${rootDir}/ternmq/holes`, log: logger, files: log.files })
     this.#holes = holes
-    const logReader = new LogReader(log, cache, quickReads)
+    const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
     this.#logReader = logReader
     const confirmedEnd = (): number => this.#pipeline.confirmedEnd
     this.damaged = new DamagedRecords(logger)

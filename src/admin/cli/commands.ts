@@ -111,13 +111,7 @@ function addMqadmin(program: Command, environment: CliEnvironment, onDone: (exit
 }
 
 /** Features that only RocketMQ has; listed last. */
-const rocketmqNouns: ReadonlySet<string> = new Set([
-  'controller',
-  'container',
-  'cold-read',
-  'rocksdb',
-  'lite',
-])
+const rocketmqNouns: ReadonlySet<string> = new Set(['controller', 'container', 'rocksdb', 'lite'])
 
 /** Options of every verb. They are also accepted before the verb. */
 interface SharedFlags {

@@ -6,6 +6,8 @@ import { decodeMessages, type MessageExt } from '../../protocol/message/message-
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { ColdReads } from '../quotas/cold-reads.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -27,6 +29,9 @@ const NOT_COPIED_MS = 1000
  * pulls some milliseconds before that, and pauses for one to three seconds if they are refused.
  */
 const HEARTBEAT_WAIT_MS = 500
+
+/** How long a pull consumer waits that has read too many cold messages (ColdDataPullRequestHoldService). */
+const COLD_WAIT_MS = 3000
 
 /**
  * The messages found by a pull, and the limits of the queue. Valid until `PullWaiter.pulled`
@@ -72,6 +77,8 @@ interface Parts {
   readonly counters: BrokerCounters
   readonly stats: BrokerStats
   readonly puller: MessagePuller
+  readonly clients: ClientRegistry
+  readonly coldReads: ColdReads
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
   /** Whether this slave is connected to its master. */
@@ -88,6 +95,8 @@ export class Pulls {
   readonly #timer: DeadlineTimer
   /** Pulls that have overtaken their heartbeat. */
   readonly #early: DeferredPulls
+  /** Pulls of cold messages beyond the limit of their group. */
+  readonly #cold: DeferredPulls
   #isReleasing = false
   #isStopped = false
 
@@ -95,6 +104,7 @@ export class Pulls {
     this.#parts = parts
     this.#timer = new DeadlineTimer(parts.clock, this.#expire)
     this.#early = new DeferredPulls(parts.clock, HEARTBEAT_WAIT_MS)
+    this.#cold = new DeferredPulls(parts.clock, COLD_WAIT_MS)
     parts.arrivals.listen((queue) => {
       for (const held of this.#hold.arrived(queue)) this.#attempt(held.waiting, held.deadlineMs)
     })
@@ -126,20 +136,64 @@ export class Pulls {
   }
 
   #awaitsHeartbeat(request: PullRequest, waitMs: number, waiter: PullWaiter): boolean {
+    const restMs = Math.max(waitMs - HEARTBEAT_WAIT_MS, 0)
+    return this.#defer(this.#early, request, waiter, (later) => this.#begin(later, restMs, waiter))
+  }
+
+  /** @returns false if too many pulls are deferred */
+  #defer(
+    pulls: DeferredPulls,
+    request: PullRequest,
+    waiter: PullWaiter,
+    run: (later: PullRequest) => void,
+  ): boolean {
     const resume = (): void => {
       try {
         // the client may have committed a later offset meanwhile
-        this.#begin({ ...request, commitOffset: -1 }, Math.max(waitMs - HEARTBEAT_WAIT_MS, 0), waiter)
+        run({ ...request, commitOffset: -1 })
       } catch (error) {
         waiter.failed(asMqError(error))
       }
     }
-    return this.#early.add({ request, resume, refuse: () => waiter.failed(shuttingDown()) })
+    return pulls.add({ request, resume, refuse: () => waiter.failed(shuttingDown()) })
+  }
+
+  #isTooCold({ queue, queueOffset, request }: Pull): boolean {
+    const { coldReads, store } = this.#parts
+    if (
+      !coldReads.isExhausted(request.group) ||
+      queueOffset < queue.minOffset ||
+      queueOffset >= queue.maxOffset
+    )
+      return false
+    const entry = queue.entrySync(queueOffset)
+    return entry !== undefined && coldReads.isCold(store.log.end - entry.physicalOffset)
+  }
+
+  /**
+   * Push consumers pause by themselves after a refusal. Others would pull again at once, so they wait
+   * here, and get one message.
+   * @throws MqError busy
+   */
+  #slowDown(request: PullRequest, waiter: PullWaiter): void {
+    const { clients, puller } = this.#parts
+    const isPush = clients.consumerGroup(request.group)?.consumeType === 'CONSUME_PASSIVELY'
+    const pullOne = (later: PullRequest): void =>
+      this.#attempt({ waiter, pull: puller.begin({ ...later, countMax: 1 }) }, undefined)
+    if (!isPush && this.#defer(this.#cold, request, waiter, pullOne)) return
+    throw new MqError(
+      'busy',
+      `group ${request.group} has reached its limit for reading cold data (coldDataFlowControlEnable): pull again in a few seconds`,
+    )
   }
 
   #begin(request: PullRequest, waitMs: number, waiter: PullWaiter): void {
     const { clock, puller, settings } = this.#parts
     const pull = puller.begin(request)
+    if (settings.cold.coldDataFlowControlEnable && this.#isTooCold(pull)) {
+      this.#slowDown(request, waiter)
+      return
+    }
     if (waitMs <= 0) {
       this.#attempt({ waiter, pull }, undefined)
       return
@@ -157,6 +211,7 @@ export class Pulls {
   forget(connectionId: number): void {
     this.#hold.connectionClosed(connectionId)
     this.#early.forget(connectionId)
+    this.#cold.forget(connectionId)
   }
 
   /**
@@ -168,6 +223,7 @@ export class Pulls {
     this.#isStopped = true
     this.#timer.cancel()
     this.#early.stop()
+    this.#cold.stop()
     for (const { waiting } of this.#hold.releaseAll()) waiting.waiter.failed(shuttingDown())
   }
 
@@ -197,11 +253,18 @@ export class Pulls {
     }
     if (deadlineMs !== undefined && isAtEnd(pull, status) && this.#holds(waiting, deadlineMs)) return
     if (deadlineMs !== undefined && status === 'NOT_COPIED' && this.#holdsBriefly(waiting, deadlineMs)) return
-    if (status === 'FOUND') {
-      counters.fetched += reader.count
-      counters.pullsFound++
-    } else counters.pullsMissed++
+    if (status === 'FOUND') this.#countFound(pull)
+    else counters.pullsMissed++
     waiter.pulled(pull, status, reader)
+  }
+
+  #countFound({ request }: Pull): void {
+    const { coldReads, counters, settings, store } = this.#parts
+    const { reader } = store
+    counters.fetched += reader.count
+    counters.pullsFound++
+    if (settings.cold.coldDataFlowControlEnable && coldReads.isCold(reader.distanceBytes))
+      coldReads.charge(request.group, reader.slices.bytes)
   }
 
   async #load(waiting: Waiting, deadlineMs: number | undefined): Promise<void> {

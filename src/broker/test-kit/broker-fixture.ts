@@ -19,6 +19,7 @@ import { IncomingMessage } from '../message/incoming-message.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { PopSettings } from '../pop-settings.ts'
 import { PLAIN_PULL } from '../pull/message-puller.ts'
+import type { ColdSettings } from '../quotas/cold-reads.ts'
 
 // so that tests of gateways do not import the store
 export { type StoreSettings, TEST_START_MS, testHost, testSettings }
@@ -41,6 +42,15 @@ export const TEST_POP_SETTINGS: PopSettings = {
   serverLoadBalancerEnable: true,
   defaultMessageRequestMode: 'PULL',
   defaultPopShareQueueNum: -1,
+}
+
+/** Settings for cold reads with RocketMQ's defaults. */
+export const TEST_COLD_SETTINGS: ColdSettings = {
+  coldDataFlowControlEnable: false,
+  cgColdReadThreshold: 3 * 1024 * 1024,
+  globalColdReadThreshold: 100 * 1024 * 1024,
+  coldReadThresholds: '',
+  accessMessageInMemoryHotRatio: 26,
 }
 
 /** Broker settings with RocketMQ's defaults. */
@@ -78,6 +88,7 @@ function testBrokerSettings(overrides: Partial<BrokerSettings> = {}): BrokerSett
     dedupWindowMs: 0,
     dedupKeysMax: 1000,
     pop: TEST_POP_SETTINGS,
+    cold: TEST_COLD_SETTINGS,
     regionId: 'DefaultRegion',
     traceOn: true,
     ...overrides,

@@ -13,6 +13,7 @@ import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { brokerInfoHandlers } from './admin/broker-info.ts'
+import { coldReadHandlers } from './admin/cold-read-requests.ts'
 import { type BrokerConfigPort, brokerConfigHandlers } from './admin/config-requests.ts'
 import { groupHandlers } from './admin/groups.ts'
 import { messageHandlers } from './admin/messages.ts'
@@ -271,6 +272,7 @@ export class RocketmqGateway {
       brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore),
       this.#claim.handlers(),
       brokerConfigHandlers(config),
+      coldReadHandlers(broker, config),
       messageHandlers(broker),
       retryHandlers(broker),
       recallHandlers(broker),

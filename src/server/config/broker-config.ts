@@ -115,6 +115,7 @@ export function brokerSettingsOf(
     useServerSideResetOffset: config.useServerSideResetOffset,
     // the names are the same, and changes at run time are visible
     pop: config,
+    cold: config,
     regionId: config.regionId,
     traceOn: config.traceOn,
   }
@@ -157,6 +158,9 @@ export function storeSettingsOf(
     cacheBytesMax: config.cacheMemoryBytes,
     handlesMax: storeFilesPossible(config.openFilesMax),
     readLimits: {
+      get readsAhead() {
+        return config.dataReadAheadEnable
+      },
       get hotCountMax() {
         return config.maxTransferCountOnMessageInMemory
       },

@@ -1,6 +1,7 @@
 import { isAddressRange } from '../../auth/address-range.ts'
 import { MqError } from '../../base/errors.ts'
 import { HOST } from '../../base/written/address.ts'
+import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
@@ -457,7 +458,43 @@ export const settings = {
     'certificate authorities for NameServers and the master, PEM. Empty: those of Node.js',
   ),
   // limits
-  quotas: dynamic(quotaRules('limits of messages and bytes per second for clients, groups and topics')),
+  quotas: dynamic(
+    rules(
+      parseQuotaRules,
+      'rules such as send topic:orders 100/s 1MiB/s, joined by ;',
+      'limits of messages and bytes per second for clients, groups and topics',
+    ),
+  ),
+  coldDataFlowControlEnable: dynamic(
+    flag(false, 'limit pulls of old messages, which are probably read from the disk'),
+  ),
+  accessMessageInMemoryHotRatio: dynamic(
+    integer(
+      26,
+      { ...percent, min: 0 },
+      'size of the end of the commit log whose messages are not old, as a share of the memory of the machine',
+    ),
+  ),
+  cgColdReadThreshold: dynamic(
+    integer(
+      3 * MIB,
+      { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'bytes' },
+      'old messages that a group may pull in 5 s',
+    ),
+  ),
+  globalColdReadThreshold: dynamic(
+    integer(
+      100 * MIB,
+      { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'bytes' },
+      'old messages that all groups together may pull in 5 s',
+    ),
+  ),
+  coldReadThresholds: dynamic(
+    rules(parseColdLimits, 'group:bytes, joined by ;', 'cgColdReadThreshold of single groups'),
+  ),
+  dataReadAheadEnable: dynamic(
+    flag(true, 'read the next part of the commit log before a consumer of old messages needs it'),
+  ),
   connectionsMax: integer(
     65_536,
     { min: 1, max: 1_000_000 },
@@ -572,11 +609,11 @@ function addressRanges(about: string): Setting<string> {
   return { ...text('', about), bounds, parse }
 }
 
-function quotaRules(about: string): Setting<string> {
+function rules(check: (given: string) => unknown, bounds: string, about: string): Setting<string> {
   const setting = text('', about)
   const parse = (settingName: string, given: string): string => {
-    parseQuotaRules(setting.parse(settingName, given))
+    check(setting.parse(settingName, given))
     return given
   }
-  return { ...setting, bounds: 'rules such as send topic:orders 100/s 1MiB/s, joined by ;', parse }
+  return { ...setting, bounds, parse }
 }

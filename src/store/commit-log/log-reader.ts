@@ -32,6 +32,7 @@ export class LogReader {
   readonly #log: CommitLog
   readonly #cache: BlockCache
   readonly #quick: QuickReads
+  readonly #settings: { readonly readsAhead?: boolean }
   readonly #blocksPerFile: number
   /**
    * Records larger than a block, by offset. They bypass the cache: concurrent readers of several
@@ -57,7 +58,13 @@ export class LogReader {
   #nearFrom = 0
   #nearEnd = 0
 
-  constructor(log: CommitLog, cache: BlockCache, quick: QuickReads) {
+  constructor(
+    log: CommitLog,
+    cache: BlockCache,
+    quick: QuickReads,
+    settings: { readonly readsAhead?: boolean } = {},
+  ) {
+    this.#settings = settings
     this.#log = log
     this.#cache = cache
     this.#quick = quick
@@ -289,7 +296,7 @@ export class LogReader {
    */
   #readAhead(offset: number): void {
     const block = this.#blockOf(offset)
-    if (offset - this.#startOf(block) < LOG_BLOCK_BYTES / 2) return
+    if (offset - this.#startOf(block) < LOG_BLOCK_BYTES / 2 || this.#settings.readsAhead === false) return
     const next = this.#startOf(block + 1)
     if (this.#quick.allows(this.#log.writtenEnd - next)) return
     if (this.#cache.has(block + 1) || next >= this.#log.durableEnd || this.#log.tail.find(next)) return

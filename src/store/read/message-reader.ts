@@ -54,6 +54,8 @@ export interface ReadLimits {
   readonly coldBytesMax: number
   /** Distance from the end of the log beyond which a message counts as cold. */
   readonly hotDistanceBytes: number
+  /** Whether the next block of the log is loaded before a reader needs it. Default: true. */
+  readonly readsAhead?: boolean
 }
 
 /**
@@ -121,7 +123,12 @@ export class MessageReader {
    * memory any more.
    */
   get isFarBehind(): boolean {
-    return this.#seenAt >= 0 && this.#logEnd() - this.#seenAt > this.#limits.hotDistanceBytes
+    return this.distanceBytes > this.#limits.hotDistanceBytes
+  }
+
+  /** Distance from the last message that the last read has looked at to the end of the log; 0 if there was none. */
+  get distanceBytes(): number {
+    return this.#seenAt < 0 ? 0 : this.#logEnd() - this.#seenAt
   }
 
   /** Reads messages. The result is in `status` and the other fields. */

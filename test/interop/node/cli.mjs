@@ -545,6 +545,16 @@ const checks = {
     await cli.value('namesrv', 'add-write', brokerName)
   },
 
+  async 'cold-read'() {
+    const limits = async () =>
+      (await cli.value('cold-read', 'show')).find(({ name }) => name === 'configTable').value
+    await cli.value('cold-read', 'limit', 'cli-cold', '1000000')
+    assert.equal(await limits(), '{"cli-cold":1000000}')
+    await cli.value('cold-read', 'unlimit', 'cli-cold')
+    assert.equal(await limits(), '{}')
+    await cli.value('cold-read', 'read-ahead', 'normal')
+  },
+
   /**
    * Commands for features that only RocketMQ has. With TernMQ they explain why they are not
    * supported.
@@ -552,10 +562,6 @@ const checks = {
   async elsewhere() {
     const topic = await newTopic('cli-elsewhere')
     const rocketmqOnly = [
-      ['cold-read', 'show'],
-      ['cold-read', 'limit', 'cli-elsewhere', '1000000'],
-      ['cold-read', 'unlimit', 'cli-elsewhere'],
-      ['cold-read', 'read-ahead', 'normal'],
       ['rocksdb', 'queues', '--topic', topic],
       ['rocksdb', 'export-tables'],
       ['rocksdb', 'timer-engine', 'file'],

@@ -4,19 +4,15 @@ import { oneOf, required, requiredInteger } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { namesOf } from '../output/rows.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
-import { choice } from '../verbs/topic-verbs.ts'
-
-const needs =
-  'TernMQ has no limits for reads from disk: it reads old messages outside of the event loop and with limited memory. To limit messages and bytes per second of a group, use quotas (ternmq broker set quotas).'
+import { choice } from './topic-verbs.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 const group = required('group', 'name of the consumer group')
 
 const show = verb('cold-read', 'show', {
-  about: 'show how much groups read from disk instead of memory, and their limits',
+  about: 'show how many bytes of old messages groups pull, and their limits',
   empty: 'No broker has such limits.',
   options: choice,
-  needs,
   mqadmin: { name: 'getColdDataFlowCtrInfo', flags: brokerFlags },
   async run({ cluster }, input) {
     const rows: Row[] = []
@@ -30,14 +26,13 @@ const show = verb('cold-read', 'show', {
 })
 
 const limit = verb('cold-read', 'limit', {
-  about: 'limit how many bytes per second a group reads from disk',
+  about: 'limit how many bytes of old messages a group pulls in 5 s',
   options: {
     group,
-    bytes: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'bytes per second'),
+    bytes: requiredInteger({ min: 0, max: Number.MAX_SAFE_INTEGER }, 'bytes in 5 s'),
     ...choice,
   },
   positional: ['group', 'bytes'],
-  needs,
   mqadmin: {
     name: 'updateColdDataFlowCtrGroupConfig',
     flags: { ...brokerFlags, 'g,consumerGroup': 'group', 'v,threshold': 'bytes' },
@@ -45,10 +40,19 @@ const limit = verb('cold-read', 'limit', {
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)
     const body = Buffer.from(javaPropertiesText([[input.group, String(input.bytes)]]))
-    for (const { address } of masters)
-      await cluster.broker(address, RequestCode.UPDATE_COLD_DATA_FLOW_CTR_CONFIG, {}, body)
+    let isOff = false
+    for (const { address } of masters) {
+      const { extFields } = await cluster.broker(
+        address,
+        RequestCode.UPDATE_COLD_DATA_FLOW_CTR_CONFIG,
+        {},
+        body,
+      )
+      isOff ||= extFields.coldDataFlowControlEnable === 'false'
+    }
+    const todo = isOff ? ' The limit applies after: ternmq broker set coldDataFlowControlEnable true' : ''
     return done(
-      `Group ${input.group} now reads at most ${input.bytes} bytes per second from disk on ${namesOf(masters)}.`,
+      `Group ${input.group} may pull ${input.bytes} bytes of old messages in 5 s on ${namesOf(masters)}.${todo}`,
     )
   },
 })
@@ -57,7 +61,6 @@ const unlimit = verb('cold-read', 'unlimit', {
   about: 'remove the limit of a group',
   options: { group, ...choice },
   positional: ['group'],
-  needs,
   mqadmin: {
     name: 'removeColdDataFlowCtrGroupConfig',
     flags: { ...brokerFlags, 'g,consumerGroup': 'group' },
@@ -79,13 +82,12 @@ const unlimit = verb('cold-read', 'unlimit', {
 const advices = { normal: '0', random: '1' } as const
 
 const readAhead = verb('cold-read', 'read-ahead', {
-  about: 'switch read-ahead of the kernel for commit log files on or off',
+  about: 'switch read-ahead in the commit log on or off',
   options: {
-    mode: oneOf('normal', ['normal', 'random', '0', '1'], 'normal: the kernel decides, random: off'),
+    mode: oneOf('normal', ['normal', 'random', '0', '1'], 'normal: on, random: off'),
     ...choice,
   },
   positional: ['mode'],
-  needs: 'TernMQ does not map files into memory. It reads ahead itself for sequential readers.',
   mqadmin: {
     name: 'setCommitLogReadAheadMode',
     flags: { ...brokerFlags, 'm,commitLogReadAheadMode': 'mode' },
