@@ -1,7 +1,7 @@
+import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { IncomingMessage } from './incoming-message.ts'
 import type { MessageType } from './message-type.ts'
-import { javaInteger } from './number-properties.ts'
 import type { StoredProperties } from './stored-properties.ts'
 
 /**

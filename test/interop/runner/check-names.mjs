@@ -11,7 +11,7 @@ const javaClasses = {
   plain: /PlainChecks/,
   strict: /StrictChecks/,
   gateways: /GatewayChecks/,
-  features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live)Checks/,
+  features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker)Checks/,
 }
 
 /** Checks of a Java program with this client: `client4` or `client5`. */

@@ -18,6 +18,7 @@ const modes = ['sorted', 'has', 'keys', 'eventually', 'endless']
 
 /** Values that differ between runs or machines, and their replacements. The order matters. */
 const varying = [
+  [/\d+@([\w-]+@T@\w+)@\S+/g, '$1'],
   [/[\d.]+@[\w-]+(#\d+)?/g, 'CLIENT'],
   [/\d{1,3}(\.\d{1,3}){3}:\d{2,5}/g, 'ADDRESS'],
   [/\d{1,3}(\.\d{1,3}){3}/g, 'IP'],

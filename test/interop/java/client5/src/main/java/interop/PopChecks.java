@@ -1,12 +1,18 @@
 package interop;
 
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.PopCallback;
+import org.apache.rocketmq.client.consumer.PopResult;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.common.TopicConfig;
+import org.apache.rocketmq.common.constant.ConsumeInitMode;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageRequestMode;
+import org.apache.rocketmq.remoting.protocol.header.PopMessageRequestHeader;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -23,6 +29,9 @@ import java.util.concurrent.CountDownLatch;
 final class PopChecks {
     private static final long ANSWER_MS_MAX = 10_000;
     private static final int RETRY_COUNT_MAX = 16;
+
+    /** With the other properties, this almost fills a record. */
+    private static final int LARGE_BYTES = 32_570;
 
     /** Minimum of the client. Long enough for a broker that is killed in the meantime. */
     private static final long INVISIBLE_MS = 10_000;
@@ -56,6 +65,9 @@ final class PopChecks {
                 Check.together("pop-tags", PopChecks::tags),
                 Check.together("pop-at-once", PopChecks::atOnce),
                 Check.together("pop-orderly", PopChecks::orderly),
+                Check.together("pop-priority", PopChecks::priority),
+                Check.together("pop-orderly-reset", PopChecks::orderlyReset),
+                Check.together("pop-large-properties", PopChecks::largeProperties),
                 Check.acrossRestart("pop-mode-kept", PopChecks::modeKept),
                 Check.acrossKill("pop-held-over-a-kill", PopChecks::heldOverAKill));
     }
@@ -298,6 +310,90 @@ final class PopChecks {
     /** Time of the pop according to the broker's clock. */
     private static long popMs(MessageExt message) {
         return Long.parseLong(message.getProperty("POP_CK").split(" ")[1]);
+    }
+
+    private static void priority(Context context) throws Exception {
+        var config = new TopicConfig(context.name("t"), 4, 4, 6);
+        config.setAttributes(Map.of("+message.type", "PRIORITY"));
+        Admins.createTopic(config);
+        var topic = config.getTopicName();
+        var producer = context.producer();
+        var sent = new Sent();
+        for (int priority : List.of(1, 9, 0, 2)) {
+            var message = Sent.message(topic, "p" + priority);
+            message.setPriority(priority);
+            var result = producer.send(message);
+            Expect.equal("queue", Math.min(priority, 3), result.getMessageQueue().getQueueId());
+            sent.add(message, result);
+        }
+        sent.awaitVisible(topic);
+        var header = popOf(context, topic, 1);
+        var ids = new ArrayList<String>();
+        for (int i = 0; i < 4; i++) ids.addAll(pop(producer, header));
+        Expect.equal("order", List.of("p9", "p2", "p1", "p0"), ids);
+    }
+
+    /** A reset frees a queue whose messages are not acknowledged. */
+    private static void orderlyReset(Context context) throws Exception {
+        var topic = context.topic(1);
+        var producer = context.producer();
+        Sent.sync(producer, topic, "m", 5).awaitVisible(topic);
+        var header = popOf(context, topic, 32);
+        header.setOrder(true);
+        Expect.equal("messages of the first pop", 5, pop(producer, header).size());
+        Expect.equal("messages of the locked queue", List.of(), pop(producer, header));
+        Admins.admin().resetOffsetByQueueId(Admins.broker(), header.getConsumerGroup(), topic, 0, 2);
+        Expect.equal("messages after the reset", List.of("m-2", "m-3", "m-4"), pop(producer, header));
+    }
+
+    /** The record of the retry has no room for the handle. The client must still get it. */
+    private static void largeProperties(Context context) throws Exception {
+        var topic = context.topic(1);
+        var producer = context.producer();
+        var message = Sent.message(topic, "m");
+        message.putUserProperty("large", "x".repeat(LARGE_BYTES));
+        producer.send(message);
+        var header = popOf(context, topic, 1);
+        header.setInvisibleTime(1000);
+        for (var what : List.of("first delivery", "second delivery"))
+            Expect.eventually(what, List.of("m"), () -> pop(producer, header));
+    }
+
+    /** Returns a pop of a new group that does not wait, and hides its messages for ten minutes. */
+    private static PopMessageRequestHeader popOf(Context context, String topic, int countMax) {
+        var header = new PopMessageRequestHeader();
+        header.setConsumerGroup(context.name("g"));
+        header.setTopic(topic);
+        header.setQueueId(-1);
+        header.setMaxMsgNums(countMax);
+        header.setInvisibleTime(600_000);
+        header.setInitMode(ConsumeInitMode.MIN);
+        return header;
+    }
+
+    /** Pops once, through the connection of a producer. */
+    private static List<String> pop(DefaultMQProducer producer, PopMessageRequestHeader header)
+            throws Exception {
+        var found = new CompletableFuture<List<MessageExt>>();
+        var callback =
+                new PopCallback() {
+                    @Override
+                    public void onSuccess(PopResult result) {
+                        var messages = result.getMsgFoundList();
+                        found.complete(messages == null ? List.of() : messages);
+                    }
+
+                    @Override
+                    public void onException(Throwable error) {
+                        found.completeExceptionally(error);
+                    }
+                };
+        header.setBornTime(System.currentTimeMillis());
+        producer.getDefaultMQProducerImpl()
+                .getMqClientFactory()
+                .getMQClientAPIImpl()
+                .popMessageAsync(Admins.brokerName(), Admins.broker(), header, ANSWER_MS_MAX, callback);
+        return found.get().stream().map(Inbox::idOf).toList();
     }
 
     private static DefaultMQPushConsumer popping(Context context, String topic, String expression)

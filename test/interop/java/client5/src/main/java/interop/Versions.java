@@ -27,7 +27,9 @@ final class Versions {
 
     /** Feature checks that only this version supports. */
     static List<Check> features() {
-        return TimerChecks.all();
+        var checks = new ArrayList<>(TimerChecks.all());
+        checks.addAll(BrokerChecks.all());
+        return checks;
     }
 
     /** Creates a topic through the producer, on the brokers that have topic {@code key}. */
