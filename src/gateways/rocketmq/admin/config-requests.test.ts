@@ -41,6 +41,13 @@ describe('brokerConfigHandlers', () => {
     assert.equal(reply.extFields?.version, '{"counter":1,"stateVersion":0,"timestamp":17}')
   })
 
+  it('adds the settings that the tools of RocketMQ 4 require', async () => {
+    const reply = await ask(brokerConfigHandlers(new FakeConfig()), RequestCode.GET_BROKER_CONFIG, {
+      version: 409,
+    })
+    assert.match(bodyOf(reply).toString(), /\nfilterServerNums=0\n.*\nuseTLS=false\n$/s)
+  })
+
   it('changes settings that may be changed (R24)', async () => {
     const config = new FakeConfig()
     const family = brokerConfigHandlers(config)

@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
+import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
@@ -29,14 +30,21 @@ export interface BrokerConfigPort {
 /** Settings have only a few lines. Longer texts are rejected before they are parsed. */
 const TEXT_BYTES_MAX = 65_536
 
+/** exportConfigs of mqadmin 4 fails without these. */
+function forVersion4({ tlsEnable = 'false' }: Record<string, string>): Record<string, string> {
+  return { filterServerNums: '0', useTLS: tlsEnable }
+}
+
 /**
  * Requests that read and change the broker's configuration
  * (docs/protocol/requests.md#administration).
  */
 export function brokerConfigHandlers(config: BrokerConfigPort): HandlerFamily {
   return {
-    [RequestCode.GET_BROKER_CONFIG]: () => {
-      const properties = Object.entries(config.properties()).sort(([one], [other]) => (one < other ? -1 : 1))
+    [RequestCode.GET_BROKER_CONFIG]: ({ version }) => {
+      const own = config.properties()
+      const all = version < ClientVersion.V5_0_0 ? { ...forVersion4(own), ...own } : own
+      const properties = Object.entries(all).sort(([one], [other]) => (one < other ? -1 : 1))
       return {
         body: Buffer.from(javaPropertiesText(properties)),
         extFields: { version: writeFastJson(dataVersionJson(config.version)) },

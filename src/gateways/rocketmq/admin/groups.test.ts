@@ -114,8 +114,11 @@ describe('groupHandlers', () => {
     await drop({ groupName: 'billing', cleanOffset: 'false' })
     assert.equal(groups.get('billing'), undefined)
     assert.equal(offsets.find('billing', 'orders')?.get(0), 1)
-    await drop({ groupName: 'billing', cleanOffset: 'true' })
-    assert.equal(offsets.find('billing', 'orders'), undefined)
+    for (const field of ['cleanOffset', 'removeOffset']) {
+      offsets.of('billing', 'orders').commit(0, 1)
+      await drop({ groupName: 'billing', [field]: 'true' })
+      assert.equal(offsets.find('billing', 'orders'), undefined)
+    }
   })
 
   it('forbids a group to read a topic, in the bit that RocketMQ uses', async (t) => {

@@ -43,7 +43,9 @@ export function groupHandlers(broker: Broker): HandlerFamily {
       body: encodeSubscriptionGroupConfig(admin.config(request.text('group'))),
     }),
     [RequestCode.DELETE_SUBSCRIPTIONGROUP]: (request) => {
-      broker.deleteGroup(request.text('groupName'), request.boolean('cleanOffset'))
+      // RocketMQ 4 has the second name
+      const withOffsets = request.boolean('cleanOffset') || request.boolean('removeOffset')
+      broker.deleteGroup(request.text('groupName'), withOffsets)
       return {}
     },
     [RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN]: (request) => {
