@@ -118,13 +118,18 @@ function list(text) {
   return text.split(',').filter(Boolean)
 }
 
-/** Runs `--jobs` suites at a time, each with its own target, ports and directory. */
+/**
+ * Runs `--jobs` suites at a time, each with its own target, ports and directory. Unless that is 1, those that
+ * mostly wait run beside them, one after the other.
+ */
 async function runSuites(chosen, runDir, report) {
-  const waiting = [...chosen]
-  const worker = async () => {
+  const jobs = Number(options.jobs)
+  const beside = chosen.filter(({ mostlyWaits }) => mostlyWaits && jobs > 1)
+  const others = chosen.filter((suite) => !beside.includes(suite))
+  const worker = async (waiting) => {
     for (let suite = waiting.shift(); suite; suite = waiting.shift()) await runSuite(suite, runDir, report)
   }
-  await Promise.all(Array.from({ length: Number(options.jobs) }, worker))
+  await Promise.all([...Array(jobs).fill(others), beside].map(worker))
 }
 
 async function runSuite(suite, runDir, report) {

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- All parts of the interop suite that Maven builds or downloads: one module per client version, one for the RocketMQ server, one for its examples. -->
+<!-- All parts of the interop suite that Maven builds or downloads: one module per client, and one each for the RocketMQ server, its proxy and its examples. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>interop</groupId>
@@ -11,6 +11,8 @@
     <module>client5</module>
     <module>rocketmq</module>
     <module>example</module>
+    <module>proxy</module>
+    <module>grpc</module>
   </modules>
   <properties>
     <maven.compiler.release>17</maven.compiler.release>

@@ -11,6 +11,7 @@ const javaClasses = {
   plain: /PlainChecks/,
   strict: /StrictChecks/,
   gateways: /GatewayChecks/,
+  balancer: /BalancerChecks/,
   features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker)Checks/,
 }
 
@@ -58,9 +59,14 @@ export function pythonNames() {
 
 /** The sub-commands in the transcripts of a folder. */
 export function mqadminNames(folder) {
+  return [...new Set(mqadminSteps(folder).map(({ words }) => words[0]))]
+}
+
+/** The steps with a sub-command in the transcripts of a folder. */
+export function mqadminSteps(folder) {
   const texts = readdirSync(join(interopDir, folder)).filter((name) => name.endsWith('.txt'))
   const steps = texts.flatMap((name) => parseTranscript(readFileSync(join(interopDir, folder, name), 'utf8')))
-  return [...new Set(steps.flatMap(({ words }) => words?.[0] ?? []))]
+  return steps.filter(({ words }) => words)
 }
 
 function namesIn(files, pattern) {

@@ -22,7 +22,7 @@ const RECEIVED = /\bqueueOffset=\d+/g
  * `pattern` was printed `count` times. Those with `ends` must also exit with code 0, the others are
  * stopped.
  */
-const stages = [
+const pullStages = [
   [{ main: 'quickstart.Producer', pattern: SENT, count: 1000, ends: true }],
   [
     // TopicTest now contains the 1000 messages of the quick start, with TagA
@@ -49,13 +49,27 @@ const stages = [
   ],
 ]
 
-/** The examples, as `--check` selects them. */
-export const exampleNames = stages.flat().map(({ main }) => main)
+/** These need a target of their own: the group of PopConsumer must not exist, and simple.PushConsumer uses it too. */
+const popStages = [
+  [{ main: 'simple.Producer', pattern: SENT, count: 128, ends: true }],
+  [{ main: 'simple.PopConsumer', pattern: RECEIVED, count: 128 }],
+]
+
+/** Names for `--check`, and the function of the suite. */
+export const examples = suiteOf(pullStages)
+export const popExamples = suiteOf(popStages)
+
+function suiteOf(stages) {
+  return {
+    names: () => stages.flat().map(({ main }) => main),
+    run: (options) => runExamples(stages, options),
+  }
+}
 
 /** Time to wait for unexpected additional messages. */
 const SILENCE_MS = 500
 
-export async function runExamples({ name, dir, kind, lie, checks, report }) {
+async function runExamples(stages, { name, dir, kind, lie, checks, report }) {
   await withTarget({ kind, dir: join(dir, 'target'), lie }, async (target) => {
     for (const stage of stages) {
       const chosen = stage.filter(({ main }) => checks.length === 0 || checks.includes(main))

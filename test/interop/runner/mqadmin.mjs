@@ -1,10 +1,11 @@
 // Runs the sub-commands of the official mqadmin one after the other against one target.
 // mqadmin/*.txt contain the expected output.
-import { readdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { LineProgram } from './line-program.mjs'
+import { uncovered } from './mqadmin-coverage.mjs'
 import { interopDir } from './places.mjs'
 import { withTarget } from './targets.mjs'
 import * as transcript from './transcript.mjs'
@@ -27,17 +28,21 @@ const TRIED_MS_MAX = 120_000
 /**
  * A suite that runs the transcripts of one folder.
  * @param signer account that signs the requests of the tools, if the settings require it
+ * @param coversWith the other folder of this version. Together they must have each of its sub-commands
  */
-export function mqadminSuite({ folder, settings, signer }) {
+export function mqadminSuite({ module = 'client5', folder, coversWith, settings, signer }) {
   return async ({ name, dir, kind, lie, checks, report, record }) => {
     await withTarget({ kind, dir: join(dir, 'target'), settings, signer, lie }, async (target) => {
-      const tools = new Tools({ dir, target, signer })
+      await writeConf(join(dir, 'conf'), signer)
+      const tools = new Tools({ module, dir, target, settings, signer })
       const take = record
         ? (step) => recordStep({ step, tools, kind })
         : (step) => checkStep({ step, tools, suite: name, kind, report })
       const takeChosen = (step) => (isChosen(step, checks) ? take(step) : isNeeded(step) && tools.run(step))
       try {
         await tools.started
+        if (coversWith && checks.length === 0 && !record)
+          await checkCoverage({ tools, folders: [folder, coversWith], suite: name, report })
         for (const path of await transcriptsIn(folder)) {
           await runTranscript({ path, tools, take: takeChosen, record })
         }
@@ -46,6 +51,20 @@ export function mqadminSuite({ folder, settings, signer }) {
       }
     })
   }
+}
+
+/** mqadmin 4 needs these files. */
+async function writeConf(dir, signer) {
+  await mkdir(dir)
+  await writeFile(join(dir, 'logback_tools.xml'), '<configuration/>')
+  if (signer) await writeFile(join(dir, 'tools.yml'), JSON.stringify(signer))
+}
+
+async function checkCoverage({ tools, folders, suite, report }) {
+  const started = Date.now()
+  const missing = uncovered(await tools.run({ words: [], modes: [] }), folders)
+  if (missing.length === 0) report.ok(suite, 'all sub-commands', Date.now() - started)
+  else report.notOk(suite, 'all sub-commands', missing.join(' | '))
 }
 
 async function transcriptsIn(folder) {
@@ -97,18 +116,26 @@ class Tools {
   #program
   #dir
   #names
+  #addBroker
+  #other
 
-  constructor({ dir, target, signer }) {
+  constructor({ module, dir, target, settings, signer }) {
+    this.#addBroker = (brokerName, more) =>
+      target.addBroker({ dir: join(dir, brokerName), brokerName, settings: { ...settings, ...more } })
     this.#dir = dir
     this.#names = { BROKER: target.broker, NAMESRV: target.namesrv, DIR: dir }
     this.#program = new LineProgram({
       ...javaProgram({
-        module: 'client5',
+        module,
         serialization: 'JSON',
         program: 'tools',
         dir,
         target,
-        properties: [`-Djava.io.tmpdir=${dir}`, ...(signer ? signedBy(signer) : [])],
+        properties: [
+          `-Djava.io.tmpdir=${dir}`,
+          `-Drocketmq.home.dir=${dir}`,
+          ...(signer ? signedBy(signer) : []),
+        ],
       }),
       name: 'tools',
       logFile: join(dir, 'client.log'),
@@ -129,8 +156,9 @@ class Tools {
     return transcript.comparable(printed, this.#names, modes)
   }
 
-  /** Prepares what a sub-command needs: a file, stored messages or a connected consumer. */
+  /** Prepares what a sub-command needs: a file, a second broker, stored messages or a connected consumer. */
   async prepare(words) {
+    if (words[0] === 'broker') return this.#startOther(words[1], words.slice(2))
     if (words[0] === 'file') return writeFile(join(this.#dir, words[1]), words.slice(2).join(' '))
     const line = await this.#program.request(words)
     for (const fact of line.split(' ').slice(1)) {
@@ -139,8 +167,15 @@ class Tools {
     }
   }
 
-  stop() {
-    return this.#program.kill()
+  async stop() {
+    await this.#program.kill()
+    await this.#other?.kill()
+  }
+
+  /** @param lines its own settings, each `name=value` */
+  async #startOther(brokerName, lines) {
+    this.#other = await this.#addBroker(brokerName, Object.fromEntries(lines.map((line) => line.split('='))))
+    this.#names.OTHER = this.#other.broker
   }
 
   #valueOf(word) {

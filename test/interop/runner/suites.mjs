@@ -5,7 +5,9 @@ import { copyFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { goProgram } from './build.mjs'
 import { goNames, javaNames, mqadminNames, nodeNames, pythonNames } from './check-names.mjs'
-import { exampleNames, runExamples } from './examples.mjs'
+import { examples, popExamples } from './examples.mjs'
+import { grpcAclNames, grpcNames, grpcSuite } from './grpc.mjs'
+import { haproxySuite } from './haproxy.mjs'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { mqadminSuite } from './mqadmin.mjs'
 import { interopDir, projectDir } from './places.mjs'
@@ -96,13 +98,13 @@ const signerWords = [credentials.accessKey, credentials.secretKey]
 const sdkNames = () => nodeNames('node/sdk.mjs')
 
 /**
- * All suites: name for `--only`, function, the names for `--check`, and whether it only runs if
- * named.
+ * All suites: name for `--only`, function, the names for `--check`, whether it only runs if
+ * named, and whether it needs little CPU time.
  */
 export const suites = [
   // the slowest suite first
   { name: 'store', names: () => [], run: runStorePairs },
-  { name: 'replication', names: () => replicationNames, run: runReplication },
+  { name: 'replication', names: () => replicationNames, run: runReplication, mostlyWaits: true },
   {
     name: 'java4-json',
     names: () => javaNames('client4'),
@@ -183,16 +185,51 @@ export const suites = [
     }),
   },
   { name: 'cli', names: () => nodeNames('node/cli.mjs'), run: cliSuite },
-  { name: 'examples', names: () => exampleNames, run: runExamples },
+  { name: 'examples', ...examples },
+  { name: 'examples-pop', ...popExamples },
+  { name: 'grpc', names: () => grpcNames, run: grpcSuite({ names: grpcNames, settings: featureSettings }) },
+  {
+    name: 'grpc-acl',
+    names: () => grpcAclNames,
+    run: grpcSuite({
+      names: grpcAclNames,
+      settings: { ...featureSettings, ...aclSettings, superUsersReadSecrets: true },
+      signer: credentials,
+    }),
+  },
   {
     name: 'mqadmin',
+    mostlyWaits: true,
     names: () => mqadminNames('mqadmin'),
-    run: mqadminSuite({ folder: 'mqadmin', settings: { traceTopicEnable: true } }),
+    run: mqadminSuite({ folder: 'mqadmin', coversWith: 'mqadmin/acl', settings: { traceTopicEnable: true } }),
   },
   {
     name: 'mqadmin-acl',
     names: () => mqadminNames('mqadmin/acl'),
-    run: mqadminSuite({ folder: 'mqadmin/acl', settings: aclSettings, signer: credentials }),
+    run: mqadminSuite({
+      folder: 'mqadmin/acl',
+      settings: { ...aclSettings, innerClientAuthenticationCredentials: JSON.stringify(credentials) },
+      signer: credentials,
+    }),
+  },
+  {
+    name: 'mqadmin4',
+    mostlyWaits: true,
+    names: () => mqadminNames('mqadmin/4.9'),
+    run: mqadminSuite({
+      module: 'client4',
+      folder: 'mqadmin/4.9',
+      coversWith: 'mqadmin/4.9/acl',
+      settings: { traceTopicEnable: true },
+    }),
+  },
+  { name: 'mqadmin4-acl', names: () => mqadminNames('mqadmin/4.9/acl'), run: runPlainTools },
+  // needs HAProxy
+  {
+    name: 'haproxy',
+    names: () => javaNames('client5', 'balancer'),
+    run: haproxySuite({ settings: tlsServer, properties: tlsClient('ternmq') }),
+    isOptional: true,
   },
   // needs Python
   { name: 'cpp', names: pythonNames, run: pythonSuite({ settings: featureSettings }), isOptional: true },
@@ -221,17 +258,31 @@ function aclSuite(module, serialization) {
 /** Accounts of ACL 1.0, which RocketMQ 5.5.0 no longer supports. */
 async function runPlain({ kind, ...options }) {
   if (kind !== 'ternmq') return
-  const plainAclFile = join(options.dir, 'plain-acl.yml')
-  await copyFile(join(interopDir, 'runner/plain-acl.yml'), plainAclFile)
   const suite = javaSuite({
     module: 'client4',
     serialization: 'ROCKETMQ',
     program: 'plain',
     signer: credentials,
-    settings: { aclEnable: true, plainAclFile },
+    settings: await plainSettings(options.dir),
     properties: () => signedBy(credentials),
   })
   await suite({ kind, ...options })
+}
+
+/** The sub-commands of mqadmin 4 that change such accounts. */
+async function runPlainTools({ kind, ...options }) {
+  if (kind !== 'ternmq') return
+  const settings = await plainSettings(options.dir)
+  await mqadminSuite({ module: 'client4', folder: 'mqadmin/4.9/acl', settings, signer: credentials })({
+    kind,
+    ...options,
+  })
+}
+
+async function plainSettings(dir) {
+  const plainAclFile = join(dir, 'plain-acl.yml')
+  await copyFile(join(interopDir, 'runner/plain-acl.yml'), plainAclFile)
+  return { aclEnable: true, plainAclFile }
 }
 
 /**

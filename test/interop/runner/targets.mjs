@@ -147,7 +147,7 @@ export class Target {
   }
 
   get broker() {
-    return `127.0.0.1:${this.#ports.broker}`
+    return `${this.#settings.brokerIP1 ?? '127.0.0.1'}:${this.#ports.broker}`
   }
 
   /** Port of the line gateway. */

@@ -33,8 +33,10 @@ const varying = [
   [/\b(default \s*20000)(\s+\d+)+/g, '$1 N'],
   [/\bV5_5_\d\b/g, 'V5_5_N'],
   // appended by clients to every error message
-  [/See https:\S+ for further details\.|For more information, please visit the url, https:[\w./]+/g, ''],
+  [/See https:\S+ for further details\.|For more information, please visit the url, https?:[\w./]+/g, ''],
   [/\b(commitLogOffset=|CommitLog Offset: |storeSize=|physicOffset=|physicSize=)\d+/g, '$1N'],
+  // these two share a bucket in the hash map of the client 4.9
+  [/(KEYS=\w+), (MSG_REGION=\w+)/g, '$2, $1'],
   [/\$\$Lambda\S+/g, 'LAMBDA'],
   [/@[0-9a-f]{6,8}\b/g, '@HASH'],
   [/\b\d+\.\d+(E-?\d+)?\b/g, 'N.N'],

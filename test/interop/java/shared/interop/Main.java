@@ -34,6 +34,7 @@ public final class Main {
             case "plain" -> run(PlainChecks.all(), rest);
             case "strict" -> run(StrictChecks.all(), rest);
             case "gateways" -> run(GatewayChecks.all(), rest);
+            case "balancer" -> run(BalancerChecks.all(), rest);
             case "features" -> run(features(), rest);
             case "store-write" -> run(List.of(StoreManifest.writing(rest.get(0))), List.of());
             case "store-read" -> run(StoreManifest.reading(rest.get(0)), List.of());
