@@ -211,7 +211,7 @@ describe('the command line', () => {
     const { cli } = await withTopic(t)
     assert.equal(
       (await cli.run('broker', 'clean-log')).out,
-      'broker-a: no expired commit log files to delete\n',
+      'broker-a: deleted no commit log files. None has expired, or the broker still needs them\n',
     )
     assert.equal((await cli.run('topic', 'clean-unused')).out, 'broker-a: deleted the queues of 0 topics\n')
     await cli.run('message', 'send', 'orders', 'm', '--queue', '0')

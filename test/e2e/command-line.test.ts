@@ -39,6 +39,7 @@ describe('help', () => {
       assert.equal(await helpOf(t, [name, '-h']), help)
       const main = flagsIn(help).filter((flag) => isSettingFlag(flag))
       assert.equal(main.length, count)
+      if (name !== 'start') assert.match(help, /\n\nCommands:\n.*\n {2}set .*\n\nOptions:\n/s)
       assert.match(help, /^Store:\n {2}--store-path-root-dir/m)
       assert.match(help, /\(default 127\.0\.0\.1\)/)
       assert.match(help, /\n--help-all shows all \d+ settings\.\n$/)

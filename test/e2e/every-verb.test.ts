@@ -44,9 +44,13 @@ function sampleOf(form: string): string {
 }
 
 function wordsFor({ noun, name, options, positional, destroys }: Verb): string[] {
-  const given = positional.map((each) => ends[each] ?? sampleOf(options[each]?.form ?? ''))
+  const given = positional.map((each) => {
+    const form = options[each]?.form ?? ''
+    return (form === '<group>' ? undefined : ends[each]) ?? sampleOf(form)
+  })
   const flags = Object.entries(options).flatMap(([each, { form, isRequired }]) => {
-    if (positional.includes(each)) return []
+    // `message send` has a rate only for files
+    if (positional.includes(each) || (each === 'rate' && 'file' in options)) return []
     const value = ends[each] ?? (isRequired ? sampleOf(form) : undefined)
     const flag = `--${each.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`
     return value === undefined ? [] : [flag, value]

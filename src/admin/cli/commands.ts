@@ -45,7 +45,7 @@ export function addAdminCommands(
     program.commandsGroup(heading)
     // `ternmq broker` without a verb starts a broker, so it is a command already
     const server = program.commands.find((each) => each.name() === noun)
-    const command = server ?? addNoun(program, noun, about)
+    const command = server ? withVerbsFirst(server) : addNoun(program, noun, about)
     listed.push(server ? new Command(noun).description(about).helpGroup(heading) : command)
     for (const verb of verbs) if (verb.noun === noun) addVerb(command, verb, environment, onDone)
   }
@@ -83,6 +83,19 @@ function listNouns(program: Command, nounCommands: readonly Command[]): void {
       const others = visible.filter((each) => !nounCommands.includes(each))
       const servers = others.filter((each) => each.helpGroup() === 'Servers:')
       return [...servers, ...nounCommands, ...others.filter((each) => !servers.includes(each))]
+    },
+  })
+}
+
+/** Lets the help of a server list its verbs above its many settings. */
+function withVerbsFirst(server: Command): Command {
+  return server.configureHelp({
+    ...server.configureHelp(),
+    formatHelp(command, helper) {
+      const text = Help.prototype.formatHelp.call(this, command, helper)
+      const [optionsAt, verbsAt] = [text.indexOf('\nOptions:'), text.indexOf('\nCommands:')]
+      if (verbsAt < 0) return text
+      return text.slice(0, optionsAt) + text.slice(verbsAt) + text.slice(optionsAt, verbsAt)
     },
   })
 }

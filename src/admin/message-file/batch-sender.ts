@@ -103,7 +103,13 @@ export class BatchSender implements MessageSink {
   #choice(): SendOptions {
     const hashKey = this.#waiting[0]?.hashKey
     const queue = this.#queues?.[this.#turn++ % this.#queues.length]
-    return { ...(hashKey !== undefined && { hashKey }), ...(queue && { queue }) }
+    if (hashKey === undefined) return queue ? { queue } : {}
+    if (queue)
+      throw new ClientError(
+        'invalidParameter',
+        'hashKey chooses the queue. Remove it, or --queue and --broker',
+      )
+    return { hashKey }
   }
 }
 

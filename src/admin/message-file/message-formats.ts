@@ -125,6 +125,11 @@ function columnsOf({ cells, line }: CsvRow): Column[] {
 function csvMessage(cells: readonly string[], columns: readonly Column[], nowMs: number): FileMessage {
   const texts = new Map<Field, string>()
   const properties: [string, string][] = []
+  // a footer, a cut line, or another separator than in the header
+  if (cells.length === 1 && columns.length > 1)
+    throw invalid(
+      `the row has one cell, but the header has ${columns.length}. Add its separators, or remove it`,
+    )
   for (const [at, cell] of cells.entries()) {
     const column = columns[at]
     if (cell.trim() === '') continue

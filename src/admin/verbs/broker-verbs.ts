@@ -209,7 +209,7 @@ function clean(name: string, code: number, parts: { about: string; files: string
 function deletedText(count: string | undefined, files: string): string {
   if (count === undefined) return `accepted the request. Its log shows which ${files} files it deletes`
   return count === '0'
-    ? `no expired ${files} files to delete`
+    ? `deleted no ${files} files. None has expired, or the broker still needs them`
     : `deleted ${counted(Number(count), `expired ${files} file`)}`
 }
 

@@ -28,8 +28,10 @@ const list = verb('group', 'list', {
 
 const progress = verb('group', 'progress', {
   about: 'show offsets and lag of a group per queue, or the lag of all groups',
-  empty: ({ group }) =>
-    group === undefined ? 'No groups exist.' : `Group ${group} has no committed offsets yet.`,
+  empty: ({ group, topic }) =>
+    group === undefined
+      ? 'No groups exist.'
+      : `Group ${group} has no committed offsets ${topic === undefined ? 'yet' : `in topic ${topic}`}.`,
   options: {
     group: text('group', 'name of the group'),
     topic: text('topic', 'only this topic'),
