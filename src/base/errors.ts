@@ -32,6 +32,7 @@ export const errorKinds = {
   notWritable:
     'the store accepts no messages: the disk is full or has failed, or the broker is shutting down',
   notMaster: 'the broker is a slave, and only its master can do this',
+  notLeader: 'another broker has this queue of a static topic now; the client must load the route again',
   shuttingDown: 'the server is shutting down',
   flushTimeout: 'the message is stored, but was not flushed to disk in time',
   replicaTimeout: 'the message is stored, but slaves did not copy it in time',

@@ -47,6 +47,7 @@ import { BatchSender } from './send/batch-sender.ts'
 import { MessageCopier } from './send/message-copier.ts'
 import { MessageSender } from './send/message-sender.ts'
 import { Sends } from './send/sends.ts'
+import { QueueMappings } from './static-topics/queue-mappings.ts'
 import { BrokerCounters } from './stats/broker-counters.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
 import { MessageRecall } from './timer/message-recall.ts'
@@ -75,6 +76,7 @@ export class Broker {
   readonly host: Host
   readonly store: MessageStore
   readonly topics: TopicTable
+  readonly mappings: QueueMappings
   readonly groups: SubscriptionGroupTable
   readonly offsets: ConsumerOffsets
   readonly offsetChanges: OffsetChanges
@@ -137,6 +139,7 @@ export class Broker {
     this.store = store
     store.onArrival = this.arrivals.arrived
     this.topics = new TopicTable(settings, store, clock)
+    this.mappings = new QueueMappings(clock)
     this.groups = new SubscriptionGroupTable(settings, clock)
     this.offsets = new ConsumerOffsets(clock, addWork)
     this.offsetChanges = new OffsetChanges(clock)
@@ -169,6 +172,7 @@ export class Broker {
       locks,
       offsets,
       topics,
+      mappings: this.mappings,
       stats: this.stats,
       filters: this.filters,
     }
@@ -301,6 +305,7 @@ export class Broker {
   get #tables(): readonly MetadataTable[] {
     return [
       this.topics,
+      this.mappings,
       this.groups,
       this.offsets,
       this.offsetChanges,
@@ -440,6 +445,7 @@ export class Broker {
    */
   deleteTopic(topic: string): void {
     for (const name of this.topicsDeletedWith(topic)) {
+      this.mappings.delete(name)
       this.topics.delete(name)
       this.offsets.deleteTopic(name)
       this.announcedDeletions.done(name)

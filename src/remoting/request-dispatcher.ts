@@ -118,11 +118,12 @@ export class RequestDispatcher implements RequestSink {
     const body = Buffer.from(header.buffer.subarray(bodyAt, bodyEnd))
     const request = new Request(commandOf(header, body), connection)
     const result = handler(request)
-    if (result instanceof Promise) void this.#respondLater(connection, code, { opaque, isOneway }, result)
+    if (result instanceof Promise) void this.respondLater(connection, code, { opaque, isOneway }, result)
     else if (!isOneway) connection.respond(opaque, result)
   }
 
-  async #respondLater(
+  /** Responds with the result of a request, or with its error. Never rejects. */
+  async respondLater(
     connection: RemotingConnection,
     code: number,
     origin: { opaque: number; isOneway: boolean },

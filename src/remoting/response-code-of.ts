@@ -28,6 +28,7 @@ const responseCodes: Readonly<Record<ErrorKind, number>> = {
   busy: ResponseCode.SYSTEM_BUSY,
   notWritable: ResponseCode.SERVICE_NOT_AVAILABLE,
   notMaster: ResponseCode.SLAVE_NOT_AVAILABLE,
+  notLeader: ResponseCode.NOT_LEADER_FOR_QUEUE,
   shuttingDown: ResponseCode.GO_AWAY,
   flushTimeout: ResponseCode.FLUSH_DISK_TIMEOUT,
   replicaTimeout: ResponseCode.FLUSH_SLAVE_TIMEOUT,

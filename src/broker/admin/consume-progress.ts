@@ -43,7 +43,21 @@ export class ConsumeProgress {
       await this.#addQueues(offsetTable, slices, known, offsets, known.readQueueNums)
       consumeTps += offsets?.gets.tps(this.#broker.host.clock.monoMs()) ?? 0
     }
-    return { offsetTable, consumeTps }
+    return { offsetTable: this.#withUnknown(group, offsetTable), consumeTps }
+  }
+
+  /**
+   * Reports -1 for a segment of a static topic in which the group has no offset. RocketMQ's tools then look
+   * at the older segments.
+   */
+  #withUnknown(group: string, table: Map<MessageQueue, OffsetWrapper>): Map<MessageQueue, OffsetWrapper> {
+    const { mappings, offsets } = this.#broker
+    for (const [queue, wrapper] of table) {
+      const { queueId, topic } = queue
+      if (mappings.get(topic) && offsets.find(group, topic)?.get(queueId) === undefined)
+        table.set(queue, { ...wrapper, consumerOffset: -1 })
+    }
+    return table
   }
 
   /**

@@ -3,11 +3,13 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicOffset, TopicStats } from '../../protocol/body/topic-stats.ts'
 import { alterAttributes, topicAttributeRules } from '../../protocol/model/attributes.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import { SystemTopic } from '../../protocol/model/names.ts'
+import { isDlqTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
+import { physicalQueueCount, type QueueMapping } from '../../protocol/model/queue-mapping.ts'
 import { TOPIC_QUEUES_MAX, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
+import { nextMapping } from '../static-topics/mapping-rules.ts'
 
 /** Operations of admins on topics (docs/protocol/requests.md#administration). */
 export class TopicAdmin {
@@ -26,7 +28,7 @@ export class TopicAdmin {
   put(wanted: readonly TopicConfig[]): void {
     const { topics } = this.#broker
     const changed = wanted
-      .map((config) => this.#configOf(config))
+      .map((config) => this.#configOf(config, this.#broker.mappings.get(config.topicName)?.mapping))
       .filter((config) => {
         const known = topics.get(config.topicName)
         return known === undefined || known.isSystem || !isSameTopic(config, known.config)
@@ -38,6 +40,33 @@ export class TopicAdmin {
         { topic: reserving.topicName },
         'the attribute reserve.time has no effect: all topics keep their messages for fileReservedTime',
       )
+  }
+
+  /**
+   * Creates or changes a static topic.
+   * @param isForced whether the mapping may contradict the present one
+   * @throws MqError invalidParameter
+   */
+  putStatic(wanted: TopicConfig, mapping: QueueMapping, isForced: boolean): void {
+    const { mappings, pulls, queries, settings, topics } = this.#broker
+    const { topicName } = wanted
+    if (mapping.topic !== topicName || mapping.bname !== settings.brokerName)
+      throw new MqError(
+        'invalidParameter',
+        `the mapping must be for topic ${topicName} on ${settings.brokerName}, got ${mapping.topic} on ${mapping.bname}`,
+      )
+    if (isRetryTopic(topicName) || isDlqTopic(topicName))
+      throw new MqError('invalidParameter', `topic ${topicName} belongs to a group, and cannot be static`)
+    const before = mappings.get(topicName)
+    const next = nextMapping(before?.mapping, mapping, isForced)
+    // the registration that follows the change of the topic includes the mapping
+    topics.put(this.#configOf(wanted, next))
+    mappings.put(next)
+    for (const { id, physical } of before?.led ?? []) {
+      if (mappings.get(topicName)?.find(id)?.newest.queueId === physical.queueId) continue
+      mappings.putLeft({ ...physical, id, lateOffset: queries.consumableEnd(physical) })
+      pulls.release(physical)
+    }
   }
 
   /**
@@ -113,11 +142,14 @@ export class TopicAdmin {
     return [...new Set([...clients.groupsSubscribedTo(topic), ...offsets.groupsOf(topic)])]
   }
 
-  #configOf(wanted: TopicConfig): TopicConfig {
+  #configOf(wanted: TopicConfig, mapping: QueueMapping | undefined): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
-    checkQueueNums('readQueueNums', readQueueNums, 1)
+    // a static topic needs the queues of its segments, and may have none on a broker
+    const needed = mapping && physicalQueueCount(mapping)
+    const of = mapping ? ` of static topic ${topicName}` : ''
+    checkQueueNums(`readQueueNums${of}`, readQueueNums, needed ?? 1)
     // without write queues, producers leave the broker while consumers finish
-    checkQueueNums('writeQueueNums', writeQueueNums, 0)
+    checkQueueNums(`writeQueueNums${of}`, writeQueueNums, needed ?? 0)
     if (!isValidPermission(perm))
       throw new MqError('invalidParameter', `perm must be from 0 to 7, got ${perm}`)
     if (

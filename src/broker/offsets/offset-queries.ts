@@ -74,7 +74,7 @@ export class OffsetQueries {
     }
     this.#readersAhead.begins(group, { topic, queueId })
     if (isZeroAllowed && this.isYoung({ topic, queueId })) return 0
-    throw new MqError('notFound', `group ${group} has no offset in queue ${queueId} of topic ${topic}`)
+    throw noOffset(group, { topic, queueId })
   }
 
   /**
@@ -117,4 +117,8 @@ export class OffsetQueries {
     const { hotDistanceBytes } = this.#store.settings.readLimits
     return entry !== undefined && this.#store.confirmedEnd - entry.physicalOffset <= hotDistanceBytes
   }
+}
+
+export function noOffset(group: string, { queueId, topic }: TopicQueue): MqError {
+  return new MqError('notFound', `group ${group} has no offset in queue ${queueId} of topic ${topic}`)
 }

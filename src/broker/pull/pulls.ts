@@ -3,6 +3,7 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import type { WaitingPeer } from '../../base/peer.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
@@ -212,6 +213,12 @@ export class Pulls {
     this.#hold.connectionClosed(connectionId)
     this.#early.forget(connectionId)
     this.#cold.forget(connectionId)
+  }
+
+  /** Ends the waiting pulls of a queue that will get no more messages. */
+  release({ queueId, topic }: TopicQueue): void {
+    const queue = this.#parts.store.queues.existing(topic, queueId)
+    for (const { waiting } of queue ? this.#hold.arrived(queue) : []) this.#attempt(waiting, undefined)
   }
 
   /**

@@ -11,6 +11,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
+import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import type { BatchSender, BatchWaiter } from './batch-sender.ts'
 import type { MessageSender } from './message-sender.ts'
 
@@ -40,6 +41,7 @@ interface Parts {
   readonly settings: BrokerSettings
   readonly clock: Clock
   readonly topics: TopicTable
+  readonly mappings: QueueMappings
   readonly retry: MessageRetry
   readonly sender: MessageSender
   readonly batches: BatchSender
@@ -127,7 +129,7 @@ export class Sends {
   }
 
   #begin({ peer, queueId = -1, topic: name }: SendTarget): IncomingMessage {
-    const { clock, sender, settings } = this.#parts
+    const { clock, mappings, sender, settings } = this.#parts
     const topic = this.topicFor(name, () => ({
       template: SystemTopic.AUTO_CREATE,
       queueNums: settings.defaultTopicQueueNums,
@@ -136,7 +138,7 @@ export class Sends {
     this.checkOpen(topic)
     const message = this.#message
     message.topic = topic
-    message.queueId = sender.queueIdOf(topic, queueId)
+    message.queueId = sender.queueIdOf(topic, mappings.get(name)?.forSend(queueId).newest.queueId ?? queueId)
     message.bornTimestampMs = clock.nowMs()
     message.bornHost = hostBytes(remoteOf(peer))
     message.flag = 0

@@ -9,6 +9,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { DATA_VERSION_ZERO, type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { Permission } from '../../protocol/model/permission.ts'
+import { queueMappingInfoJson } from '../../protocol/model/queue-mapping.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupName } from './group-name.ts'
@@ -303,7 +304,8 @@ export class BrokerRegistration {
           ),
           dataVersion: this.#dataVersion,
           mappingDataVersion: DATA_VERSION_ZERO,
-          topicQueueMappingInfoMap: new Map(),
+          // always all of them: NameServers take none from a later registration with the same version
+          topicQueueMappingInfoMap: this.#broker.mappings.json(queueMappingInfoJson),
           topicQueueMappingDetailMap: new Map(),
         },
         filterServerList: [],

@@ -48,6 +48,7 @@ import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
 import { sendHandlers } from './send/send.ts'
 import { SendResponseWriter, sendErrorFields } from './send/send-responses.ts'
+import { StaticTopics } from './static-topics/static-topics.ts'
 
 /** Send requests. Their error responses have additional fields. */
 const SEND_CODES = [
@@ -94,6 +95,7 @@ export class RocketmqGateway {
   readonly #client: RemotingClient
   readonly #claim: NameClaim
   readonly #clusterQueues: ClusterQueues
+  readonly #statics: StaticTopics
   readonly #registrationSettings: RegistrationSettings | undefined
   #registration: BrokerRegistration | undefined
 
@@ -125,6 +127,11 @@ export class RocketmqGateway {
     dispatcher.add(this.#claim.handlers())
     this.channels = new ClientChannels(parts.connections ?? this.#server.connections)
     this.#clusterQueues = new ClusterQueues(broker, this.#client)
+    this.#statics = new StaticTopics(broker, {
+      client: this.#client,
+      routes: this.#clusterQueues,
+      dispatcher: this.#dispatcher,
+    })
     this.#addHandlers(config)
     this.#quotasChanged()
   }
@@ -172,6 +179,7 @@ export class RocketmqGateway {
     const settings = this.#registrationSettings
     if (!settings) return
     this.#clusterQueues.namesrvAddrs = settings.namesrvAddrs
+    this.#statics.start()
     const parts = { client: this.#client, claim: this.#claim, settings }
     this.#registration?.pause()
     this.#registration = new BrokerRegistration(this.#broker, parts)
@@ -225,6 +233,7 @@ export class RocketmqGateway {
 
   /** Unregisters from the NameServers, completes waiting requests and closes all connections. */
   async close(): Promise<void> {
+    this.#statics.stop()
     await this.#registration?.stop()
     this.#dispatcher.isShuttingDown = true
     this.#broker.refuseWaiting()
@@ -252,15 +261,15 @@ export class RocketmqGateway {
     }
     const writer = new SendResponseWriter(broker)
     dispatcher.addFast(sendHandlers(broker, writer))
-    dispatcher.addFast(pullHandlers(broker))
+    dispatcher.addFast(pullHandlers(broker, this.#statics))
     dispatcher.addFast(popHandlers(broker))
     dispatcher.addFast(popNotificationHandlers(broker))
     dispatcher.addFast(popAckHandlers(broker))
     const ends = new StartEnds(broker.host.clock)
     const starts = new GroupStarts(broker, ends)
-    dispatcher.addFast(consumerOffsetHandlers(broker, starts))
+    dispatcher.addFast(consumerOffsetHandlers(broker, starts, this.#statics))
     for (const family of [
-      queueOffsetHandlers(broker, ends),
+      queueOffsetHandlers(broker, ends, this.#statics),
       clientHandlers(broker, this.channels, starts),
       lockHandlers(broker),
       popQueryHandlers(broker),

@@ -363,9 +363,10 @@ export class RouteTable {
     const isReadOnly = how.isSlave && broker.enableActingMaster
     for (const config of taken)
       this.#topics.put(config.topicName, queueDataOf(brokerName, config, isReadOnly))
-    if (!how.isChanged) return
-    for (const [topic, mapping] of table.topicQueueMappingInfoMap)
-      this.#topics.putMapping(topic, brokerName, mapping)
+    for (const { topicName } of taken) {
+      const mapping = table.topicQueueMappingInfoMap.get(topicName)
+      if (mapping !== undefined) this.#topics.putMapping(topicName, brokerName, mapping)
+    }
   }
 
   #unregisterWhere(isOver: (member: BrokerMember) => boolean): BrokerAddress[] {

@@ -1,5 +1,5 @@
 import { MqError } from '../../base/errors.ts'
-import { type FastJson, readFastJson } from '../json/fastjson.ts'
+import { type FastJson, type FastJsonObject, readFastJson } from '../json/fastjson.ts'
 import { fastJsonBytes, writeFastJson } from '../json/fastjson-writer.ts'
 import { type JsonBody, JsonFields, readText } from '../json/json-fields.ts'
 import { type DataVersion, dataVersionJson, readDataVersion } from './data-version.ts'
@@ -48,7 +48,7 @@ export function topicConfig(topicName: string, given: Partial<TopicConfig> = {})
 }
 
 /** Converts the topic to JSON, with the keys in fastjson's order. */
-export function topicConfigJson(config: TopicConfig): FastJson {
+export function topicConfigJson(config: TopicConfig): FastJsonObject {
   return {
     attributes: config.attributes,
     order: config.order,
@@ -137,7 +137,7 @@ export interface TopicConfigTable {
   readonly dataVersion: DataVersion
   /** Version of the mapping table below. */
   readonly mappingDataVersion: DataVersion
-  /** Mappings of static topics, passed on unchanged. TernMQ has none. */
+  /** Mappings of static topics as JSON (`queue-mapping.ts`): for NameServers, and in full. */
   readonly topicQueueMappingInfoMap: ReadonlyMap<string, FastJson>
   readonly topicQueueMappingDetailMap: ReadonlyMap<string, FastJson>
 }

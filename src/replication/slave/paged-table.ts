@@ -42,7 +42,7 @@ export const TOPICS: PagedTable = {
   seq: 'topicSeq',
   countMax: 'maxTopicNum',
   total: 'totalTopicNum',
-  fields: ['topicConfigTable'],
+  fields: ['topicConfigTable', 'topicQueueMappingDetailMap'],
 }
 
 export const GROUPS: PagedTable = {

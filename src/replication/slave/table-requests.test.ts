@@ -49,7 +49,8 @@ class Run {
         const seq = Number(fields.topicSeq)
         const names = this.topics.slice(seq, seq + Number(fields.maxTopicNum))
         const topicConfigTable = Object.fromEntries(names.map((topicName) => [topicName, { topicName }]))
-        const page = body(JSON.stringify({ dataVersion, topicConfigTable }))
+        const topicQueueMappingDetailMap = seq === 0 ? { S: { epoch: 7 } } : {}
+        const page = body(JSON.stringify({ dataVersion, topicConfigTable, topicQueueMappingDetailMap }))
         return { ...page, extFields: { totalTopicNum: String(this.topics.length) } }
       }
       case RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG:
@@ -76,8 +77,10 @@ describe('the tables of a master of RocketMQ', () => {
       'delayOffset.json',
       'subscriptionGroup.json',
       'timercheck',
+      'topicQueueMapping.json',
       'topics.json',
     ])
+    assert.equal(run.taken.get('topicQueueMapping.json'), '{"topicQueueMappingInfoMap":{"S":{"epoch":7}}}')
   })
 
   it('are requested from the first page again if they change meanwhile', async (t) => {

@@ -4,6 +4,8 @@ import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { GROUPS, type PagedTable, type Request, readTable, TOPICS } from './paged-table.ts'
 
@@ -142,7 +144,14 @@ export class TableRequests {
     const whole = await readTable(table, this.#versions.get(fileName), request)
     if (!whole) return
     this.#parts.tables.take(fileName, whole.body, logEnd)
+    if (table === TOPICS) this.#takeMappings(whole.body)
     this.#versions.set(fileName, whole.version)
+  }
+
+  /** The mappings of static topics come with the topics. */
+  #takeMappings(topics: Buffer): void {
+    const mappings = JsonFields.ofFile(topics, TOPICS.fileName).raw('topicQueueMappingDetailMap')
+    this.#parts.tables.take('topicQueueMapping.json', fastJsonBytes({ topicQueueMappingInfoMap: mappings }))
   }
 
   /**

@@ -66,7 +66,8 @@ export class CommitForwarder {
   async #isTaken(address: string, commit: OwnCommit): Promise<boolean> {
     const { invoke, log } = this.#parts
     const { group: consumerGroup, offset, queueId, topic } = commit
-    const queue = { consumerGroup, topic, queueId: String(queueId) }
+    // lo: in a static topic, this is an offset of the physical queue
+    const queue = { consumerGroup, topic, queueId: String(queueId), lo: 'false' }
     const known = await invoke(address, {
       code: RequestCode.QUERY_CONSUMER_OFFSET,
       extFields: { ...queue, setZeroIfNotFound: 'false' },

@@ -8,10 +8,13 @@ import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { DELETED_COUNT, RequestCode } from '../../../protocol/frame/request-code.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
-import { DATA_VERSION_ZERO } from '../../../protocol/model/data-version.ts'
+import {
+  decodeQueueMapping,
+  encodeMappedTopic,
+  queueMappingJson,
+} from '../../../protocol/model/queue-mapping.ts'
 import {
   decodeTopicConfigList,
-  encodeTopicConfig,
   encodeTopicConfigTable,
   type TopicConfig,
   type TopicFilterType,
@@ -30,6 +33,10 @@ export function topicHandlers(broker: Broker): HandlerFamily {
       admin.put(decodeTopicConfigList(body))
       return {}
     },
+    [RequestCode.UPDATE_AND_CREATE_STATIC_TOPIC]: (request) => {
+      admin.putStatic(topicOf(request), decodeQueueMapping(request.body), request.boolean('force'))
+      return {}
+    },
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
       if (broker.settings.isSlave) return ignoredChange('topics')
       return admin.delete(request.text('topic'))?.then(() => ({})) ?? {}
@@ -38,18 +45,22 @@ export function topicHandlers(broker: Broker): HandlerFamily {
       const { dataVersion } = broker.topics
       const table = new Map(broker.topics.all().map(({ name, config }) => [name, config]))
       const page = pageRequestOf(request, 'topicSeq', 'maxTopicNum')
+      const topicConfigTable = page ? pageOf(table, dataVersion, page) : table
+      const mappings = [...broker.mappings.json(queueMappingJson)]
       const body = encodeTopicConfigTable({
-        topicConfigTable: page ? pageOf(table, dataVersion, page) : table,
+        topicConfigTable,
         dataVersion,
-        mappingDataVersion: DATA_VERSION_ZERO,
+        mappingDataVersion: broker.mappings.dataVersion,
         topicQueueMappingInfoMap: new Map(),
-        topicQueueMappingDetailMap: new Map(),
+        topicQueueMappingDetailMap: new Map(mappings.filter(([name]) => topicConfigTable.has(name))),
       })
       return { body, extFields: page ? { totalTopicNum: String(table.size) } : {} }
     },
-    [RequestCode.GET_TOPIC_CONFIG]: (request) => ({
-      body: encodeTopicConfig(broker.topics.require(request.text('topic')).config),
-    }),
+    [RequestCode.GET_TOPIC_CONFIG]: (request) => {
+      const { config, name } = broker.topics.require(request.text('topic'))
+      const mapping = request.boolean('lo') ? broker.mappings.get(name)?.mapping : undefined
+      return { body: encodeMappedTopic({ config, mapping }) }
+    },
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => ({
       body: encodeTopicStats(await admin.stats(request.text('topic'))),
     }),

@@ -8,6 +8,7 @@ import { decodeAssignmentQuery, encodeAssignments } from '../../../protocol/body
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
+import { logicalQueues } from '../../../protocol/model/queue-mapping.ts'
 
 /** Provides the queues of a topic on all brokers that are registered with the NameServers. */
 export interface TopicQueuesPort {
@@ -20,18 +21,23 @@ export interface TopicQueuesPort {
  * (docs/protocol/requests.md#clients).
  */
 export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlerFamily {
-  const { clients, requestModes, settings } = broker
+  const { clients, mappings, requestModes, settings } = broker
   return {
     [RequestCode.QUERY_ASSIGNMENT]: async ({ body }) => {
       const query = decodeAssignmentQuery(body)
-      const queues = await routes.queuesOf(query.topic)
+      const setting = requestModes.of(query.topic, query.consumerGroup)
+      // pops read the physical queues of static topics
+      const mapping = setting.mode === 'POP' ? undefined : mappings.get(query.topic)?.mapping
+      const queues = mapping
+        ? logicalQueues(query.topic, mapping.scope, mapping.totalQueues)
+        : await routes.queuesOf(query.topic)
       const assignments =
         queues &&
         assignQueues(query, {
           queues,
           clientIds:
             clients.consumerGroup(query.consumerGroup)?.clients.map(({ clientId }) => clientId) ?? [],
-          setting: requestModes.of(query.topic, query.consumerGroup),
+          setting,
           isBalanced: settings.pop.serverLoadBalancerEnable,
         })
       return { body: encodeAssignments(assignments) }

@@ -1,22 +1,29 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { decodeTopicRouteData } from '../../../protocol/body/topic-route-data.ts'
+import { decodeTopicRouteData, type TopicRouteData } from '../../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { isReadable } from '../../../protocol/model/permission.ts'
+import { routedQueues } from '../../../protocol/model/queue-mapping.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import { ServerList } from '../../../remoting/server-list.ts'
 
 /** How long a route is cached. Same as in RocketMQ's brokers and clients. */
 const ROUTE_TTL_MS = 30_000
 
+/** How long it is cached when a request to one of its brokers has failed. */
+const FAILED_TTL_MS = 1000
+
 /** Maximum number of cached topics. */
 const ROUTES_MAX = 10_000
 
 interface Route {
-  readonly untilMs: number
-  readonly queues: Promise<MessageQueue[]>
+  readonly loadedMs: number
+  untilMs: number
+  /** Undefined if no broker has the topic. */
+  readonly data: Promise<TopicRouteData | undefined>
 }
 
 /**
@@ -48,46 +55,62 @@ export class ClusterQueues {
   /** Returns the readable queues of a topic. Undefined if no broker has it. */
   async queuesOf(topic: string): Promise<MessageQueue[] | undefined> {
     const { brokerName } = this.#broker.settings
-    const others = (await this.#route(topic)).filter((queue) => queue.brokerName !== brokerName)
+    const others = ((await this.#route(topic))?.queueDatas ?? [])
+      .filter((data) => data.brokerName !== brokerName && isReadable(data.perm))
+      .flatMap((data) => queues({ topic, brokerName: data.brokerName, count: data.readQueueNums }))
     const own = this.#broker.topics.get(topic)
     if (!own && others.length === 0) return undefined
     const ownCount = own && isReadable(own.config.perm) ? own.readQueueNums : 0
     return [...others, ...queues({ topic, brokerName, count: ownCount })]
   }
 
-  #route(topic: string): Promise<MessageQueue[]> {
+  /** Returns the address of a master that has a topic, or of a slave while there is none. */
+  async addressOf(topic: string, brokerName: string): Promise<string | undefined> {
+    const found = (await this.#route(topic))?.brokerDatas.find((data) => data.brokerName === brokerName)
+    return found?.brokerAddrs.get(MASTER_ID) ?? found?.brokerAddrs.values().next().value
+  }
+
+  /** Returns the name of the broker that leads a queue of a static topic. */
+  async leaderOf(topic: string, id: number): Promise<string | undefined> {
+    return routedQueues(topic, (await this.#route(topic))?.topicQueueMappingByBroker)[id]?.leader
+  }
+
+  /** Loads the route of a topic again soon. */
+  outdate(topic: string): void {
+    const known = this.#routes.get(topic)
+    if (known) known.untilMs = Math.min(known.untilMs, known.loadedMs + FAILED_TTL_MS)
+  }
+
+  #route(topic: string): Promise<TopicRouteData | undefined> {
     const namesrvs = this.#namesrvs
-    if (!namesrvs) return Promise.resolve([])
+    if (!namesrvs) return Promise.resolve(undefined)
     const nowMs = this.#broker.host.clock.monoMs()
     const known = this.#routes.get(topic)
-    if (known && nowMs < known.untilMs) return known.queues
-    const queues = this.#routed(namesrvs, topic, known?.queues)
+    if (known && nowMs < known.untilMs) return known.data
+    const data = this.#routed(namesrvs, topic, known?.data)
     this.#routes.delete(topic)
-    this.#routes.set(topic, { untilMs: nowMs + ROUTE_TTL_MS, queues })
+    this.#routes.set(topic, { loadedMs: nowMs, untilMs: nowMs + ROUTE_TTL_MS, data })
     const [oldest] = this.#routes.keys()
     if (this.#routes.size > ROUTES_MAX && oldest !== undefined) this.#routes.delete(oldest)
-    return queues
+    return data
   }
 
   /** @param before the previous result, which is used if no NameServer responds */
   async #routed(
     namesrvs: ServerList,
     topic: string,
-    before: Promise<MessageQueue[]> | undefined,
-  ): Promise<MessageQueue[]> {
+    before: Promise<TopicRouteData | undefined> | undefined,
+  ): Promise<TopicRouteData | undefined> {
     try {
       const extFields = { topic, acceptStandardJsonOnly: 'true' }
       const response = await namesrvs.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
-      if (response.code !== ResponseCode.SUCCESS) return []
-      return decodeTopicRouteData(response.body)
-        .queueDatas.filter(({ perm }) => isReadable(perm))
-        .flatMap(({ brokerName, readQueueNums }) => queues({ topic, brokerName, count: readQueueNums }))
+      return response.code === ResponseCode.SUCCESS ? decodeTopicRouteData(response.body) : undefined
     } catch (error) {
       this.#broker.host.log.warn(
         { topic, error: messageOf(error) },
         'no NameServer returns the route of the topic, so its last known queues are used',
       )
-      return before ?? []
+      return before
     }
   }
 }

@@ -14,17 +14,35 @@ export function lockHandlers(broker: Broker): HandlerFamily {
       const nowMs = broker.host.clock.nowMs()
       // clients may lock queues before their first heartbeat to this broker
       broker.groups.forUse(consumerGroup)
+      const physical = physicalQueues(broker, queues)
       // locks of non-existing queues would allow clients to fill the memory
-      const existing = queues.filter((queue) => isThere(broker, queue))
+      const existing = [...physical.keys()].filter((queue) => isThere(broker, queue))
       const locked = broker.locks.lock(consumerGroup, clientId, existing, nowMs, peer.id)
-      return { body: encodeLockedQueues(locked) }
+      return { body: encodeLockedQueues(locked.map((queue) => physical.get(queue) ?? queue)) }
     },
     [RequestCode.UNLOCK_BATCH_MQ]: ({ body }) => {
       const { consumerGroup, clientId, queues } = decodeLockBatch(body)
-      broker.locks.unlock(consumerGroup, clientId, queues)
+      broker.locks.unlock(consumerGroup, clientId, [...physicalQueues(broker, queues).keys()])
       return {}
     },
   }
+}
+
+/**
+ * Returns the queues of a request by the physical queues that carry their locks. Leaves out the queues of
+ * static topics that this broker does not lead.
+ */
+function physicalQueues(
+  { mappings }: Broker,
+  queues: readonly MessageQueue[],
+): Map<MessageQueue, MessageQueue> {
+  const physical = new Map<MessageQueue, MessageQueue>()
+  for (const queue of queues) {
+    const topic = mappings.get(queue.topic)
+    const led = topic?.find(queue.queueId)
+    if (!topic || led) physical.set(led ? { ...queue, ...led.physical } : queue, queue)
+  }
+  return physical
 }
 
 function isThere({ topics }: Broker, { topic, queueId }: MessageQueue): boolean {

@@ -6,6 +6,9 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { tagSubscription } from '../../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../../protocol/model/tag-expression.ts'
+import { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
+import { ClusterQueues } from '../clients/cluster-queues.ts'
+import { StaticTopics } from '../static-topics/static-topics.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 import { ask } from '../test-kit/test-request.ts'
 import { queueOffsetHandlers } from './offsets.ts'
@@ -22,7 +25,11 @@ async function setUp(
     await test.send({ topic: 'orders' })
     await test.clock.advance(1000)
   }
-  const family = queueOffsetHandlers(test.broker, new StartEnds(test.clock))
+  const client = { invoke: () => assert.fail('no other broker is asked') }
+  const dispatcher = new RequestDispatcher(test.broker.host.log)
+  const routes = new ClusterQueues(test.broker, client)
+  const statics = new StaticTopics(test.broker, { client, dispatcher, routes })
+  const family = queueOffsetHandlers(test.broker, new StartEnds(test.clock), statics)
   return async (code, more = {}) => {
     const { extFields } = await ask(family, code, { fields: { topic: 'orders', queueId: '0', ...more } })
     return { ...extFields }

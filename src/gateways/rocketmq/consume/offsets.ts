@@ -1,12 +1,16 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { noOffset } from '../../../broker/offsets/offset-queries.ts'
+import type { LedQueue } from '../../../broker/static-topics/static-topic.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { logicalOffset } from '../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
+import type { StaticTopics } from '../static-topics/static-topics.ts'
 import type { GroupStarts } from './group-starts.ts'
 import type { StartEnds } from './start-ends.ts'
 
@@ -17,46 +21,87 @@ import type { StartEnds } from './start-ends.ts'
 export function consumerOffsetHandlers(
   broker: Broker,
   starts: GroupStarts,
+  statics: StaticTopics,
 ): Readonly<Record<number, FastHandler>> {
+  const { mappings, members, queries } = broker
   return {
     [RequestCode.QUERY_CONSUMER_OFFSET]: (connection, header) => {
       const group = header.requiredText('consumerGroup')
       const isZeroAllowed = header.optionalBoolean('setZeroIfNotFound') ?? true
-      const queue = scannedQueue(header)
-      try {
-        answerOffset(connection, header, broker.queries.consumerOffset(group, queue, isZeroAllowed))
-      } catch (error) {
+      const named = scannedQueue(header)
+      const led = statics.ledOf(named, header.optionalBoolean('lo'))
+      const queue = led?.physical ?? named
+      const notFound = (error: unknown): never => {
         // clients that do not allow 0 do not look for the start of a new group, or already know the
         // end
         if (isZeroAllowed) starts.offsetNotFound(connection, group, queue)
         throw error
       }
+      if (led && !led.isUnmoved) {
+        const found = statics.offsets.committed(group, led)
+        const response = found.then((offset) => offsetResponse(offset ?? notFound(noOffset(group, named))))
+        statics.later(connection, header)(response)
+        return
+      }
+      try {
+        answerOffset(connection, header, queries.consumerOffset(group, queue, isZeroAllowed))
+      } catch (error) {
+        notFound(error)
+      }
     },
     [RequestCode.UPDATE_CONSUMER_OFFSET]: (connection, header) => {
       const group = header.requiredText('consumerGroup')
       const offset = header.requiredInteger('commitOffset')
-      broker.members.commit(connection.id, group, scannedQueue(header), offset)
-      if (!header.isOneway) connection.respond(header.opaque, { code: ResponseCode.SUCCESS })
+      const queue = scannedQueue(header)
+      let done: Promise<void> | undefined
+      if (mappings.get(queue.topic)) {
+        const led = statics.ledOf(queue, header.optionalBoolean('lo'))
+        if (led) done = statics.offsets.commit(connection.id, group, led, offset)
+        // the broker that leads the queue has checked its lock
+        else queries.commit(group, queue, offset)
+      } else members.commit(connection.id, group, queue, offset)
+      if (done) statics.later(connection, header)(done.then(() => ({})))
+      else if (!header.isOneway) connection.respond(header.opaque, { code: ResponseCode.SUCCESS })
     },
   }
 }
 
 /** Requests for the first and last offset of queues, and for offsets by time. */
-export function queueOffsetHandlers(broker: Broker, ends: StartEnds): HandlerFamily {
+export function queueOffsetHandlers(
+  { queries }: Broker,
+  ends: StartEnds,
+  statics: StaticTopics,
+): HandlerFamily {
+  const logical = statics.offsets
+  const ledOf = (request: Request): LedQueue | undefined =>
+    statics.ledOf(queueOf(request), request.optionalBoolean('lo', true))
   return {
     [RequestCode.GET_MAX_OFFSET]: (request) => {
-      const queue = queueOf(request)
-      return offsetResponse(ends.take(request.peer, queue) ?? broker.queries.max(queue))
+      const led = ledOf(request)
+      if (led && led.newest.logicOffset < 0) return logical.max(led).then(offsetResponse)
+      const queue = led?.physical ?? queueOf(request)
+      const end = ends.take(request.peer, queue) ?? queries.max(queue)
+      return offsetResponse(led ? logicalOffset(led.newest, end) : end)
     },
-    [RequestCode.GET_MIN_OFFSET]: (request) => offsetResponse(broker.queries.min(queueOf(request))),
-    [RequestCode.GET_EARLIEST_MSG_STORETIME]: (request) => ({
-      extFields: { timestamp: String(broker.queries.earliestStoredMs(queueOf(request))) },
-    }),
-    [RequestCode.SEARCH_OFFSET_BY_TIMESTAMP]: (request) =>
-      offsetResponse(
-        broker.queries.byTime(queueOf(request), request.integer('timestamp'), boundaryOf(request)),
-      ),
+    [RequestCode.GET_MIN_OFFSET]: (request) => {
+      const led = ledOf(request)
+      return led ? logical.min(led).then(offsetResponse) : offsetResponse(queries.min(queueOf(request)))
+    },
+    [RequestCode.GET_EARLIEST_MSG_STORETIME]: (request) => {
+      const led = ledOf(request)
+      if (led) return logical.earliestStoredMs(led).then(timeResponse)
+      return timeResponse(queries.earliestStoredMs(queueOf(request)))
+    },
+    [RequestCode.SEARCH_OFFSET_BY_TIMESTAMP]: (request) => {
+      const [led, timestampMs, boundary] = [ledOf(request), request.integer('timestamp'), boundaryOf(request)]
+      if (led) return logical.byTime(led, timestampMs, boundary).then(offsetResponse)
+      return offsetResponse(queries.byTime(queueOf(request), timestampMs, boundary))
+    },
   }
+}
+
+function timeResponse(timestampMs: number): { extFields: { timestamp: string } } {
+  return { extFields: { timestamp: String(timestampMs) } }
 }
 
 function offsetResponse(offset: number): { extFields: { offset: string } } {

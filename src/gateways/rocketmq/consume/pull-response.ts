@@ -28,7 +28,7 @@ export class PullResponse implements PullWaiter {
     const { output, serializeType } = this.peer
     const bodyBytes = status === 'FOUND' ? result.slices.bytes : 0
     output.reserve(HEADER_BYTES_MAX + bodyBytes)
-    const code = codeOf(status, pull.request.queueOffset)
+    const code = pullCodeOf(status, pull.request.queueOffset)
     const remark = remarks[status]
     header.begin(output.buffer, output.at, { code, opaque: this.#opaque, serializeType, remark })
     header.number(SUGGEST_BROKER, pull.nextBrokerId)
@@ -50,7 +50,7 @@ export class PullResponse implements PullWaiter {
 /**
  * Returns the response code for the result of a read (docs/protocol/requests.md#pull).
  */
-function codeOf(status: PullStatus, queueOffset: number): number {
+export function pullCodeOf(status: PullStatus, queueOffset: number): number {
   switch (status) {
     case 'FOUND':
       return ResponseCode.SUCCESS

@@ -4,18 +4,23 @@ import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
+import type { StaticTopics } from '../static-topics/static-topics.ts'
 import { PullResponse } from './pull-response.ts'
 
 const INT32_MAX = 2_147_483_647
 
 /** PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */
-export function pullHandlers({ pulls }: Broker): Readonly<Record<number, FastHandler>> {
+export function pullHandlers(
+  { mappings, pulls }: Broker,
+  statics: StaticTopics,
+): Readonly<Record<number, FastHandler>> {
   const pull: FastHandler = (connection, header) => {
     const sysFlag = header.requiredInteger('sysFlag')
     const request = requestOf(header, sysFlag, connection.id)
     const suspendMs = header.optionalInteger('suspendTimeoutMillis', 0)
     const waitMs = (sysFlag & PullSysFlag.SUSPEND) !== 0 ? suspendMs : 0
-    pulls.pull(request, waitMs, new PullResponse(connection, header.opaque))
+    if (mappings.get(request.topic)) statics.pull(connection, header, request, waitMs)
+    else pulls.pull(request, waitMs, new PullResponse(connection, header.opaque))
   }
   return { [RequestCode.PULL_MESSAGE]: pull, [RequestCode.LITE_PULL_MESSAGE]: pull }
 }

@@ -1,11 +1,14 @@
 import type { Broker } from '../../../broker/broker.ts'
 import { IncomingMessage } from '../../../broker/message/incoming-message.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { AppendWaiter } from '../../../broker/send/message-sender.ts'
+import type { LedQueue } from '../../../broker/static-topics/static-topic.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
+import { logicalBatchWaiter, logicalWaiter } from '../static-topics/logical-send.ts'
 import { BatchResponse } from './batch-response.ts'
 import { ConnectionState } from './connection-state.ts'
 import { SendFields, sendFields } from './send-fields.ts'
@@ -35,6 +38,8 @@ class SendHandler {
   readonly #fields = new SendFields()
   readonly #message = new IncomingMessage()
   readonly #knownTopics = new TopicCache()
+  /** The logical queue of the present message, if its topic is static. */
+  #logical: LedQueue | undefined
 
   constructor(broker: Broker, writer: SendResponseWriter) {
     this.#broker = broker
@@ -61,7 +66,13 @@ class SendHandler {
     sender.properties.begin()
     this.#addHeaderProperties(header)
     const response = header.isOneway ? undefined : new BatchResponse(connection, this.#writer, header.opaque)
-    batches.send(message, bodyAt, bodyEnd, response)
+    const logical = this.#logical
+    batches.send(
+      message,
+      bodyAt,
+      bodyEnd,
+      response && logical ? logicalBatchWaiter(response, logical) : response,
+    )
     if (response) connection.began()
   }
 
@@ -70,14 +81,17 @@ class SendHandler {
    * docs/protocol/requests.md#send.
    */
   #begin(peer: ConnectionState, header: HeaderScan): IncomingMessage {
-    const { sender, sends } = this.#broker
+    const { mappings, sender, sends } = this.#broker
     const fields = this.#fields
     fields.begin(header)
     const topic = this.#topicOf(peer, header)
     sends.checkOpen(topic)
     const message = this.#message
     message.topic = topic
-    message.queueId = sender.queueIdOf(topic, fields.integer(sendFields.queueId))
+    const queueId = fields.integer(sendFields.queueId)
+    const logical = mappings.get(topic.name)?.forSend(queueId)
+    this.#logical = logical
+    message.queueId = sender.queueIdOf(topic, logical ? logical.newest.queueId : queueId)
     message.sysFlag = fields.integer(sendFields.sysFlag)
     message.bornTimestampMs = fields.integer(sendFields.bornTimestamp)
     message.bornHost = peer.bornHost
@@ -123,7 +137,7 @@ class SendHandler {
       return
     }
     const token = SendResponses.token(opaque, sender.uniqueKeyFromEnd, sender.uniqueKeyBytes)
-    sender.send(this.#message, peer.responses, token)
+    sender.send(this.#message, this.#waiterFor(peer.responses), token)
     connection.began()
   }
 
@@ -136,8 +150,17 @@ class SendHandler {
       deliverMs: timerOutMs + 1,
       messageId: sender.uniqueKey,
     }
-    sender.send(this.#message, new TimerResponse(connection, this.#writer, opaque, handle), 0)
+    sender.send(
+      this.#message,
+      this.#waiterFor(new TimerResponse(connection, this.#writer, opaque, handle)),
+      0,
+    )
     connection.began()
+  }
+
+  #waiterFor(response: AppendWaiter): AppendWaiter {
+    const logical = this.#logical
+    return logical ? logicalWaiter(response, logical, this.#broker.sender.diversion !== undefined) : response
   }
 
   #addHeaderProperties(header: HeaderScan): void {

@@ -1,0 +1,78 @@
+import type { Broker } from '../../../broker/broker.ts'
+import type { PullRequest } from '../../../broker/pull/message-puller.ts'
+import { LogicalOffsets } from '../../../broker/static-topics/logical-offsets.ts'
+import { MappingCleaner } from '../../../broker/static-topics/mapping-cleaner.ts'
+import type { LedQueue } from '../../../broker/static-topics/static-topic.ts'
+import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import type { Response } from '../../../protocol/frame/request.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import type { RemotingClient } from '../../../remoting/remoting-client.ts'
+import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
+import type { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
+import type { ClusterQueues } from '../clients/cluster-queues.ts'
+import { LateMessages } from './late-messages.ts'
+import { LogicalPulls } from './logical-pulls.ts'
+import { RemoteBrokers } from './remote-brokers.ts'
+
+interface Parts {
+  readonly client: Pick<RemotingClient, 'invoke'>
+  readonly routes: ClusterQueues
+  readonly dispatcher: RequestDispatcher
+}
+
+/** What the handlers of this gateway need for static topics (docs/static-topics.md). */
+export class StaticTopics {
+  readonly offsets: LogicalOffsets
+  readonly #cleaner: MappingCleaner
+  readonly #late: LateMessages
+  readonly #broker: Broker
+  readonly #dispatcher: RequestDispatcher
+  readonly #pulls: LogicalPulls
+
+  constructor(broker: Broker, { client, dispatcher, routes }: Parts) {
+    const others = new RemoteBrokers(client, routes)
+    this.#broker = broker
+    this.#dispatcher = dispatcher
+    this.offsets = new LogicalOffsets(broker, others)
+    this.#late = new LateMessages(broker, others)
+    this.#cleaner = new MappingCleaner(broker, this.offsets, others)
+    this.#pulls = new LogicalPulls(broker, this.offsets, others)
+  }
+
+  /** Begins the work in the background. Called again when the role of the broker has changed. */
+  start(): void {
+    this.#cleaner.start()
+    this.#late.start()
+  }
+
+  stop(): void {
+    this.#cleaner.stop()
+    this.#late.stop()
+  }
+
+  /**
+   * Returns the logical queue that a request names; undefined if it names a physical one.
+   * @param isLogical the field `lo`. Brokers and tools set it to false
+   * @throws MqError notLeader
+   */
+  ledOf({ queueId, topic }: TopicQueue, isLogical: boolean | undefined): LedQueue | undefined {
+    return isLogical === false ? undefined : this.#broker.mappings.get(topic)?.require(queueId)
+  }
+
+  /**
+   * Handles a pull from a static topic.
+   * @throws MqError notLeader, and as `Pulls.pull`
+   */
+  pull(connection: RemotingConnection, header: HeaderScan, request: PullRequest, waitMs: number): void {
+    const led = this.ledOf(request, header.optionalBoolean('lo'))
+    const call = { request, waitMs, connection, opaque: header.opaque, later: this.later(connection, header) }
+    if (led) this.#pulls.pull(led, call)
+    else this.#pulls.pullPhysical(call)
+  }
+
+  /** Returns a function that responds to a request when its header is no longer valid. */
+  later(connection: RemotingConnection, header: HeaderScan): (result: Promise<Response>) => void {
+    const { code, isOneway, opaque } = header
+    return (result) => void this.#dispatcher.respondLater(connection, code, { opaque, isOneway }, result)
+  }
+}

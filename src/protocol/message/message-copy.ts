@@ -1,0 +1,58 @@
+import { ResponseCode } from '../frame/response-code.ts'
+import { SystemGroup } from '../model/names.ts'
+import type { MessageExt } from './message-codec.ts'
+import { PropertyName, propertiesText } from './message-properties.ts'
+import { MessageSysFlag } from './sys-flag.ts'
+
+/** Properties about the delivery of the original. They would be wrong in a copy. */
+const passing: ReadonlySet<string> = new Set([
+  ...[PropertyName.TRAN_MSG, PropertyName.DELAY, PropertyName.REAL_TOPIC, PropertyName.REAL_QID],
+  ...[PropertyName.RECONSUME_TIME, PropertyName.MAX_RECONSUME_TIMES, PropertyName.WAIT],
+  ...[PropertyName.TIMER_DELAY_SEC, PropertyName.TIMER_DELAY_MS, PropertyName.TIMER_DELIVER_MS],
+  ...[PropertyName.TIMER_OUT_MS, PropertyName.TIMER_ENQUEUE_MS, PropertyName.TIMER_DEQUEUE_MS],
+  ...[PropertyName.TIMER_ROLL_TIMES, PropertyName.DLQ_ORIGIN_TOPIC, PropertyName.DLQ_ORIGIN_MESSAGE_ID],
+  ...[PropertyName.POP_CK, PropertyName.FIRST_POP_TIME, PropertyName.CONSUME_START_TIME],
+  ...[PropertyName.MSG_REGION, PropertyName.TRACE_ON, PropertyName.CLUSTER],
+])
+
+const KEPT_FLAGS = MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK | MessageSysFlag.MULTI_TAGS
+
+/** Response codes for messages that are stored, but not yet synced or replicated. */
+export const UNCONFIRMED_CODES: readonly number[] = [
+  ResponseCode.FLUSH_DISK_TIMEOUT,
+  ResponseCode.FLUSH_SLAVE_TIMEOUT,
+  ResponseCode.SLAVE_NOT_AVAILABLE,
+]
+
+/** Where the copy of a message goes, and how its properties differ. */
+export interface CopyTarget {
+  readonly topic: string
+  /** Negative: the broker chooses. */
+  readonly queueId: number
+  readonly drop: readonly string[]
+  /** Additional properties. */
+  readonly set?: readonly (readonly [name: string, value: string])[]
+}
+
+/** Returns the fields of a SEND_MESSAGE that sends a stored message again, with its body as it is. */
+export function copyFields(
+  { bornTimestamp, flag, properties, sysFlag }: MessageExt,
+  { drop, queueId, set = [], topic }: CopyTarget,
+): Readonly<Record<string, string | number | boolean>> & { readonly topic: string } {
+  const kept = [...properties].filter(([name]) => !passing.has(name) && !drop.includes(name))
+  return {
+    producerGroup: SystemGroup.CLIENT_INNER_PRODUCER,
+    topic,
+    queueId,
+    // an unknown topic is an error; it is not created from a template
+    defaultTopic: topic,
+    defaultTopicQueueNums: 1,
+    sysFlag: sysFlag & KEPT_FLAGS,
+    bornTimestamp,
+    flag,
+    reconsumeTimes: 0,
+    unitMode: false,
+    batch: false,
+    properties: propertiesText([...kept, ...set]),
+  }
+}
