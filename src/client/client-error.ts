@@ -12,6 +12,7 @@ const retriableCodes: ReadonlySet<ClientErrorCode> = new Set([
   'busy',
   'notWritable',
   'shuttingDown',
+  'notLeader',
 ])
 
 /** Maps response codes to error codes. All others become 'refused'. */
@@ -32,6 +33,7 @@ const codesOfResponses: ReadonlyMap<number, ClientErrorCode> = new Map([
   [ResponseCode.INVALID_PARAMETER, 'invalidParameter'],
   [ResponseCode.GO_AWAY, 'shuttingDown'],
   [ResponseCode.SLAVE_NOT_AVAILABLE, 'notMaster'],
+  [ResponseCode.NOT_LEADER_FOR_QUEUE, 'notLeader'],
 ])
 
 export interface ClientErrorOptions extends ErrorOptions {

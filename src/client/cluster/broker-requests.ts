@@ -5,6 +5,7 @@ import type { CommandParts, RemotingCommand } from '../../protocol/frame/remotin
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { ClientError, clientErrorOf, refusalOf } from '../client-error.ts'
 import type { RouteCache } from './route-cache.ts'
@@ -88,13 +89,13 @@ export class BrokerRequests {
   }
 
   /** Address of the master; undefined while there is none. */
-  masterAddress({ brokerName }: MessageQueue): string | undefined {
-    return this.#routes.masterOf(brokerName)
+  masterAddress(queue: MessageQueue): string | undefined {
+    return this.#routes.masterOf(this.#routes.brokerNameOf(queue))
   }
 
   async commitOffset(group: string, queue: MessageQueue, offset: number): Promise<void> {
-    const extFields = { ...queueFields(queue), consumerGroup: group, commitOffset: String(offset) }
-    await this.call(this.#readableOf(queue), { code: RequestCode.UPDATE_CONSUMER_OFFSET, extFields })
+    const fields = { consumerGroup: group, commitOffset: String(offset) }
+    await this.#callFor(RequestCode.UPDATE_CONSUMER_OFFSET, queue, fields)
   }
 
   /**
@@ -223,8 +224,7 @@ export class BrokerRequests {
   }
 
   async #offset(code: number, queue: MessageQueue, fields: Record<string, string>): Promise<number> {
-    const extFields = { ...queueFields(queue), ...fields }
-    const response = await this.call(this.#readableOf(queue), { code, extFields })
+    const response = await this.#callFor(code, queue, fields)
     const offset = Number(response.extFields.offset ?? Number.NaN)
     if (Number.isSafeInteger(offset)) return offset
     throw new ClientError(
@@ -233,7 +233,28 @@ export class BrokerRequests {
     )
   }
 
-  #masterOf({ brokerName, topic }: MessageQueue): string {
+  /** Sends a request about a queue. Follows a queue of a static topic that has moved. */
+  async #callFor(
+    code: number,
+    queue: MessageQueue,
+    fields: Record<string, string>,
+  ): Promise<RemotingCommand> {
+    const { queueId, topic } = queue
+    const isStatic = (this.#routes.get(topic)?.leaders.length ?? 0) > 0
+    const kind = isStatic && { lo: String(isLogicalQueue(queue)) }
+    const command = { code, extFields: { topic, queueId: String(queueId), ...kind, ...fields } }
+    try {
+      return await this.call(this.#readableOf(queue), command)
+    } catch (error) {
+      if (clientErrorOf(error).code !== 'notLeader') throw error
+      await this.#routes.reload(topic)
+      return this.call(this.#readableOf(queue), command)
+    }
+  }
+
+  #masterOf(queue: MessageQueue): string {
+    const { topic } = queue
+    const brokerName = this.#routes.brokerNameOf(queue)
     const address = this.#routes.masterOf(brokerName)
     if (address !== undefined) return address
     // a master that has just started is not in the route yet
@@ -243,14 +264,11 @@ export class BrokerRequests {
 
   /** Returns the master. While there is none, returns a slave, which stores offsets for it. */
   #readableOf(queue: MessageQueue): string {
-    const { brokerName, topic } = queue
+    const { topic } = queue
+    const brokerName = this.#routes.brokerNameOf(queue)
     const address = this.#routes.masterOf(brokerName)
     if (address !== undefined) return address
     this.#routes.refreshAfterError(topic)
     return this.#routes.addressOf(brokerName, 0) ?? this.#masterOf(queue)
   }
-}
-
-function queueFields({ topic, queueId }: MessageQueue): Record<string, string> {
-  return { topic, queueId: String(queueId) }
 }

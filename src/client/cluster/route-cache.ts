@@ -3,10 +3,18 @@ import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { ClientError, clientErrorOf, refusalOf } from '../client-error.ts'
 import type { NamesrvList } from './namesrv-list.ts'
-import { hasMaster, isSameRoute, type TopicRoute, templateRouteOf, topicRouteOf } from './topic-route.ts'
+import {
+  brokerNameOf,
+  hasMaster,
+  isSameRoute,
+  type TopicRoute,
+  templateRouteOf,
+  topicRouteOf,
+} from './topic-route.ts'
 
 const REFRESH_INTERVAL_MS = 30_000
 
@@ -162,6 +170,11 @@ export class RouteCache {
    */
   expectNewTopic(topic: string): void {
     if (!this.#newTopicTimers.has(topic)) this.#loadNewTopic(topic, NEW_TOPIC_ATTEMPTS)
+  }
+
+  /** Returns the name of the broker that handles a queue now. */
+  brokerNameOf(queue: MessageQueue): string {
+    return brokerNameOf(this.#routes.get(queue.topic), queue)
   }
 
   /** Returns the address of a broker's master. */

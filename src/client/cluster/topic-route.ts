@@ -1,6 +1,7 @@
 import type { QueueData, TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
+import { isLogicalQueue, routedQueues } from '../../protocol/model/queue-mapping.ts'
 import { ClientError } from '../client-error.ts'
 
 /**
@@ -22,6 +23,8 @@ export interface TopicRoute {
   readonly writeQueues: readonly MessageQueue[]
   /** Readable queues, sorted by broker and queue id. */
   readonly readQueues: readonly MessageQueue[]
+  /** For a static topic: the name of the broker that has each queue now. Otherwise empty. */
+  readonly leaders: readonly (string | undefined)[]
 }
 
 /**
@@ -29,16 +32,35 @@ export interface TopicRoute {
  * queues in `orderTopicConf` take precedence over the queue counts of the brokers.
  */
 export function topicRouteOf(topic: string, data: TopicRouteData): TopicRoute {
+  const routed = routedQueues(topic, data.topicQueueMappingByBroker)
+  if (routed.length > 0) {
+    // always all queues, so that a key keeps its queue while a broker is down
+    const queues = routed.map(({ queue }) => queue)
+    const leaders = routed.map(({ leader }) => leader)
+    return { topic, data, isTemplate: false, writeQueues: queues, readQueues: queues, leaders }
+  }
   const brokers = [...data.queueDatas].sort((a, b) => (a.brokerName < b.brokerName ? -1 : 1))
   return {
     topic,
     data,
     isTemplate: false,
     writeQueues: orderedQueues(topic, data.orderTopicConf) ?? writeQueues(topic, data, brokers),
-    readQueues: brokers
-      .filter(({ perm }) => isReadable(perm))
-      .flatMap(({ brokerName, readQueueNums }) => queuesOf(topic, brokerName, readQueueNums)),
+    readQueues: physicalQueues(topic, data),
+    leaders: [],
   }
+}
+
+/** The readable queues that the brokers store, sorted by broker and queue id. */
+export function physicalQueues(topic: string, { queueDatas }: TopicRouteData): MessageQueue[] {
+  return queueDatas
+    .filter(({ perm }) => isReadable(perm))
+    .sort((a, b) => (a.brokerName < b.brokerName ? -1 : 1))
+    .flatMap(({ brokerName, readQueueNums }) => queuesOf(topic, brokerName, readQueueNums))
+}
+
+/** Returns the name of the broker that handles a queue. Queues of static topics name none. */
+export function brokerNameOf(route: TopicRoute | undefined, queue: MessageQueue): string {
+  return (isLogicalQueue(queue) ? route?.leaders[queue.queueId] : undefined) ?? queue.brokerName
 }
 
 /**
@@ -87,7 +109,8 @@ function queuesOf(topic: string, brokerName: string, count: number): MessageQueu
 
 /** Whether two routes have the same brokers and queues. */
 export function isSameRoute(one: TopicRoute, other: TopicRoute): boolean {
-  return one.isTemplate === other.isTemplate && routeText(one.data) === routeText(other.data)
+  const isSameLeaders = one.leaders.join() === other.leaders.join()
+  return one.isTemplate === other.isTemplate && isSameLeaders && routeText(one.data) === routeText(other.data)
 }
 
 function routeText({ brokerDatas, queueDatas, orderTopicConf }: TopicRouteData): string {

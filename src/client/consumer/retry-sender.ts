@@ -2,6 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { dlqTopicOf, retryTopicOf, SystemGroup } from '../../protocol/model/names.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import { checkPropertiesLength, type PreparedMessage, pair } from '../message/prepared-message.ts'
@@ -61,6 +62,8 @@ export class RetrySender {
    */
   async sendBack(message: ReceivedMessage, delayLevel: number): Promise<void> {
     const { brokers, host } = this.#instance
+    // the message may be in the log of a broker that had the queue before
+    if (isLogicalQueue(message.queue)) return this.#sendAgain(message, delayLevel, retryTopicOf(this.#group))
     try {
       await brokers.sendBack({
         group: this.#group,

@@ -62,10 +62,13 @@ export class ReceivedMessage {
   #body: Buffer | undefined
   #properties: ReadonlyMap<string, string> | undefined
 
-  /** @param scan positioned on the message */
-  constructor(scan: RecordScan, queue: MessageQueue) {
+  /**
+   * @param scan positioned on the message
+   * @param offsetDelta see `Records`
+   */
+  constructor(scan: RecordScan, queue: MessageQueue, offsetDelta = 0) {
     this.queue = queue
-    this.queueOffset = scan.queueOffset
+    this.queueOffset = scan.queueOffset + offsetDelta
     this.commitLogOffset = scan.physicalOffset
     this.sysFlag = scan.sysFlag
     this.flag = scan.flag
@@ -165,6 +168,14 @@ interface Places {
 /** Called at most once per response, when damaged messages were skipped. */
 export type DamageListener = (error: MqError) => void
 
+/** Position of the records in a response. */
+interface Records {
+  readonly at: number
+  readonly end: number
+  /** Difference between the offsets of a static topic's queue and those in the records. Default: 0. */
+  readonly offsetDelta?: number
+}
+
 /**
  * Reads the messages of a pull response at `[at, end)`. Drops those whose tag does not match the
  * filter, since brokers compare only hashes of tags.
@@ -173,7 +184,7 @@ export type DamageListener = (error: MqError) => void
  */
 export function readMessages(
   bytes: Buffer,
-  range: { readonly at: number; readonly end: number },
+  range: Records,
   queue: MessageQueue,
   filter: TagExpression,
   onDamaged: DamageListener = refuse,
@@ -186,7 +197,7 @@ export function readMessages(
 /** As `readMessages`, for a response with messages of several queues of a broker. */
 export function readQueues(
   bytes: Buffer,
-  range: { readonly at: number; readonly end: number },
+  range: Records,
   brokerName: string,
   filter: TagExpression,
   onDamaged: DamageListener = refuse,
@@ -200,7 +211,7 @@ export function readQueues(
 
 function readRecords(
   response: Buffer,
-  range: { readonly at: number; readonly end: number },
+  range: Records,
   filter: TagExpression,
   source: {
     queueOf(scan: RecordScan): MessageQueue
@@ -214,7 +225,7 @@ function readRecords(
   const { record } = run
   while (run.next()) {
     if (filter.tags.size > 0 && !matchesTag(filter, tagOf(record))) continue
-    messages.push(new ReceivedMessage(record, source.queueOf(record)))
+    messages.push(new ReceivedMessage(record, source.queueOf(record), range.offsetDelta))
   }
   if (run.damagedCount > 0) source.onDamaged(new MqError('badRecord', `${source.place}: ${run.reason}`))
   return messages

@@ -103,17 +103,13 @@ export class MessageTrace implements Instrumentation {
       messageId: result?.messageId ?? '',
       tags: first.tag ?? '',
       keys: keysOf(first.keys),
-      storeHost: this.#hostOf(result?.queue.brokerName),
+      storeHost: (result && this.#instance.brokers.masterAddress(result.queue)) ?? '',
       bodyBytes: messages.reduce((bytes, { body }) => bytes + bytesIn(body), 0),
       costMs: Math.round(durationMs),
       messageType: kind === 'half' ? 'half' : isDelayed ? 'delay' : isOrdered ? 'order' : 'normal',
       offsetMessageId: result?.offsetMessageId ?? '',
       isSuccess: result !== undefined,
     })
-  }
-
-  #hostOf(brokerName: string | undefined): string {
-    return (brokerName === undefined ? undefined : this.#instance.routes.masterOf(brokerName)) ?? ''
   }
 
   #add(record: TraceRecord): void {

@@ -1,11 +1,13 @@
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import type { TopicRoute } from '../cluster/topic-route.ts'
+import { brokerNameOf, type TopicRoute } from '../cluster/topic-route.ts'
 import type { LatencyFaults } from './latency-faults.ts'
 import { sendTargetFields } from './send-frame.ts'
 
 /** A queue to send to, with the fields that are the same in all requests to it. */
 export interface SendTarget {
   readonly queue: MessageQueue
+  /** The broker that handles the queue. */
+  readonly brokerName: string
   /** Address of the broker's master. */
   readonly address: string
   readonly fields: Buffer
@@ -27,10 +29,11 @@ export class PublishRoute {
       route.data.brokerDatas.map(({ brokerName, brokerAddrs }) => [brokerName, brokerAddrs.get(0)]),
     )
     this.targets = route.writeQueues.flatMap((queue) => {
-      const address = masters.get(queue.brokerName)
+      const brokerName = brokerNameOf(route, queue)
+      const address = masters.get(brokerName)
       return address === undefined
         ? []
-        : [{ queue, address, fields: sendTargetFields(producer.group, queue) }]
+        : [{ queue, brokerName, address, fields: sendTargetFields(producer.group, { ...queue, brokerName }) }]
     })
     this.#index = this.targets.length === 0 ? 0 : producer.start % this.targets.length
   }
@@ -45,7 +48,7 @@ export class PublishRoute {
     for (let step = 0; step < length; step++) {
       const index = (this.#index + step) % length
       const target = this.targets[index]
-      if (!target || target.queue.brokerName === avoided) continue
+      if (!target || target.brokerName === avoided) continue
       if (faults.isAvailable(target.address, nowMs)) return this.#take(index)
       reserve ??= index
     }

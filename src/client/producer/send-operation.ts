@@ -170,8 +170,8 @@ abstract class Operation<Value> implements GateEntry {
     void routes.reload(topic).then(() => {
       if (isOver) return
       timer.cancel()
-      if (!former || routes.masterOf(former.queue.brokerName) !== former.address) this.attempt(undefined)
-      else if (isFirst && routes.hasSlaves(former.queue.brokerName)) this.awaitMaster(error, former, false)
+      if (!former || routes.masterOf(former.brokerName) !== former.address) this.attempt(undefined)
+      else if (isFirst && routes.hasSlaves(former.brokerName)) this.awaitMaster(error, former, false)
       else this.fail(error)
     })
   }
@@ -240,8 +240,10 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
       this.#stored(status, header, target)
       return
     }
-    const error = refusalOf({ code, remark }, `broker ${target.queue.brokerName}`)
-    if (retryOnOtherBroker.has(code)) {
+    const error = refusalOf({ code, remark }, `broker ${target.brokerName}`)
+    // the queue of a static topic has moved
+    if (error.code === 'notLeader') this.awaitMaster(error)
+    else if (retryOnOtherBroker.has(code)) {
       // RocketMQ's slaves refuse messages with the code of an overloaded broker
       this.#refreshRoute()
       this.#retry(error, leavingCodes.has(code) || isSlaveRefusal(header))
@@ -287,7 +289,7 @@ export class SendOperation extends Operation<SendResult> implements ResponseList
     const { clock } = this.port
     const hasAnother = this.request.selector === undefined && ++this.#attempts <= this.port.retries
     if (this.isSettled || clock.monoMs() >= this.deadlineMs) this.fail(error)
-    else if (hasAnother) this.attempt(this.target?.queue.brokerName)
+    else if (hasAnother) this.attempt(this.target?.brokerName)
     else if (mayMove) this.awaitMaster(error, this.target)
     else this.fail(error)
   }

@@ -122,7 +122,7 @@ export class Sender implements SendPort {
     const queue = selector?.(writeQueues)
     const target = queue ? view.targetOf(queue) : view.next(avoided, this.#faults, this.clock.monoMs())
     if (target) return target
-    if (queue && view.isWithoutMaster(queue.brokerName)) return undefined
+    if (queue && view.isWithoutMaster(this.routes.brokerNameOf(queue))) return undefined
     // a broker that has just started is not in the route yet
     this.routes.refreshAfterError(topic)
     const what = writeQueues.length === 0 ? 'has no writable queue' : 'does not have the chosen queue'

@@ -149,10 +149,12 @@ export class TransactionProducer implements TransactionChecker {
       sysFlag: MessageSysFlag.TRANSACTION_PREPARED,
     }
     const stored = await this.#producer.sendWith(message, sendOptions, { kind: 'half', extra })
+    // now, because the queue of a static topic can move during the transaction
+    const brokerName = this.#instance.routes.brokerNameOf(stored.queue)
     const transactionId = stored.messageId
     const result = await this.#execute({ transactionId, message, stored }, execute)
     const { offset } = parseOffsetMessageId(stored.offsetMessageId)
-    await this.#end(stored.queue.brokerName, undefined, {
+    await this.#end(brokerName, undefined, {
       producerGroup: this.group,
       topic: message.topic,
       messageId: transactionId,

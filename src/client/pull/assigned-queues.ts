@@ -350,9 +350,9 @@ export class AssignedQueues {
    * queues therefore pause until they are locked again.
    */
   #invalidateLocks(address: string): void {
-    const { routes, host } = this.#parts.instance
+    const { brokers, host } = this.#parts.instance
     const affected = [...this.#active.values()].filter(
-      ({ queue }) => routes.masterOf(queue.queue.brokerName) === address,
+      ({ queue }) => brokers.masterAddress(queue.queue) === address,
     )
     if (affected.length === 0) return
     for (const { queue } of affected) queue.lockedUntilMs = 0

@@ -55,11 +55,12 @@ export class ConsumerLocks {
     queues: readonly MessageQueue[],
     act: (queues: readonly MessageQueue[]) => Promise<void>,
   ): Promise<void> {
-    const names = new Set(queues.map(({ brokerName }) => brokerName))
+    const { routes } = this.#instance
+    const names = new Set(queues.map((queue) => routes.brokerNameOf(queue)))
     await Promise.all(
       [...names].map(async (brokerName) => {
         try {
-          await act(queues.filter((queue) => queue.brokerName === brokerName))
+          await act(queues.filter((queue) => routes.brokerNameOf(queue) === brokerName))
         } catch (error) {
           const fields = { group: this.#group, broker: brokerName, error: messageOf(error) }
           this.#instance.host.log.warn(fields, 'could not lock or unlock queues')

@@ -120,7 +120,7 @@ export class PullLoop {
 
   async #pullOnce(): Promise<void> {
     const { queue, instance } = this.#parts
-    const { brokerName } = queue.queue
+    const brokerName = instance.routes.brokerNameOf(queue.queue)
     const address = instance.routes.addressOf(brokerName, queue.brokerId)
     if (address === undefined) {
       throw new ClientError('connectionLost', `the address of broker ${brokerName} is unknown`)
@@ -217,7 +217,7 @@ export class PullLoop {
       default:
         throw refusalOf(header, `queue ${messageQueueKey(queue.queue)}`)
     }
-    const range = { at: bodyAt, end: bodyEnd }
+    const range = { at: bodyAt, end: bodyEnd, offsetDelta: header.optionalInteger('offsetDelta', 0) }
     const isFound = code === ResponseCode.SUCCESS
     let nextOffset = header.requiredInteger('nextBeginOffset')
     const onDamaged = (error: MqError): void => {
@@ -248,6 +248,12 @@ export class PullLoop {
   async #recover(error: unknown): Promise<void> {
     const { queue, instance, group } = this.#parts
     const failure = clientErrorOf(error)
+    if (failure.code === 'notLeader') {
+      const before = instance.routes.brokerNameOf(queue.queue)
+      await instance.routes.reload(queue.queue.topic)
+      // the queue has moved, which is no failure
+      if (instance.routes.brokerNameOf(queue.queue) !== before) return
+    }
     instance.host.log.warn(
       { group, queue: messageQueueKey(queue.queue), error: messageOf(error) },
       'pulling a queue failed; retrying',
