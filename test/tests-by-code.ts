@@ -109,6 +109,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'CLEAN_UNUSED_TOPIC',
     'GET_TOPIC_CONFIG',
   ],
+  'test/e2e/static-topics.test.ts': ['UPDATE_AND_CREATE_STATIC_TOPIC'],
   'src/gateways/rocketmq/send/end-transaction.test.ts': [
     'END_TRANSACTION',
     'CHECK_TRANSACTION_STATE',

@@ -21,6 +21,7 @@ import { offsetVerbs } from './verbs/offset-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
+import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
 import { storeVerbs } from './verbs/store-verbs.ts'
 import { topicVerbs } from './verbs/topic-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
@@ -30,6 +31,7 @@ import { watchVerbs } from './verbs/watch-verbs.ts'
 /** All verbs of the command line, in the order of the docs. */
 export const verbs: readonly Verb[] = [
   ...topicVerbs,
+  ...staticTopicVerbs,
   ...groupVerbs,
   ...groupStateVerbs,
   ...messageVerbs,

@@ -150,7 +150,7 @@ describe('every verb', () => {
       ['store check /nowhere', /not a store: .*storePathRootDir/],
       ['mqadmin topicStatus', /-t is missing\nmqadmin topicStatus/],
       ['mqadmin topicStats', /ternmq mqadmin help lists all/],
-      ['topic static', /ternmq group rescue/],
+      ['topic remap nothing', /ternmq topic static nothing --queues/],
     ]
     for (const [words, wanted] of said) {
       const { error, exitCode } = await cli.run(...words.split(' '))

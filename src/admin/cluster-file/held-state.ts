@@ -36,11 +36,15 @@ export interface Held extends TopicsAndGroups {
 /** @throws ClientError */
 export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
   const bodyOf = async (code: number): Promise<Buffer> => (await cluster.broker(address, code)).body
-  const configs = decodeTopicConfigTable(await bodyOf(RequestCode.GET_ALL_TOPIC_CONFIG)).topicConfigTable
+  const { topicConfigTable: configs, topicQueueMappingDetailMap: mappings } = decodeTopicConfigTable(
+    await bodyOf(RequestCode.GET_ALL_TOPIC_CONFIG),
+  )
   const table = decodeSubscriptionGroupTable(await bodyOf(RequestCode.GET_ALL_SUBSCRIPTIONGROUP_CONFIG))
   const own = new Set(decodeTopicList(await bodyOf(RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER)).topics)
   const isSystem = (topic: string): boolean => own.has(topic) || isSystemTopic(topic)
-  const isCreated = (topic: string): boolean => !isSystem(topic) && !isRetryTopic(topic) && !isDlqTopic(topic)
+  // a file cannot describe static topics, so they are neither exported nor pruned
+  const isCreated = (topic: string): boolean =>
+    !mappings.has(topic) && !isSystem(topic) && !isRetryTopic(topic) && !isDlqTopic(topic)
   // entries of deleted topics stay in these two tables
   const modes = modesByGroup(await modesAt(cluster, address), configs)
   const unreadableOf = (group: string): string[] =>

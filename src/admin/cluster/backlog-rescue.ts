@@ -67,7 +67,7 @@ export async function backlogsOf(
   const { admin } = cluster.client
   const addresses = new Map(brokers.map(({ brokerName, address }) => [brokerName, address]))
   const backlogs: Backlog[] = []
-  for (const queue of await admin.queues(topic)) {
+  for (const queue of await cluster.physicalQueues(topic)) {
     const address = addresses.get(queue.brokerName)
     if (address === undefined) continue
     const min = await admin.minOffset(queue)
@@ -203,6 +203,7 @@ class BacklogMover {
         subscription: '*',
         subVersion: 0,
         expressionType: 'TAG',
+        lo: false,
       })
     } catch (error) {
       const code = error instanceof ClientError ? error.responseCode : undefined
@@ -272,6 +273,7 @@ class BacklogMover {
       topic: queue.topic,
       queueId: queue.queueId,
       commitOffset: offset,
+      lo: false,
     })
   }
 }

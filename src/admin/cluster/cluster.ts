@@ -1,9 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
+import { brokerNameOf, physicalQueues, topicRouteOf } from '../../client/cluster/topic-route.ts'
 import type { AdminRequest, Client } from '../../client/index.ts'
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
 import { reasonIfIgnored } from '../../protocol/frame/ignored-change.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode, requestCodeName } from '../../protocol/frame/request-code.ts'
+import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { decodeTopicConfigTable, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { adviceForMaster, mostComplete } from './master-advice.ts'
 import { waitingBroker } from './refused-brokers.ts'
@@ -177,6 +179,23 @@ export class Cluster implements Servers {
    */
   async readableOf(topic: string): Promise<BrokerAddress[]> {
     return this.#readableIn(await this.#brokersOf(topic))
+  }
+
+  /**
+   * The readable queues that the brokers store. Those of a static topic are not the ones that clients use.
+   * @throws ClientError topicNotExist
+   */
+  async physicalQueues(topic: string): Promise<MessageQueue[]> {
+    return physicalQueues(topic, await this.client.admin.route(topic))
+  }
+
+  /**
+   * Returns a function that names the broker that handles a queue of this topic.
+   * @throws ClientError topicNotExist
+   */
+  async brokerNames(topic: string): Promise<(queue: MessageQueue) => string> {
+    const route = topicRouteOf(topic, await this.client.admin.route(topic))
+    return (queue) => brokerNameOf(route, queue)
   }
 
   async #brokersOf(topic: string): Promise<BrokerAddress[]> {

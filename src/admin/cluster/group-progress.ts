@@ -168,7 +168,15 @@ export async function consumeStatsOf(
   fields: { consumerGroup: string; topic: string | undefined },
 ): Promise<ConsumeStats | undefined> {
   try {
-    return decodeConsumeStats((await cluster.broker(address, RequestCode.GET_CONSUME_STATS, fields)).body)
+    const stats = decodeConsumeStats(
+      (await cluster.broker(address, RequestCode.GET_CONSUME_STATS, fields)).body,
+    )
+    // static topics have -1 where others have 0
+    const queues = Array.from(
+      stats.offsetTable,
+      ([queue, each]) => [queue, { ...each, consumerOffset: Math.max(each.consumerOffset, 0) }] as const,
+    )
+    return { ...stats, offsetTable: new Map(queues) }
   } catch (error) {
     if (error instanceof ClientError && error.responseCode !== undefined) return undefined
     throw error

@@ -5,6 +5,7 @@ import { decodeMessages, type MessageExt } from '../../protocol/message/message-
 import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from './cluster.ts'
 
 /** Reads messages of a queue without a consumer group, so that no offsets change. */
@@ -56,9 +57,13 @@ export class QueueReader {
         subscription: '*',
         subVersion: 0,
         expressionType: 'TAG',
+        lo: isLogicalQueue(this.queue),
       })
       this.#passTo(extFields)
-      return decodeMessages(body, () => undefined)
+      const messages = decodeMessages(body, () => undefined)
+      if (!isLogicalQueue(this.queue)) return messages
+      const delta = Number(extFields.offsetDelta ?? 0)
+      return messages.map((message) => ({ ...message, queueId, queueOffset: message.queueOffset + delta }))
     } catch (error) {
       if (!(error instanceof ClientError)) throw error
       if (this.#isSlave && error.code === 'busy') throw this.#unreadable(error)
@@ -118,10 +123,12 @@ export async function readersIfThere(
 export async function readersOf(cluster: Cluster, topic: string, where: ReadWhere): Promise<QueueReader[]> {
   const { admin } = cluster.client
   const brokers = new Map((await cluster.readableOf(topic)).map((broker) => [broker.brokerName, broker]))
+  const nameOf = await cluster.brokerNames(topic)
   const queues = (await admin.queues(topic)).filter(
-    ({ brokerName, queueId }) =>
-      (where.queueId === undefined || where.queueId === queueId) &&
-      (where.broker === undefined || [brokerName, brokers.get(brokerName)?.address].includes(where.broker)),
+    (queue) =>
+      (where.queueId === undefined || where.queueId === queue.queueId) &&
+      (where.broker === undefined ||
+        [nameOf(queue), brokers.get(nameOf(queue))?.address].includes(where.broker)),
   )
   if (queues.length === 0) {
     const queue = where.queueId === undefined ? 'queues' : `queue ${where.queueId}`
@@ -133,7 +140,7 @@ export async function readersOf(cluster: Cluster, topic: string, where: ReadWher
   }
   const readers: QueueReader[] = []
   for (const queue of queues) {
-    const broker = brokers.get(queue.brokerName)
+    const broker = brokers.get(nameOf(queue))
     if (!broker) continue
     const offset = await offsetOf(cluster, queue, where.from)
     readers.push(new QueueReader(cluster, broker.address, { queue, offset, isSlave: !isMaster(broker) }))

@@ -1,11 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
+import { type CopyTarget, copyFields, UNCONFIRMED_CODES } from '../../protocol/message/message-copy.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
-import { PropertyName, propertiesText } from '../../protocol/message/message-properties.ts'
-import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
-import { SystemGroup } from '../../protocol/model/names.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import type { Cluster } from './cluster.ts'
 
@@ -16,26 +14,6 @@ import type { Cluster } from './cluster.ts'
 export const COPIED_FROM = 'COPIED_FROM'
 export const COPIED_TIMES = 'COPIED_TIMES'
 
-/** Properties about the delivery of the original. They would be wrong in a copy. */
-const passing: ReadonlySet<string> = new Set([
-  ...[PropertyName.TRAN_MSG, PropertyName.DELAY, PropertyName.REAL_TOPIC, PropertyName.REAL_QID],
-  ...[PropertyName.RECONSUME_TIME, PropertyName.MAX_RECONSUME_TIMES, PropertyName.WAIT],
-  ...[PropertyName.TIMER_DELAY_SEC, PropertyName.TIMER_DELAY_MS, PropertyName.TIMER_DELIVER_MS],
-  ...[PropertyName.TIMER_OUT_MS, PropertyName.TIMER_ENQUEUE_MS, PropertyName.TIMER_DEQUEUE_MS],
-  ...[PropertyName.TIMER_ROLL_TIMES, PropertyName.DLQ_ORIGIN_TOPIC, PropertyName.DLQ_ORIGIN_MESSAGE_ID],
-  ...[PropertyName.POP_CK, PropertyName.FIRST_POP_TIME, PropertyName.CONSUME_START_TIME],
-  ...[PropertyName.MSG_REGION, PropertyName.TRACE_ON, PropertyName.CLUSTER, COPIED_FROM, COPIED_TIMES],
-])
-
-const KEPT_FLAGS = MessageSysFlag.COMPRESSED | MessageSysFlag.COMPRESSION_MASK | MessageSysFlag.MULTI_TAGS
-
-/** Response codes for messages that are stored, but not yet synced or replicated. */
-const storedCodes: readonly (number | undefined)[] = [
-  ResponseCode.FLUSH_DISK_TIMEOUT,
-  ResponseCode.FLUSH_SLAVE_TIMEOUT,
-  ResponseCode.SLAVE_NOT_AVAILABLE,
-]
-
 /** The offset id of a message. */
 export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
   return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
@@ -43,54 +21,23 @@ export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
 
 /**
  * Sends a copy of a message to a topic of the same broker.
- * @param queueId negative: the broker chooses
  * @throws ClientError when the message is not stored
  */
 export async function resend(
   cluster: Cluster,
   message: MessageExt,
-  {
-    address,
-    topic,
-    queueId,
-    drop,
-    set = [],
-  }: {
-    address: string
-    topic: string
-    queueId: number
-    drop: readonly string[]
-    /** Additional properties. */
-    set?: readonly (readonly [name: string, value: string])[]
-  },
+  { address, drop, set = [], ...target }: CopyTarget & { readonly address: string },
 ): Promise<void> {
-  const { bornTimestamp, flag, properties, sysFlag } = message
-  const kept = [...properties].filter(([name]) => !passing.has(name) && !drop.includes(name))
-  const times = Number(properties.get(COPIED_TIMES) ?? 0) + 1
-  const fields = {
-    producerGroup: SystemGroup.CLIENT_INNER_PRODUCER,
-    topic,
-    queueId,
-    // an unknown topic is an error; it is not created from a template
-    defaultTopic: topic,
-    defaultTopicQueueNums: 1,
-    sysFlag: sysFlag & KEPT_FLAGS,
-    bornTimestamp,
-    flag,
-    reconsumeTimes: 0,
-    unitMode: false,
-    batch: false,
-    properties: propertiesText([
-      ...kept,
-      ...set,
-      [COPIED_FROM, placeOf(message)],
-      [COPIED_TIMES, String(times)],
-    ]),
-  }
+  const times = Number(message.properties.get(COPIED_TIMES) ?? 0) + 1
+  const fields = copyFields(message, {
+    ...target,
+    drop: [...drop, COPIED_FROM, COPIED_TIMES],
+    set: [...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
+  })
   try {
     await cluster.broker(address, RequestCode.SEND_MESSAGE, fields, message.body)
   } catch (error) {
-    if (!(error instanceof ClientError) || !storedCodes.includes(error.responseCode)) throw error
+    if (!(error instanceof ClientError) || !UNCONFIRMED_CODES.includes(error.responseCode ?? 0)) throw error
   }
 }
 

@@ -83,23 +83,6 @@ function absent(
   })
 }
 
-const STATIC =
-  'Static topics, whose queues move between brokers by a mapping, are not supported. Create the topic on the new brokers, and move unread messages with ternmq group rescue. In a cluster of RocketMQ, use its mqadmin.'
-
-const makeStatic = absent('topic', 'static', {
-  about: 'create a static topic (not supported; prints alternatives)',
-  mqadmin: 'updateStaticTopic',
-  flags: 'b,brokers c,clusters t,topic qn,totalQueueNum mf,mapFile fr,forceReplace',
-  why: STATIC,
-})
-
-const remap = absent('topic', 'remap', {
-  about: 'move the queues of a static topic (not supported; prints alternatives)',
-  mqadmin: 'remappingStaticTopic',
-  flags: 'b,brokers c,clusters t,topic mf,mapFile fr,forceReplace',
-  why: STATIC,
-})
-
 const compactionLog = absent('store', 'dump-compaction', {
   about: 'print the log of a compacted topic (not supported; prints alternatives)',
   mqadmin: 'dumpCompactionLog',
@@ -116,5 +99,5 @@ const rocksdbFiles = absent('rocksdb', 'dump', {
 
 /** Verbs for features that TernMQ does not have, or that are outside of brokers. */
 export const unsupportedVerbs: readonly Verb[] = [
-  ...[addBroker, removeBroker, flushOffset, makeStatic, remap, compactionLog, rocksdbFiles],
+  ...[addBroker, removeBroker, flushOffset, compactionLog, rocksdbFiles],
 ]

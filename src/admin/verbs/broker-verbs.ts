@@ -160,9 +160,9 @@ const earliest = verb('broker', 'earliest', {
     const addresses = new Map(
       (await cluster.readableOf(topic)).map(({ brokerName, address }) => [brokerName, address]),
     )
-    for (const queue of await cluster.client.admin.queues(topic)) {
+    for (const queue of await cluster.physicalQueues(topic)) {
       const { brokerName, queueId } = queue
-      const fields = { topic, queueId }
+      const fields = { topic, queueId, lo: false }
       const { extFields } = await cluster.broker(
         addresses.get(brokerName) ?? '',
         RequestCode.GET_EARLIEST_MSG_STORETIME,

@@ -268,7 +268,7 @@ function changeRow(change: OffsetChange, broker: string, clock: Clock): Row {
 async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): Promise<Row[]> {
   const { admin } = cluster.client
   const rows: Row[] = []
-  for (const queue of await admin.queues(topic)) {
+  for (const queue of await cluster.physicalQueues(topic)) {
     const [committed, minOffset, maxOffset] = await Promise.all([
       admin.committedOffset(group, queue),
       admin.minOffset(queue),

@@ -1,6 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { Message, Producer } from '../../client/index.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
 import { DELAY_LEVELS, propertyPairs } from '../message-file/message-fields.ts'
@@ -109,9 +110,11 @@ async function wayOf(
   if (queue === undefined && input.broker === undefined) return { producer, queues: undefined }
   const broker = input.broker === undefined ? undefined : await nameOfMaster(cluster, input.broker)
   const all = queue === undefined ? producer.queues(topic) : cluster.client.admin.queues(topic)
+  const nameOf = (await all).some(isLogicalQueue) ? await cluster.brokerNames(topic) : undefined
   const queues = (await all).filter(
     (each) =>
-      (queue === undefined || each.queueId === queue) && (broker === undefined || each.brokerName === broker),
+      (queue === undefined || each.queueId === queue) &&
+      (broker === undefined || (nameOf?.(each) ?? each.brokerName) === broker),
   )
   if (queues.length > 0) return { producer, queues: queue === undefined ? queues : queues.slice(0, 1) }
   const what = queue === undefined ? 'writable queue' : `queue ${queue}`

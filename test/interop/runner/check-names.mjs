@@ -10,6 +10,7 @@ const javaClasses = {
   acl: /(Acl|Policy)Checks/,
   plain: /PlainChecks/,
   strict: /StrictChecks/,
+  static: /StaticChecks/,
   gateways: /GatewayChecks/,
   balancer: /BalancerChecks/,
   features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker)Checks/,

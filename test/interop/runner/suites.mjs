@@ -147,6 +147,7 @@ export const suites = [
   { name: 'tls4', names: () => javaNames('client4'), run: tlsSuite('client4') },
   { name: 'tls5', names: () => javaNames('client5'), run: tlsSuite('client5') },
   { name: 'gateways', names: () => javaNames('client5', 'gateways'), run: runGateways },
+  { name: 'static', names: () => javaNames('client5', 'static'), run: runStatic },
   { name: 'go', names: () => goNames('all'), run: goSuite({}) },
   {
     name: 'go-features',
@@ -416,6 +417,28 @@ async function runTwoBrokers({ name, dir, kind, checks, report }) {
         limitMs: SUITE_MS_MAX,
         args: [join(interopDir, 'node/sdk-two.mjs'), target.namesrv, String(other.pids.at(-1)), ...checks],
         logFile: join(dir, 'program.log'),
+      })
+    } finally {
+      await other.kill()
+    }
+  })
+}
+
+/** Static topics on two brokers with one NameServer. */
+async function runStatic({ name, dir, kind, checks, report }) {
+  await withTarget({ kind, dir: join(dir, 'target') }, async (target) => {
+    const other = await target.addBroker({ dir: join(dir, 'other'), brokerName: 'broker-b' })
+    // mqadmin writes its mapping files there
+    const properties = [`-Djava.io.tmpdir=${dir}`]
+    const program = { module: 'client5', serialization: 'JSON', program: 'static', properties }
+    try {
+      await runProgram({
+        ...javaProgram({ ...program, dir, target, checks }),
+        suite: name,
+        logFile: join(dir, 'client.log'),
+        limitMs: SUITE_MS_MAX,
+        target,
+        report,
       })
     } finally {
       await other.kill()

@@ -20,6 +20,7 @@ const BROKER_NAME = 'broker-a'
  *     againAfterKill  whether delayed and transactional messages may be delivered again after a kill
  *     beginsAtStart   whether a new group that starts at the end gets all messages sent after its client's `start()`
  *     commitsOnce     whether a transaction is delivered once if its producer is checked twice, as on a slow machine
+ *     commitsMoved    whether the offset that a pull commits is right after its queue of a static topic has moved
  */
 const traits = {
   rocketmq: {
@@ -28,6 +29,7 @@ const traits = {
     againAfterKill: true,
     beginsAtStart: false,
     commitsOnce: false,
+    commitsMoved: false,
   },
   ternmq: {
     offsetsSafeMs: 0,
@@ -35,6 +37,7 @@ const traits = {
     againAfterKill: false,
     beginsAtStart: true,
     commitsOnce: true,
+    commitsMoved: true,
   },
 }
 

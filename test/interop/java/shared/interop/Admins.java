@@ -55,8 +55,9 @@ final class Admins implements AutoCloseable {
                 "connection of the admin client",
                 true,
                 () -> {
-                    admin.getBrokerConfig(broker());
-                    return true;
+                    var brokers = admin.examineBrokerClusterInfo().getBrokerAddrTable().values();
+                    for (var each : brokers) admin.getBrokerConfig(each.getBrokerAddrs().get(0L));
+                    return !brokers.isEmpty();
                 });
     }
 

@@ -21,6 +21,7 @@ import java.util.Set;
  *   replier TOPIC GROUP         a consumer that replies to requests
  *   requester TOPIC             a producer that sends requests
  *   compression FROM TO COUNT   sends messages back with the same compression (5.x)
+ *   static [CHECK...]           checks of static topics on two brokers (5.x)
  *   traffic                     messages through a master and its slave, one command per input line (5.x)
  *   driven TOPIC GROUP MODE     a producer and a consumer for the fault tests of Raft groups (5.x)
  * </pre>
@@ -79,7 +80,7 @@ public final class Main {
         return checks;
     }
 
-    private static void run(List<Check> checks, List<String> only) throws Exception {
+    static void run(List<Check> checks, List<String> only) throws Exception {
         var names = Set.copyOf(only);
         var chosen =
                 checks.stream()

@@ -44,6 +44,7 @@ final class Versions {
             case "compression" ->
                     CompressionPeer.run(
                             arguments.get(0), arguments.get(1), Integer.parseInt(arguments.get(2)));
+            case "static" -> Main.run(StaticChecks.all(), arguments);
             case "traffic" -> Traffic.run();
             case "driven" ->
                     Driven.run(arguments.get(0), arguments.get(1), arguments.get(2).equals("quick"));
