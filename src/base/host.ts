@@ -108,7 +108,10 @@ export interface Disk {
   openSync(path: string, mode: OpenMode): File
   /** Creates the directory and its parents. No error if it exists. */
   mkdirSync(path: string): void
-  /** Names in the directory, sorted by code unit. Empty if the directory does not exist. */
+  /**
+   * Names in the directory, sorted by code unit. Empty if the directory does not exist. Without
+   * `lost+found`, which a file system has wherever it is mounted.
+   */
   listSync(path: string): string[]
   list(path: string): Promise<string[]>
   statSync(path: string): FileStat | undefined

@@ -126,7 +126,7 @@ describe('doctor --from', () => {
     const { failed } = await examine(t, home, lines, '../etc/broker.conf')
     assert.match(
       failed.join('\n'),
-      /add plainAclFile=.*etc.plain_acl.yml.*copyUser.*plain_acl.yml:4:3.*topicPerms/s,
+      /add plainAclFile=.*etc.plain_acl.yml.*plain_acl.yml:4:3.*topicPerms.*copyUser/s,
     )
   })
 

@@ -59,9 +59,11 @@ async function withAges(
   const { group, topic } = backlog
   const { body } = await cluster.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, { group, topic })
   const aged = { ...backlog, oldestMs: Number.NEGATIVE_INFINITY, newestMs: Number.POSITIVE_INFINITY }
-  for (const { delayTime, maxTimeStamp } of decodeConsumeTimeSpans(body)) {
-    if (delayTime <= 0) continue
-    aged.oldestMs = Math.max(aged.oldestMs, delayTime)
+  for (const { delayTime, maxTimeStamp, minTimeStamp } of decodeConsumeTimeSpans(body)) {
+    if (delayTime <= 0 || minTimeStamp <= 0) continue
+    // RocketMQ counts from 1970 if the group has no offset, or one whose message has expired
+    const isUnknown = delayTime > minTimeStamp
+    aged.oldestMs = Math.max(aged.oldestMs, isUnknown ? clock.nowMs() - minTimeStamp : delayTime)
     aged.newestMs = Math.min(aged.newestMs, Math.max(clock.nowMs() - maxTimeStamp, 0))
   }
   return aged

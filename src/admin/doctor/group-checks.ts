@@ -5,7 +5,7 @@ import type { VerbContext } from '../verb.ts'
 import { checkBacklogs } from './backlog-checks.ts'
 import { groupsAt } from './broker-groups.ts'
 import { checkMembers } from './member-checks.ts'
-import { isForbidden, type Report } from './report.ts'
+import { isForbidden, type Report, SKIPPED } from './report.ts'
 
 /** Checks the consumer groups of these masters. */
 export async function checkGroups(
@@ -26,7 +26,7 @@ export async function checkGroups(
   } catch (error) {
     if (!(error instanceof ClientError)) throw error
     if (isForbidden(error))
-      report('consumer groups', `not checked, because this user may not: ${error.message}`)
+      report('consumer groups', `not checked, because this user may not: ${error.message}`, SKIPPED)
     else report('consumer groups', `could not be checked: ${error.message}`, 'check the other findings first')
   }
   for (const finding of findings.toSorted(([one], [other]) => one.localeCompare(other))) report(...finding)

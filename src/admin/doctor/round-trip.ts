@@ -5,7 +5,7 @@ import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
 import { QueueReader } from '../cluster/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
-import { isForbidden, type Report } from './report.ts'
+import { isForbidden, type Report, SKIPPED } from './report.ts'
 
 /** The topic of test messages. It is kept if it existed before. */
 export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'
@@ -73,7 +73,7 @@ class RoundTrip {
       if (isForbidden(error))
         return {
           finding: `not tested, because the broker does not allow to ${this.#step}: ${error.message}`,
-          todo: '',
+          todo: SKIPPED,
         }
       const todo = isSilence(error)
         ? `check the other findings and the log of the broker at ${this.#master.address}, and that clients can reach it`

@@ -7,7 +7,7 @@ import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkMasters, checkNames, checkNamesrvs, reportSameName } from '../doctor/name-checks.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
-import { isForbidden, type Report } from '../doctor/report.ts'
+import { isForbidden, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
 import { flag, text } from '../option.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -22,7 +22,8 @@ const doctor = verb('', 'doctor', {
   async run(context, { from, readOnly }) {
     const rows: Row[] = []
     const report: Report = (what, finding, todo = '') => {
-      rows.push({ ok: todo === '' ? 'yes' : 'NO', isOk: todo === '', what, finding, todo })
+      const ok = todo === SKIPPED ? 'skipped' : todo === '' ? 'yes' : 'NO'
+      rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
     if (from === undefined) await checkCluster(context, readOnly, report)
     else await context.store.examine(from, report, context.notify)

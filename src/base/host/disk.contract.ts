@@ -42,9 +42,10 @@ function namesContract(makeDisk: DiskMaker): void {
     await disk.syncDir(`${root}/a/b`)
   })
 
-  it('lists names sorted by code unit, and none if the directory does not exist', async (t) => {
+  it('lists names sorted by code unit without lost+found, and none if the directory does not exist', async (t) => {
     const { disk, root } = makeDisk(t)
     for (const name of ['b', 'a', 'C', '10', '9', 'é']) writeText(disk, `${root}/${name}`, '')
+    disk.mkdirSync(`${root}/lost+found`)
     assert.deepEqual(disk.listSync(root), ['10', '9', 'C', 'a', 'b', 'é'])
     assert.deepEqual(await disk.list(root), ['10', '9', 'C', 'a', 'b', 'é'])
     assert.deepEqual(disk.listSync(`${root}/none`), [])

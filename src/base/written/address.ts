@@ -2,8 +2,8 @@ import { MqError } from '../errors.ts'
 import type { Endpoint } from '../host.ts'
 import { integerOf } from './values.ts'
 
-/** Pattern for a host name, or an IP address of either version. */
-export const HOST = String.raw`[^\s:/,;@]+|\[?[\da-f]*(?::[\da-f.]*){2,}(?:%[\w.-]+)?\]?`
+/** Pattern for a host name, or an IP address of either version. `10.0.0.300` is neither. */
+export const HOST = String.raw`(?!(?=[\d.]+(?::|$))(?:\d+\.)*(?:25[6-9]|2[6-9]\d|[3-9]\d\d|[1-9]\d{3,})(?:\.|:|$))[^\s:/,;@]+|\[?[\da-f]*(?::[\da-f.]*){2,}(?:%[\w.-]+)?\]?`
 
 const ADDRESS = new RegExp(`^(${HOST}):(\\d{1,5})$`, 'i')
 

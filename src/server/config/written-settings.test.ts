@@ -8,7 +8,8 @@ import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { savedForms } from '../../base/written/test-forms.ts'
 import { silentLog, testHost } from '../../store/test-kit/test-store.ts'
-import { warnOfForeignAccounts } from '../security/foreign-accounts.ts'
+import { copyAccounts, warnOfForeignAccounts } from '../security/foreign-accounts.ts'
+import { PlainAclFile } from '../security/plain-acl-file.ts'
 import { advertisedOf } from './addresses.ts'
 import { type CommandLine, loadConfig } from './load-config.ts'
 import type { Config } from './settings.ts'
@@ -72,10 +73,12 @@ describe('settings as people write them', () => {
     ['{aclEnable:true}', /:1:2: a key needs a colon and a space/],
     ['authEnabled=true', /did you mean authenticationEnabled/],
     ['haMasterAddress=a:1;b:2', /haMasterAddress must be host:port/],
-    ...['10.0.0.1:10911', '[::1]:10911', 'http://host', 'a,b'].map((value): [string, RegExp] => [
-      `bindAddress=0.0.0.0\nbrokerIP1=${value}`,
-      /brokerIP1 must be one IP address or host name, without a port/,
-    ]),
+    ...['10.0.0.1:10911', '[::1]:10911', 'http://host', 'a,b', '127.0.0.300'].map(
+      (value): [string, RegExp] => [
+        `bindAddress=0.0.0.0\nbrokerIP1=${value}`,
+        /brokerIP1 must be one IP address or host name, without a port/,
+      ],
+    ),
     ...['aclEnabled', 'enableAcl', 'ACL_ENABLE'].map((key): [string, RegExp] => [
       `${key}=true`,
       /did you mean aclEnable\? \(given in .*broker\.conf:1:1\)/,
@@ -183,12 +186,25 @@ describe('settings as people write them', () => {
       disk.mkdirSync(`${folder}`)
       replaceFileSync(disk, `${folder}/${name}`, Buffer.from('a'))
     }
-    warnOfForeignAccounts(host, await read(''))
+    const write = (path: string, text: string) => replaceFileSync(disk, path, Buffer.from(text))
+    const warn = async (text: string) => {
+      const config = await read(text)
+      const accounts = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
+      await warnOfForeignAccounts(host, config, accounts)
+    }
+    write('conf/plain_acl.yml', 'accounts:\n')
+    write('conf/acl/shop.yml', 'accounts:\n- accessKey: shop-key\n  secretKey: shop-secret\n')
+    await warn('')
     assert.deepEqual(warnings, [])
-    warnOfForeignAccounts(host, await read('aclEnable=true\nauthenticationEnabled=true'))
+    await warn('aclEnable=true\nauthenticationEnabled=true')
     assert.match(
       warnings.join(),
       /conf\/acl \(shop\.yml\) are not read.*acl copy-accounts conf\/acl .*config\/users are not read.*copyUser/,
     )
+    await copyAccounts(host, 'conf/acl', 'conf/plain_acl.yml')
+    disk.mkdirSync('./data/auth/config')
+    write('./data/auth/config/users.json', '{"users":[{"sealedPassword":"a"},{"sealedPassword":"b"}]}')
+    await warn('aclEnable=true\nauthenticationEnabled=true')
+    assert.equal(warnings.length, 2, 'no more after the copies')
   })
 })

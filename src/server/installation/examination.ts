@@ -34,7 +34,13 @@ export class Examination {
     todo: string = REFUSED,
   ): Promise<{ readonly value: Value } | undefined> {
     try {
-      return { value: await part(this.hostFor((text) => this.report(what, text, 'check this warning'))) }
+      return {
+        value: await part(
+          this.hostFor((text) =>
+            this.report(what, text, 'follow this advice, or accept it: the start only warns'),
+          ),
+        ),
+      }
     } catch (error) {
       if (!(error instanceof MqError) && errnoOf(error) === undefined) throw error
       this.report(what, messageOf(error), todo)

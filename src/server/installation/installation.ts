@@ -4,7 +4,7 @@ import type { Host } from '../../base/host.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
 import { readSettingsFile } from '../config/settings-file.ts'
-import { warnOfForeignAccounts } from '../security/foreign-accounts.ts'
+import { storedUserCount, warnOfForeignAccounts } from '../security/foreign-accounts.ts'
 import { PlainAclFile } from '../security/plain-acl-file.ts'
 import { TlsFiles } from '../security/tls-files.ts'
 import { Examination } from './examination.ts'
@@ -40,7 +40,8 @@ export async function examineInstallation(
   if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each)))
     reportTls(report, config.values)
   report('logs', 'go to standard output, not to ~/logs/rocketmqlogs')
-  report('command', `ternmq ${isNamesrv ? 'mqnamesrv' : 'mqbroker'} -c ${file}`)
+  const namesrv = config.values.namesrvAddr === '' ? ' -n HOST:9876' : ''
+  report('command', isNamesrv ? `ternmq mqnamesrv -c ${file}` : `ternmq mqbroker -c ${file}${namesrv}`)
 }
 
 function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
@@ -59,7 +60,7 @@ function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
 
 async function checkUsers(examination: Examination, { sources, values }: LiveConfig): Promise<void> {
   const { file, report } = examination
-  const { aclEnable, authenticationEnabled, initAuthenticationUser } = values
+  const { aclEnable, authenticationEnabled } = values
   // RocketMQ has it in the folder conf of its installation, as it has most settings files
   const beside = join(dirname(file), 'plain_acl.yml')
   const { disk } = examination.hostFor(() => undefined)
@@ -75,17 +76,27 @@ async function checkUsers(examination: Examination, { sources, values }: LiveCon
       `add plainAclFile=${beside} to ${file}`,
     )
   const plainAclFile = isBeside ? beside : values.plainAclFile
-  await examination.attempt('users', async (host) => {
-    warnOfForeignAccounts(host, { ...values, plainAclFile })
-    if (!aclEnable) return
-    const { accounts } = await PlainAclFile.open(host, plainAclFile)
-    report('users', `accounts of ACL 1.0 in ${plainAclFile}: ${accounts.length}`)
-  })
-  if (!aclEnable && !authenticationEnabled) report('users', 'none are needed: authentication is off')
-  if (!authenticationEnabled) return
-  if (initAuthenticationUser !== '')
-    report('users', 'a new store has the super user of initAuthenticationUser')
-  else if (!aclEnable && !disk.statSync(`${values.storePathRootDir}/ternmq`))
+  const opened = await examination.attempt('users', async (host) =>
+    aclEnable ? PlainAclFile.open(host, plainAclFile) : undefined,
+  )
+  if (opened?.value)
+    report('users', `accounts of ACL 1.0 in ${plainAclFile}: ${opened.value.accounts.length}`)
+  await examination.attempt('users', (host) =>
+    warnOfForeignAccounts(host, { ...values, plainAclFile }, opened?.value),
+  )
+  if (authenticationEnabled) reportUsers(report, values, storedUserCount(disk, values.storePathRootDir))
+  else if (!aclEnable) report('users', 'none are needed: authentication is off')
+}
+
+function reportUsers(
+  report: Report,
+  { aclEnable, initAuthenticationUser }: Config,
+  storedCount: number,
+): void {
+  if (storedCount > 0) report('users', `users of ACL 2.0 that TernMQ has in the store: ${storedCount}`)
+  else if (initAuthenticationUser !== '')
+    report('users', 'TernMQ begins with the super user of initAuthenticationUser')
+  else if (!aclEnable)
     report(
       'users',
       'authentication is on without a first user, so all clients are refused',

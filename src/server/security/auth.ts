@@ -39,8 +39,8 @@ export class Auth {
     if (config.authorizationEnabled && !config.authenticationEnabled) {
       throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
     }
-    warnOfForeignAccounts(host, config)
     const plainAcl = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
+    await warnOfForeignAccounts(host, config, plainAcl)
     return new Auth({ host, turn, config, dir, plainAcl })
   }
 

@@ -1,30 +1,62 @@
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { PlainAccount } from '../../auth/plain-accounts.ts'
-import { replaceFileSync } from '../../base/atomic-file.ts'
+import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import type { Config } from '../config/settings.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 
-/** Warns of accounts and users that RocketMQ would read, and TernMQ does not. */
-export function warnOfForeignAccounts({ disk, log }: Host, config: Config): void {
-  const { aclEnable, authenticationEnabled, plainAclFile, storePathRootDir } = config
+/**
+ * Warns of accounts and users that RocketMQ would read and TernMQ does not, until they are copied.
+ * Their files should stay: RocketMQ needs them after a return.
+ * @param plainAcl the accounts that TernMQ has
+ */
+export async function warnOfForeignAccounts(
+  host: Host,
+  config: Config,
+  plainAcl: PlainAclFile | undefined,
+): Promise<void> {
+  const { disk, log } = host
+  const { authenticationEnabled, plainAclFile, storePathRootDir } = config
   const aclDir = `${dirname(plainAclFile)}/acl`
-  const files = aclEnable ? accountFilesIn(disk, aclDir) : []
+  const files: string[] = []
+  for (const name of plainAcl ? accountFilesIn(disk, aclDir) : [])
+    if (!(await isCopied(host, `${aclDir}/${name}`, plainAcl?.accounts ?? []))) files.push(name)
   if (files.length > 0)
     log.warn(
       {},
-      `the accounts in ${aclDir} (${files.join(', ')}) are not read. Copy them: ` +
-        `ternmq acl copy-accounts ${aclDir} ${plainAclFile}. Then move that folder away`,
+      `the accounts in ${aclDir} (${files.join(', ')}) are not read. Copy them: ternmq acl copy-accounts ${aclDir} ${plainAclFile}`,
     )
   const usersDir = `${storePathRootDir}/config/users`
-  if (authenticationEnabled && namesIn(disk, usersDir).length > 0)
+  // one is that of initAuthenticationUser
+  if (
+    authenticationEnabled &&
+    namesIn(disk, usersDir).length > 0 &&
+    storedUserCount(disk, storePathRootDir) <= 1
+  )
     log.warn(
       {},
       `the users of RocketMQ in ${usersDir} are not read. Copy them from a running broker of RocketMQ: ` +
-        'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl. Then move that folder away',
+        'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl (docs/from-rocketmq.md)',
     )
+}
+
+/** Number of TernMQ's users of ACL 2.0 in a store, at its last stop or later. */
+export function storedUserCount(disk: Disk, rootDir: string): number {
+  const text = readFile(disk, `${rootDir}/auth/config/users.json`)?.toString() ?? ''
+  return text.match(/"sealedPassword"\s*:/g)?.length ?? 0
+}
+
+/** False for an invalid file too: the command that copies it names the mistake. */
+async function isCopied(host: Host, path: string, known: readonly PlainAccount[]): Promise<boolean> {
+  try {
+    const { accounts } = await PlainAclFile.open(host, path)
+    return accounts.every(({ accessKey }) => known.some((each) => each.accessKey === accessKey))
+  } catch (error) {
+    if (error instanceof MqError) return false
+    throw error
+  }
 }
 
 /**

@@ -151,7 +151,7 @@ function endOfQueue(disk: Disk, dir: string): number {
 
 /** Offset of the last message in the key index; 0 if there is none. */
 function indexEnd(disk: Disk, dir: string): number {
-  const name = disk.listSync(dir).at(-1)
+  const name = disk.listSync(dir).findLast((each) => /^\d{17}$/.test(each))
   return name === undefined ? 0 : int64At(bytesAt(disk, `${dir}/${name}`, INDEX_END_AT, 8), 0)
 }
 

@@ -3,6 +3,7 @@ import { basename, dirname } from 'node:path'
 import { errnoOf } from '../../errors.ts'
 import type { Disk, DiskLock, DiskSpace, File, FileStat, LogFolder, Logger, OpenMode } from '../../host.ts'
 import { errnoError } from '../errno-error.ts'
+import { listedNames } from '../listed-names.ts'
 import { dataEndOf, dataEndThroughCache } from '../zero-tail.ts'
 import { isOnDevice } from './device-bytes.ts'
 import { diskSpaceOf } from './disk-space.ts'
@@ -49,7 +50,7 @@ export class RealDisk implements Disk {
 
   listSync(path: string): string[] {
     try {
-      return fs.readdirSync(path).sort()
+      return listedNames(fs.readdirSync(path))
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return []
       throw error
@@ -58,7 +59,7 @@ export class RealDisk implements Disk {
 
   async list(path: string): Promise<string[]> {
     try {
-      return (await fs.promises.readdir(path)).sort()
+      return listedNames(await fs.promises.readdir(path))
     } catch (error) {
       if (errnoOf(error) === 'ENOENT') return []
       throw error

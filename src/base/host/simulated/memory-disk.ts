@@ -1,6 +1,7 @@
 import { MqError } from '../../errors.ts'
 import type { Clock, Disk, DiskLock, DiskSpace, File, FileStat, OpenMode } from '../../host.ts'
 import { errnoError } from '../errno-error.ts'
+import { listedNames } from '../listed-names.ts'
 import { DirectoryNode, FileNode, FileTree, type LetterCase, namesOf } from './file-tree.ts'
 import { PAGE_BYTES } from './page-image.ts'
 
@@ -64,7 +65,7 @@ export class MemoryDisk implements Disk {
   listSync(path: string): string[] {
     const node = this.tree.find(path, 'scandir')
     if (node instanceof FileNode) throw errnoError('ENOTDIR', 'scandir', path)
-    return node ? [...node.names.keys()].sort() : []
+    return node ? listedNames([...node.names.keys()]) : []
   }
 
   async list(path: string): Promise<string[]> {
