@@ -294,7 +294,7 @@ describe('a broker with a hostile client', () => {
       assert.equal((await one.ask(sendOf({ b }))).code, 29, b.slice(0, 20))
     for (const b of ['SCHEDULE_TOPIC_XXXX', 'RMQ_SYS_TRANS_HALF_TOPIC'])
       assert.equal((await one.ask(sendOf({ b }))).code, 16, b)
-    assert.notEqual((await one.ask(sendOf({ b: '%RETRY%absent' }))).code, 0)
+    assert.notEqual((await one.ask(sendOf({ b: '%RETRY%' }))).code, 0)
     const pull = {
       topic: 'orders',
       queueId: '0',

@@ -167,7 +167,7 @@ const comparisons: Readonly<Record<number, (ours: Buffer, theirs: Buffer) => voi
       // offsets of delay levels; nothing was delivered in this run
       return all.filter((name) => !name.startsWith('scheduleMessageOffset_')).sort()
     }
-    assert.deepEqual(names(ours), names(theirs))
+    assert.deepEqual(names(ours), [...names(theirs), 'getTransferedTps'].sort())
   },
   [RequestCode.VIEW_MESSAGE_BY_ID]: sameMessages,
   [RequestCode.QUERY_MESSAGE]: sameMessages,

@@ -139,7 +139,7 @@ export const suites = [
   {
     name: 'features5',
     names: () => javaNames('client5', 'features'),
-    run: featuresSuite('client5', 'ROCKETMQ'),
+    run: featuresSuite('client5', 'ROCKETMQ', { coldDataFlowControlEnable: true }),
   },
   { name: 'acl4', names: () => javaNames('client4', 'acl'), run: aclSuite('client4', 'JSON') },
   { name: 'acl5', names: () => javaNames('client5', 'acl'), run: aclSuite('client5', 'ROCKETMQ') },

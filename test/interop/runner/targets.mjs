@@ -17,6 +17,7 @@ const BROKER_NAME = 'broker-a'
  *     offsetsSafeMs   time until a committed offset survives a kill. RocketMQ writes offsets 10 s after its start and
  *                     then every 5 s. TernMQ writes each one at once to a journal
  *     popsInBinary    whether pop works with binary headers, which are too small for its request code
+ *     popsFullRecords whether a message is popped again if its record has no room for more properties
  *     againAfterKill  whether delayed and transactional messages may be delivered again after a kill
  *     beginsAtStart   whether a new group that starts at the end gets all messages sent after its client's `start()`
  *     commitsOnce     whether a transaction is delivered once if its producer is checked twice, as on a slow machine
@@ -26,6 +27,7 @@ const traits = {
   rocketmq: {
     offsetsSafeMs: 20_000,
     popsInBinary: false,
+    popsFullRecords: false,
     againAfterKill: true,
     beginsAtStart: false,
     commitsOnce: false,
@@ -34,6 +36,7 @@ const traits = {
   ternmq: {
     offsetsSafeMs: 0,
     popsInBinary: true,
+    popsFullRecords: true,
     againAfterKill: false,
     beginsAtStart: true,
     commitsOnce: true,

@@ -1,6 +1,9 @@
 package interop;
 
+import org.apache.rocketmq.client.exception.MQBrokerException;
+import org.apache.rocketmq.client.exception.MQClientException;
 import org.apache.rocketmq.common.TopicConfig;
+import org.apache.rocketmq.common.message.MessageAccessor;
 import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.remoting.protocol.ResponseCode;
 import org.apache.rocketmq.remoting.protocol.heartbeat.ConsumeType;
@@ -26,6 +29,7 @@ final class BrokerChecks {
                 Check.together("broker-retry-topic-of-new-group", BrokerChecks::retryTopicOfNewGroup),
                 Check.together("broker-large-properties", BrokerChecks::largeProperties),
                 Check.together("broker-no-write-queues", BrokerChecks::noWriteQueues),
+                Check.together("broker-delay-not-a-number", BrokerChecks::delayNotANumber),
                 Check.alone("broker-cold-reads", BrokerChecks::coldReads));
     }
 
@@ -36,10 +40,12 @@ final class BrokerChecks {
         var admin = Admins.admin();
         var queue = new MessageQueue(topic, Admins.brokerName(), 0);
         Sent.sync(context.producer(), topic, "m", 5).awaitVisible(topic);
-        admin.createAndUpdateSubscriptionGroupConfig(Admins.broker(), Versions.group(group, RETRY_COUNT_MAX));
+        var config = Versions.group(group, RETRY_COUNT_MAX);
+        admin.createAndUpdateSubscriptionGroupConfig(Admins.broker(), config);
         admin.updateConsumeOffset(Admins.broker(), group, queue, 1);
         admin.resetOffsetByQueueId(Admins.broker(), group, topic, 0, 3);
-        Expect.equal("offset after the reset", 3L, context.pullConsumer(group).pull(queue, "*", 1, 32).getNextBeginOffset());
+        var result = context.pullConsumer(group).pull(queue, "*", 1, 32);
+        Expect.equal("offset after the reset", 3L, result.getNextBeginOffset());
     }
 
     private static void findByTag(Context context) throws Exception {
@@ -75,11 +81,13 @@ final class BrokerChecks {
         }
         var api = context.producer().getDefaultMQProducerImpl().getMqClientFactory().getMQClientAPIImpl();
         api.sendHeartbeat(Admins.broker(), heartbeat, 10_000);
-        Expect.equal("members", List.of(heartbeat.getClientID()), api.getConsumerIdListByGroup(Admins.broker(), group, 10_000));
+        var members = api.getConsumerIdListByGroup(Admins.broker(), group, 10_000);
+        Expect.equal("members", List.of(heartbeat.getClientID()), members);
     }
 
     private static void retryTopicOfNewGroup(Context context) throws Exception {
-        Raw.expectCode("send", ResponseCode.SUCCESS, Raw.SEND_MESSAGE, Raw.send("%RETRY%" + context.name("g"), 0));
+        var fields = Raw.send("%RETRY%" + context.name("g"), 0);
+        Raw.expectCode("send", ResponseCode.SUCCESS, Raw.SEND_MESSAGE, fields);
     }
 
     private static void largeProperties(Context context) throws Exception {
@@ -91,7 +99,21 @@ final class BrokerChecks {
         var inbox = new Inbox();
         PushChecks.start(context, topic, "*", context.name("g"), inbox);
         inbox.awaitAll(List.of("m"));
-        Expect.that(large.equals(inbox.messages().get(0).getUserProperty("large")), () -> "the property has changed");
+        var received = inbox.messages().get(0).getUserProperty("large");
+        Expect.that(large.equals(received), () -> "the property has changed");
+    }
+
+    private static void delayNotANumber(Context context) throws Exception {
+        var topic = context.topic(1);
+        var message = Sent.message(topic, "m");
+        MessageAccessor.putProperty(message, "DELAY", "3sw81-abc");
+        try {
+            context.producer().send(message);
+        } catch (MQBrokerException | MQClientException refusal) {
+            Expect.equal("stored messages after " + refusal, 0L, Admins.stored(topic));
+            return;
+        }
+        Expect.that(false, () -> "the message was accepted");
     }
 
     private static void noWriteQueues(Context context) throws Exception {
@@ -110,23 +132,31 @@ final class BrokerChecks {
         var consumer = context.pullConsumer(group);
         // RocketMQ requires a heartbeat
         consumer.registerMessageQueueListener(topic, (name, all, own) -> {});
-        consumer.getDefaultMQPullConsumerImpl().getRebalanceImpl().getmQClientFactory().sendHeartbeatToBroker(0, Admins.brokerName(), Admins.broker());
+        consumer.getDefaultMQPullConsumerImpl()
+                .getRebalanceImpl()
+                .getmQClientFactory()
+                .sendHeartbeatToBroker(0, Admins.brokerName(), Admins.broker());
         admin.updateColdDataFlowCtrGroupConfig(Admins.broker(), properties(Map.of(group, "1")));
-        setCold("true", "0");
+        setHotRatio("0");
         try {
-            Expect.eventually("messages of a pull beyond the limit", 1, () -> consumer.pull(queue, "*", 0, 4, 30_000).getMsgFoundList().size());
+            Expect.eventually(
+                    "messages of a pull beyond the limit",
+                    1,
+                    () -> consumer.pull(queue, "*", 0, 4, 30_000).getMsgFoundList().size());
             var info = admin.getColdDataFlowCtrInfo(Admins.broker());
-            Expect.that(info.contains("\"" + group + "\":{\"coldAcc\""), () -> "no reads of the group in " + info);
+            var entry = "\"" + group + "\":{\"coldAcc\"";
+            Expect.that(info.contains(entry), () -> "no reads of the group in " + info);
             admin.removeColdDataFlowCtrGroupConfig(Admins.broker(), group);
-            Expect.equal("messages of a pull without the limit", 4, consumer.pull(queue, "*", 0, 4).getMsgFoundList().size());
+            var found = consumer.pull(queue, "*", 0, 4).getMsgFoundList();
+            Expect.equal("messages of a pull without the limit", 4, found.size());
         } finally {
-            setCold("false", "26");
+            setHotRatio("26");
         }
     }
 
-    private static void setCold(String isOn, String hotRatio) throws Exception {
-        var settings = Map.of("coldDataFlowControlEnable", isOn, "accessMessageInMemoryHotRatio", hotRatio);
-        Admins.admin().updateBrokerConfig(Admins.broker(), properties(settings));
+    private static void setHotRatio(String percent) throws Exception {
+        var settings = properties(Map.of("accessMessageInMemoryHotRatio", percent));
+        Admins.admin().updateBrokerConfig(Admins.broker(), settings);
     }
 
     private static Properties properties(Map<String, String> values) {

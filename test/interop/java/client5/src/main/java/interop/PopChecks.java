@@ -355,8 +355,9 @@ final class PopChecks {
         producer.send(message);
         var header = popOf(context, topic, 1);
         header.setInvisibleTime(1000);
-        for (var what : List.of("first delivery", "second delivery"))
-            Expect.eventually(what, List.of("m"), () -> pop(producer, header));
+        Expect.eventually("first delivery", List.of("m"), () -> pop(producer, header));
+        if (!Boolean.getBoolean("interop.popsFullRecords")) return;
+        Expect.eventually("second delivery", List.of("m"), () -> pop(producer, header));
     }
 
     /** Returns a pop of a new group that does not wait, and hides its messages for ten minutes. */
