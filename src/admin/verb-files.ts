@@ -46,6 +46,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/topic-verbs.ts')).topicVerbs,
   },
   {
+    words: ['topic'],
+    load: async () => (await import('./verbs/static-topic-verbs.ts')).staticTopicVerbs,
+  },
+  {
     words: ['group'],
     load: async () => (await import('./verbs/group-verbs.ts')).groupVerbs,
   },
