@@ -1,5 +1,5 @@
 // The Java client behind the real HAProxy, which uses the PROXY protocol.
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { javaProgram } from './java-program.mjs'
 import { Child } from './processes.mjs'
@@ -37,6 +37,10 @@ export function haproxySuite(tls) {
           await haproxy.stop()
         }
       }
+      if (kind !== 'ternmq') return
+      const warning = /.*PROXY.*/.exec(await readFile(join(dir, 'target/ternmq.log'), 'utf8'))
+      if (warning) report.notOk(name, 'quiet health checks', warning[0])
+      else report.ok(name, 'quiet health checks', 0)
     })
   }
 }

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
@@ -75,6 +76,22 @@ describe('a port behind a load balancer', () => {
     assert.deepEqual(
       accepted.map(({ local, remote }) => [remote.host, local.host]),
       clients.map(() => ['0.0.0.0', '']),
+    )
+  })
+
+  it('does not serve a health check that has ended before it is accepted', async (t) => {
+    const { accepted, listener, open } = await echoing(
+      t,
+      { isProxy: (host) => host === '127.0.0.1' },
+      'clients',
+    )
+    const check = `const socket = net.connect(${listener.endpoint.port}, '127.0.0.1', () =>
+      socket.write(${JSON.stringify(HEADER)}, () => socket.resetAndDestroy()))`
+    execFileSync(process.execPath, ['-e', check])
+    await echoOf(await open('next'))
+    assert.deepEqual(
+      accepted.filter(({ remote }) => remote.host === ''),
+      [],
     )
   })
 

@@ -80,7 +80,10 @@ export class RealNet implements Net {
     )
     return new Promise((resolve, reject) => {
       const server = createServer({ allowHalfOpen: false, noDelay: true, pauseOnConnect: true }, (socket) => {
-        if (use === 'clients' && this.#isProxy?.(plainAddress(socket.remoteAddress))) proxies.accept(socket)
+        const isProxy = use === 'clients' ? this.#isProxy : undefined
+        // a health check that has ended with a reset has no address any more
+        if (isProxy && socket.remoteAddress === undefined) socket.destroy()
+        else if (isProxy?.(plainAddress(socket.remoteAddress))) proxies.accept(socket)
         else onConnection(this.#sniffed(socket, endsOf(socket)) ?? plainConnection(socket))
       })
       const onFailure = (error: Error): void => {
