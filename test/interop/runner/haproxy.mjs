@@ -14,34 +14,46 @@ const FRONT = '127.0.0.2'
 /** HAProxy sends this address for each client, as if it were on another machine. */
 const CLIENT = '203.0.113.7'
 
+/** Options of a server in haproxy.cfg. The checksum is an extension of the header. */
+const VERSIONS = { v1: 'send-proxy', v2: 'send-proxy-v2 proxy-v2-options crc32c' }
+
 /** @param tls settings of the servers and properties of the client, for TLS */
 export function haproxySuite(tls) {
   return async ({ name, dir, kind, report }) => {
     const settings = { ...tls.settings, brokerIP1: FRONT, proxyProtocolAddresses: '127.0.0.1' }
     await withTarget({ kind, dir: join(dir, 'target'), settings }, async (target) => {
-      for (const option of ['send-proxy', 'send-proxy-v2 proxy-v2-options crc32c']) {
-        const version = option === 'send-proxy' ? 'v1' : 'v2'
-        const haproxy = await startHaproxy({ dir: join(dir, version), target, option })
-        const front = { namesrv: frontOf(target.namesrv), broker: target.broker, traits: target.traits }
-        try {
-          for (const [suffix, properties] of Object.entries({ plain: [], tls: tls.properties }))
-            await runProgram({
-              ...javaProgram({
-                ...{ module: 'client5', serialization: 'JSON', program: 'balancer', dir, target: front },
-                properties: [...properties, `-Dinterop.clientIp=${CLIENT}`],
-              }),
-              ...{ suite: `${name}-${version}-${suffix}`, target, report, limitMs: SUITE_MS_MAX },
-              logFile: join(dir, 'client.log'),
-            })
-        } finally {
-          await haproxy.stop()
-        }
-      }
+      for (const [version, option] of Object.entries(VERSIONS))
+        await runBehindHaproxy({
+          suite: `${name}-${version}`,
+          dir: join(dir, version),
+          target,
+          option,
+          tls,
+          report,
+        })
       if (kind !== 'ternmq') return
       const warning = /.*PROXY.*/.exec(await readFile(join(dir, 'target/ternmq.log'), 'utf8'))
       if (warning) report.notOk(name, 'quiet health checks', warning[0])
       else report.ok(name, 'quiet health checks', 0)
     })
+  }
+}
+
+async function runBehindHaproxy({ suite, dir, target, option, tls, report }) {
+  const haproxy = await startHaproxy({ dir, target, option })
+  const front = { namesrv: frontOf(target.namesrv), broker: target.broker, traits: target.traits }
+  try {
+    for (const [suffix, properties] of Object.entries({ plain: [], tls: tls.properties }))
+      await runProgram({
+        ...javaProgram({
+          ...{ module: 'client5', serialization: 'JSON', program: 'balancer', dir, target: front },
+          properties: [...properties, `-Dinterop.clientIp=${CLIENT}`],
+        }),
+        ...{ suite: `${suite}-${suffix}`, target, report, limitMs: SUITE_MS_MAX },
+        logFile: join(dir, 'client.log'),
+      })
+  } finally {
+    await haproxy.stop()
   }
 }
 
