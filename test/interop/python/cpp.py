@@ -1,5 +1,7 @@
 """Checks with RocketMQ's C++ client 1.2.x from the Python package `rocketmq`, started by the runner (runner/program.mjs)."""
+import json
 import os
+import subprocess
 import sys
 import threading
 import time
@@ -134,8 +136,20 @@ def pull(producer):
     consumer.shutdown()
 
 
+def status(producer):
+    """The client writes the numbers of its running information as texts."""
+    topic = "cpp-status-" + RUN
+    until(lambda: producer.send_sync(message(topic, "first")).status == 0)
+    consumer, seen = consume(topic)
+    until(lambda: len(seen) == 1)
+    command = [os.environ["NODE"], os.environ["PROGRAM"], "group", "status", "g-" + topic, "--json"]
+    rows = json.loads(subprocess.check_output(command))
+    equal({type(row["cached"]) for row in rows if row["topic"] == topic}, {int})
+    consumer.shutdown()
+
+
 def main():
-    checks = [send, ordered, filters, retry, delay, pull]
+    checks = [send, ordered, filters, retry, delay, pull, status]
     chosen = [check for check in checks if not sys.argv[1:] or check.__name__ in sys.argv[1:]]
     print("@plan " + " ".join(check.__name__ for check in chosen), flush=True)
     producer = at_namesrv(Producer("cpp-producer"))

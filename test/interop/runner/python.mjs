@@ -2,7 +2,7 @@
 // with pip.
 import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { interopDir } from './places.mjs'
+import { interopDir, projectDir } from './places.mjs'
 import { runToEnd } from './processes.mjs'
 import { runProgram } from './program.mjs'
 import { withTarget } from './targets.mjs'
@@ -12,6 +12,7 @@ const INSTALL_MS_MAX = 120_000
 const SUITE_MS_MAX = 900_000
 
 const pythonDir = join(interopDir, 'python')
+const program = join(projectDir, 'dist/program/main.js')
 const installedDir = join(pythonDir, 'target')
 
 /** Suite of the C++ client, against a broker with these settings. */
@@ -22,7 +23,13 @@ export function pythonSuite({ settings }) {
       runProgram({
         command: 'python3',
         args: [join(pythonDir, 'cpp.py'), ...checks],
-        env: { NAMESRV_ADDR: target.namesrv, PYTHONPATH: installedDir, HOME: dir },
+        env: {
+          NAMESRV_ADDR: target.namesrv,
+          PYTHONPATH: installedDir,
+          HOME: dir,
+          NODE: process.execPath,
+          PROGRAM: program,
+        },
         cwd: dir,
         suite: name,
         logFile: join(dir, 'client.log'),
