@@ -26,6 +26,18 @@ export const mqadminNeeds: Readonly<Record<string, readonly RequestCodeName[] | 
   topicStatus: ['GET_ROUTEINFO_BY_TOPIC', 'GET_TOPIC_STATS_INFO'],
   topicClusterList: ['GET_BROKER_CLUSTER_INFO', 'GET_ROUTEINFO_BY_TOPIC'],
   updateOrderConf: ['DELETE_KV_CONFIG', 'GET_KV_CONFIG', 'PUT_KV_CONFIG'],
+  updateStaticTopic: [
+    'GET_BROKER_CLUSTER_INFO',
+    'GET_TOPIC_CONFIG',
+    'GET_TOPIC_STATS_INFO',
+    'UPDATE_AND_CREATE_STATIC_TOPIC',
+  ],
+  remappingStaticTopic: [
+    'GET_BROKER_CLUSTER_INFO',
+    'GET_TOPIC_CONFIG',
+    'GET_TOPIC_STATS_INFO',
+    'UPDATE_AND_CREATE_STATIC_TOPIC',
+  ],
   cleanUnusedTopic: ['CLEAN_UNUSED_TOPIC', 'GET_BROKER_CLUSTER_INFO'],
   allocateMQ: ['GET_ROUTEINFO_BY_TOPIC'],
   updateSubGroup: ['GET_BROKER_CLUSTER_INFO', 'UPDATE_AND_CREATE_SUBSCRIPTIONGROUP'],
