@@ -466,6 +466,12 @@ const checks = {
     assert('normalInTps' in JSON.parse(cli.files.get('/out/metrics.json')).evaluateReport[brokerName])
   },
 
+  async statics() {
+    const queues = await cli.value('topic', 'static', 'cli-static', '--queues', '2', '--brokers', brokerName)
+    assert.equal(queues.length, 2)
+    assert.deepEqual(await cli.value('topic', 'remap', 'cli-static', '--brokers', brokerName), queues)
+  },
+
   async users() {
     await cli.value('acl', 'create-user', 'shop', '--password', 'shop-secret')
     await cli.value('acl', 'update-user', 'shop', '--status', 'disable')
