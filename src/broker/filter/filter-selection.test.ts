@@ -74,7 +74,8 @@ describe('FilterSelection', () => {
     const { filters, selection: select } = selection({ enablePropertyFilter: false })
     const refusal = {
       kind: 'filterNotSupported',
-      message: 'The broker does not support consumer to filter message by SQL92',
+      message:
+        'The broker does not support consumer to filter message by SQL92: set enablePropertyFilter=true at the broker',
     }
     filters.register('g', [sql('t', 'a > 5')])
     assert.throws(() => select.check(sql('t', 'a > 5')), refusal)

@@ -8,6 +8,8 @@ export class IncomingMessage {
   topic: Topic | undefined
   /** Negative: the broker chooses. */
   queueId = 0
+  /** Whether a priority must not change the queue. The other queues of a static topic may be unread. */
+  isQueueFixed = false
   sysFlag = 0
   flag = 0
   bornTimestampMs = 0

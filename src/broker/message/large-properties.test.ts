@@ -8,7 +8,7 @@ import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 const properties = { UNIQ_KEY: 'id', large: 'x'.repeat(32_685) }
 
 function setUp(t: TestContext): BrokerFixture {
-  const test = BrokerFixture.open()
+  const test = BrokerFixture.open({ store: { commitLogFileBytes: 1024 * 1024 } })
   t.after(() => test.close())
   test.topic('orders', 1)
   return test

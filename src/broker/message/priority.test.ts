@@ -5,6 +5,7 @@ import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
 import { TestPops } from '../pop/test-pops.ts'
 import { BrokerFixture, TEST_POP_SETTINGS } from '../test-kit/broker-fixture.ts'
+import { IncomingMessage } from './incoming-message.ts'
 
 /** Opens a broker with a topic of four priorities, and sends ten messages of each. */
 async function setUp(t: TestContext, priorityOrderAsc = true): Promise<BrokerFixture> {
@@ -39,6 +40,20 @@ describe('priority messages', () => {
     const queues = await Promise.all([0, 1, 2, 3].map((queueId) => test.bodies('plain', queueId)))
     assert.deepEqual(queues, [['0'], ['-1', 'high', '2'], [], ['9']])
     assert.equal((await test.messages('plain', 1))[2]?.properties.has('_SYS_MSG_PRIORITY_'), false)
+  })
+
+  it('stay in the queue of a static topic', async (t) => {
+    const test = await setUp(t)
+    const message = Object.assign(new IncomingMessage(), {
+      topic: test.topic('fixed'),
+      queueId: 1,
+      isQueueFixed: true,
+      body: Buffer.from('m'),
+      bodyEnd: 1,
+    })
+    test.broker.sends.sendFilled(message, Buffer.from('_SYS_MSG_PRIORITY_\u00013'), undefined)
+    await test.clock.settle()
+    assert.deepEqual(await test.bodies('fixed', 1), ['m'])
   })
 
   it('are popped from the highest number down, or up if priorityOrderAsc is off', async (t) => {

@@ -1,5 +1,5 @@
 import { javaInteger } from '../../protocol/bytes/java-integer.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PRIORITY_PROPERTY } from '../../protocol/message/message-properties.ts'
 import type { IncomingMessage } from './incoming-message.ts'
 import type { MessageType } from './message-type.ts'
 import type { StoredProperties } from './stored-properties.ts'
@@ -13,9 +13,9 @@ export function applyPriority(
   properties: StoredProperties,
   type: MessageType,
 ): void {
-  const priority = javaInteger(properties.scan.optionalText(PropertyName.PRIORITY) ?? '')
+  const priority = javaInteger(properties.scan.optionalText(PRIORITY_PROPERTY) ?? '')
   if (!(priority >= 0) || !message.topic) return
-  if (type === 'normal')
+  if (type === 'normal' && !message.isQueueFixed)
     message.queueId = Math.max(Math.min(priority, message.topic.config.writeQueueNums - 1), 0)
-  else properties.set([], [PropertyName.PRIORITY])
+  else properties.set([], [PRIORITY_PROPERTY])
 }

@@ -76,12 +76,12 @@ describe('StoredProperties', () => {
 
   it('refuses more properties than a new record may have, joined or not', () => {
     const properties = new StoredProperties(OWN)
-    const source = Buffer.from(`UNIQ_KEY\u0001u\u0002x\u0001${'y'.repeat(31_740)}\u0002`)
+    const source = Buffer.from(`UNIQ_KEY\u0001u\u0002x\u0001${'y'.repeat(32_764)}\u0002`)
     const combine = (): void => properties.combine(source, 0, source.length, uniqueKey)
     properties.begin()
     properties.share()
     assert.equal(properties.join(source, 0, source.length), false)
-    assert.throws(combine, { kind: 'messageIllegal', message: /properties have 31\d\d\d bytes/ })
+    assert.throws(combine, { kind: 'messageIllegal', message: /properties have 32\d\d\d bytes/ })
     properties.begin()
     properties.add(source, 0, source.length)
     assert.throws(() => properties.finish(uniqueKey), { kind: 'messageIllegal' })

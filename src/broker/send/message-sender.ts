@@ -3,7 +3,7 @@ import type { Clock, Random } from '../../base/host.ts'
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
 import { hostBytes } from '../../protocol/message/message-codec.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES } from '../../protocol/message/record-draft.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
@@ -132,7 +132,7 @@ export class MessageSender {
       this.#type = messageTypeOf(scan)
       this.#typedLayout = scan.layout
     }
-    if (!isStoredAgain && scan.find(PropertyName.PRIORITY) >= 0)
+    if (!isStoredAgain && scan.find(PRIORITY_PROPERTY) >= 0)
       applyPriority(message, this.properties, this.#type)
     this.#diversion = undefined
     this.#first = undefined

@@ -100,3 +100,13 @@ describe('a send to the retry or dead-letter topic of an unknown group', () => {
     }
   })
 })
+
+describe('a batch above maxMessageSize', () => {
+  it('is refused as illegal, so that clients do not send it again', (t) => {
+    const { sends } = setUp(t, { maxMessageSize: 100 })
+    const messages = [{ body: Buffer.alloc(60) }, { body: Buffer.alloc(60) }]
+    assert.throws(() => sends.sendBatch(messages, { topic: 'orders', peer }, undefined), {
+      kind: 'messageIllegal',
+    })
+  })
+})

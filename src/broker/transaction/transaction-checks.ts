@@ -121,10 +121,7 @@ export class TransactionChecks {
     const copy = decodeMessage(bytes)
     const topic = copy.properties.get(PropertyName.REAL_TOPIC) ?? ''
     const queueId = Number(copy.properties.get(PropertyName.REAL_QID) ?? 0)
-    // the CRC of the record is wrong for another topic, and clients that check it would not respond
-    const properties = new Map(copy.properties)
-    properties.delete(PropertyName.CRC32)
-    client.channel.checkTransaction({ ...copy, topic, queueId, properties, preparedTransactionOffset: 0 })
+    client.channel.checkTransaction({ ...copy, topic, queueId, preparedTransactionOffset: 0 })
   }
 
   /** See `Transactions.resume`. */

@@ -34,13 +34,13 @@ describe('Transactions', () => {
     await tx.close()
   })
 
-  it('send checks without the CRC of the record, and commit checked messages with WAIT', async () => {
+  it('send checks with a valid CRC, and commit checked messages with WAIT', async () => {
     const tx = TestTransactions.open({ store: { appendsCrc: true } })
     await tx.prepare('m')
     await tx.rounds(1)
     const [check] = tx.checks
     assert.ok(check)
-    assert.equal(encodeMessage(check.message).includes('__CRC32#'), false)
+    assert.equal(encodeMessage(check.message).includes('__CRC32#'), true)
     assert.equal(decodeMessage(encodeMessage(check.message)).topic, 'orders')
     await tx.commit(tx.checked(0), { isFromCheck: true })
     assert.equal((await tx.test.messages('orders', 1))[0]?.properties.get('WAIT'), 'true')

@@ -47,7 +47,6 @@ export const PropertyName = {
   POP_CK_OFFSET: 'POP_CK_OFFSET',
   FIRST_POP_TIME: '1ST_POP_TIME',
   SHARDING_KEY: '__SHARDINGKEY',
-  PRIORITY: '_SYS_MSG_PRIORITY_',
   FORWARD_QUEUE_ID: 'PROPERTY_FORWARD_QUEUE_ID',
   REDIRECT: 'REDIRECT',
   INNER_MULTI_DISPATCH: 'INNER_MULTI_DISPATCH',
@@ -68,6 +67,9 @@ export const PropertyName = {
   DLQ_ORIGIN_TOPIC: 'DLQ_ORIGIN_TOPIC',
   DLQ_ORIGIN_MESSAGE_ID: 'DLQ_ORIGIN_MESSAGE_ID',
 } as const
+
+/** Priority of a message. It is not in `PropertyName`, because programs set it as a property of their own. */
+export const PRIORITY_PROPERTY = '_SYS_MSG_PRIORITY_'
 
 /** Separates the name of a property from its value. */
 export const NAME_VALUE_SEPARATOR = '\u0001'

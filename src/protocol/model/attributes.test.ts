@@ -61,7 +61,7 @@ describe('alterAttributes', () => {
       [undefined, '+message.type=ODD', /must be one of UNSPECIFIED, NORMAL/],
       [undefined, '+message.type=LITE', /LITE is not supported/],
       [undefined, '+queue.type=BatchCQ', /BatchCQ is not supported/],
-      [undefined, '+reserve.time=1', /is not supported/],
+      [undefined, '+reserve.time=long', /must be an integer of -1 or more/],
       [undefined, '-message.type', /is not set and cannot be removed/],
       [current, '+queue.type=SimpleCQ', /can only be set when the topic is created/],
       [current, '-message.type', /is not set and cannot be removed/],

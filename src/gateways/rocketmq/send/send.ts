@@ -91,6 +91,7 @@ class SendHandler {
     const queueId = fields.integer(sendFields.queueId)
     const logical = mappings.get(topic.name)?.forSend(queueId)
     this.#logical = logical
+    message.isQueueFixed = logical !== undefined
     message.queueId = sender.queueIdOf(topic, logical ? logical.newest.queueId : queueId)
     message.sysFlag = fields.integer(sendFields.sysFlag)
     message.bornTimestampMs = fields.integer(sendFields.bornTimestamp)
