@@ -10,9 +10,13 @@ import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Disk } from '../base/host.ts'
 import { int32At, int64At } from '../protocol/bytes/big-endian.ts'
+import { javaHashCode } from '../protocol/bytes/java-hash.ts'
+import { decodeMessage } from '../protocol/message/message-codec.ts'
 import { RecordScan } from '../protocol/message/record-scan.ts'
 import { passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
+import { indexHash } from './index/index-keys.ts'
+import { IndexService } from './index/index-service.ts'
 import { type ArchiveEntry, filesBelow, readArchive, unpack } from './test-kit/test-archive.ts'
 import { keyOffsets } from './test-kit/test-history.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from './test-kit/test-store.ts'
@@ -192,8 +196,8 @@ function remove(disk: Disk, path: string): void {
 /**
  * Returns all entries of the index by file: its header, and hash, offset and seconds of each entry.
  */
-function indexContent(test: TestStore): unknown[] {
-  const files = filesBelow(test.host.disk, '/store/index')
+function indexContent(disk: Disk): { header: number[]; slots: number; count: number; entries: number[][] }[] {
+  const files = filesBelow(disk, '/store/index')
   return [...files.values()].map((bytes) => {
     const header = [0, 8, 16, 24].map((at) => int64At(bytes, at))
     const entries = []
@@ -208,6 +212,17 @@ function indexContent(test: TestStore): unknown[] {
     }
     return { header, slots: int32At(bytes, 32), count: int32At(bytes, 36), entries }
   })
+}
+
+/** The entries of an index, without those of tags, which RocketMQ has only since 5.5. */
+function keyEntries({ host, store }: TestStore): { hash: number; offset: number; storedMs: number }[] {
+  return indexContent(host.disk)
+    .flatMap(({ entries }) => entries)
+    .flatMap(([hash = 0, offset = 0]) => {
+      const { properties, storeTimestamp, topic } = decodeMessage(store.recordAt(offset) ?? Buffer.alloc(0))
+      const isTag = hash === indexHash(javaHashCode(`${topic}#T#${properties.get('TAGS')}`))
+      return isTag ? [] : [{ hash, offset, storedMs: storeTimestamp }]
+    })
 }
 
 describe('A store written by RocketMQ 5.3.3', () => {
@@ -257,13 +272,28 @@ describe('A store written by RocketMQ 5.3.3', () => {
         remove(disk, '/store/index')
       })
       await checkStore(rebuilt, name)
+      for (const { store } of [kept, rebuilt]) store.index?.flushSync(store.log.end)
+      assert.deepEqual(keyEntries(rebuilt), keyEntries(kept))
       await Promise.all([kept.store.close(), rebuilt.store.close()])
       const queues = commonFiles(rebuilt, ['consumequeue'])
       assert.deepEqual(queues, commonFiles(kept, ['consumequeue']))
       assert.equal(queues.size, 21)
-      assert.deepEqual(indexContent(rebuilt), indexContent(kept))
     })
   }
+
+  it('has the index files that this store writes for the same keys', async () => {
+    const kept = openFixture('store-clean')
+    const { clock, disk, log } = testHost()
+    disk.mkdirSync('/store/index')
+    const shape = kept.store.settings.index ?? assert.fail('no index')
+    const index = new IndexService({ clock, disk, log, dir: '/store/index', shape })
+    index.open(undefined, false)
+    for (const { hash, offset, storedMs } of keyEntries(kept))
+      index.put(Int32Array.of(hash), 0, 1, offset, storedMs)
+    index.flushSync(kept.store.log.end)
+    assert.deepEqual(indexContent(disk), indexContent(kept.host.disk))
+    await kept.store.close()
+  })
 
   it('opens in a real folder as in memory', async (t) => {
     const dir = mkdtempSync(join(tmpdir(), 'ternmq-'))
