@@ -15,9 +15,9 @@ export const nouns: Readonly<Record<string, string>> = {
   acl: 'manage users and permissions (ACL 2.0)',
   trace: 'show message traces of clients',
   check: 'check a cluster from a monitoring system (Nagios plugins)',
+  'cold-read': 'limit pulls of old messages',
   controller: 'manage controllers, which choose masters',
   container: 'manage broker containers',
-  'cold-read': 'limit reads from disk',
   rocksdb: 'maintain data in RocksDB',
   lite: 'show lite topics',
 }
