@@ -90,9 +90,9 @@ export class NamesrvConfig {
    * @throws MqError badSetting
    */
   restore(content: object): void {
-    const known = Object.entries(content).filter(([name]) => isSetting(name))
+    const known = Object.entries(content).filter(([name]) => isNamesrvSetting(name))
     const changed = Object.fromEntries(known.map(([name, text]) => [name, String(text)]))
-    Object.assign(this.#values, valuesOf(changed))
+    Object.assign(this.#values, namesrvValuesOf(changed))
     this.#changed = changed
     this.#unused = unusedIn(content)
   }
@@ -117,10 +117,10 @@ export class NamesrvConfig {
     for (const [name, text] of parseJavaProperties(properties.toString('utf8'))) {
       if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#facts, name))
         throw new MqError('noPermission', `setting ${name} cannot be changed at run time`)
-      if (isSetting(name)) applied[name] = text.trim()
+      if (isNamesrvSetting(name)) applied[name] = text.trim()
       else unknown.set(name, text)
     }
-    const values = valuesOf(applied)
+    const values = namesrvValuesOf(applied)
     const [changed, unused] = [{ ...this.#changed, ...applied }, withUnused(this.#unused, unknown)]
     keep(storedSettings(changed, unused))
     Object.assign(this.#values, values)
@@ -131,22 +131,26 @@ export class NamesrvConfig {
 
   /** Returns all settings as a properties text, sorted by name, for GET_NAMESRV_CONFIG. */
   text(): string {
-    const unused = shownUnused([...this.#unused].filter(([name]) => !isSetting(name)))
+    const unused = shownUnused([...this.#unused].filter(([name]) => !isNamesrvSetting(name)))
     const texts = new Map<string, string>(Object.entries({ ...unused, ...this.#facts }))
     for (const [name, value] of Object.entries(this.#values)) texts.set(name, String(value))
     return javaPropertiesText([...texts].sort(([one], [other]) => (one < other ? -1 : 1)))
   }
 }
 
-function isSetting(name: string): name is keyof NamesrvSettings {
+/** Whether the NameServer has a setting of this name. */
+export function isNamesrvSetting(name: string): name is keyof NamesrvSettings {
   return Object.hasOwn(namesrvSettings, name)
 }
 
-/** @throws MqError badSetting */
-function valuesOf(texts: Readonly<Record<string, string>>): Record<string, unknown> {
+/**
+ * Reads those of the texts that are settings of the NameServer.
+ * @throws MqError badSetting
+ */
+export function namesrvValuesOf(texts: Readonly<Record<string, string>>): Partial<NamesrvSettings> {
   const values: Record<string, unknown> = {}
   for (const [name, text] of Object.entries(texts))
-    if (isSetting(name)) values[name] = namesrvSettings[name].parse(name, text)
+    if (isNamesrvSetting(name)) values[name] = namesrvSettings[name].parse(name, text.trim())
   return values
 }
 

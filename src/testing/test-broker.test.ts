@@ -83,7 +83,7 @@ describe('a test broker', () => {
 
   it('rejects an invalid duration', async () => {
     await using broker = await createTestBroker()
-    for (const wrong of ['10', '1w', -1, '5 m'] as Duration[]) {
+    for (const wrong of ['10', '1w', -1, 'm5'] as Duration[]) {
       await assert.rejects(broker.advance(wrong), { code: 'invalidParameter' })
     }
   })

@@ -193,3 +193,18 @@ it('the authorities of TERNMQ_TLS are read however they are saved', async (t) =>
   })
   await Promise.all(runs)
 })
+
+it("the NameServer's own keys in namesrv.conf are used, or refused with their line", async (t) => {
+  const dir = testFolder(t)
+  const start = (text: string) => {
+    writeFileSync(`${dir}/namesrv.conf`, `listenPort=0\n${text}`)
+    return new ServerProcess(t, ['mqnamesrv', '-c', 'namesrv.conf'], { cwd: dir })
+  }
+  const { stderr } = await start('orderMessageEnable=maybe').ended
+  assert.match(stderr, /orderMessageEnable must be true or false.*namesrv.conf:2:1/)
+  const server = start('orderMessageEnable = True')
+  const { namesrv } = (await server.logged('ready')) as Record<string, { port: number }>
+  const { out } = await new TestCli({ namesrv: `127.0.0.1:${namesrv?.port}` }).run('namesrv', 'config')
+  assert.match(out, /orderMessageEnable +true/)
+  assert.doesNotMatch(server.stdout, /ignored/)
+})

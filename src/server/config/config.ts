@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
+import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
 import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { isOfKubernetes } from './kubernetes-variables.ts'
@@ -62,7 +63,10 @@ export function readConfig(
 ): { config: Config; sources: ReadonlyMap<SettingName, SettingSource> } {
   const inFile = (name: string): string => `in ${placeInFile(name, given)}`
   refuseForeign(given.file, inFile)
-  const unknown = [...Object.keys(given.file), ...(given.empty ?? [])].filter((name) => !isSettingName(name))
+  const unknown = [...Object.keys(given.file), ...(given.empty ?? [])].filter(
+    (name) => !isSettingName(name) && !isNamesrvSetting(name),
+  )
+  checkNamesrvKeys(given)
   refuseMisspelt(unknown, inFile)
   if (unknown.length > 0)
     log.warn(
@@ -83,6 +87,19 @@ export function readConfig(
   }
   warnOfRepeated(given, log)
   return { config: config as Config, sources: found }
+}
+
+/** The NameServer reads these itself, and does not know their lines. */
+function checkNamesrvKeys(given: GivenSettings): void {
+  for (const [name, text] of Object.entries(given.file))
+    try {
+      namesrvValuesOf({ [name]: text })
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      throw new MqError(error.kind, `${error.message} (given in ${placeInFile(name, given)})`, {
+        cause: error,
+      })
+    }
 }
 
 /** The default of such a setting leaves the broker open, so it is not what an empty value means. */

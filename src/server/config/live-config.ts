@@ -37,8 +37,8 @@ export class LiveConfig {
   readonly #unchanged: (name: SettingName) => unknown
   readonly #clock: Clock
   readonly #path: string
-  /** Unknown keys of the file. Tools can read them; they have no effect. */
-  readonly #unknown: Readonly<Record<string, string>>
+  /** Keys of the file that are no settings of the broker. Some are those of the NameServer. Tools can read all. */
+  readonly otherKeys: Readonly<Record<string, string>>
   readonly #role: BrokerRole | undefined
   #version: DataVersion
   #changed: Record<string, string> = {}
@@ -63,7 +63,7 @@ export class LiveConfig {
     this.#disk = parts.disk
     this.#clock = parts.clock
     this.#path = parts.path
-    this.#unknown = parts.unknown
+    this.otherKeys = parts.unknown
     this.#changed = { ...parts.changed }
     this.#unused = parts.unused ?? new Map()
     this.#role = parts.role
@@ -106,7 +106,7 @@ export class LiveConfig {
    */
   properties(): Record<string, string> {
     const properties: Record<string, string> = {}
-    for (const [name, value] of Object.entries(this.#unknown)) {
+    for (const [name, value] of Object.entries(this.otherKeys)) {
       if (!maybeSecret(name)) properties[name] = value
     }
     for (const name of settingNames) {

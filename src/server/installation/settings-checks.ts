@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import { basename } from 'node:path'
 import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
+import { isNamesrvSetting } from '../../nameserver/namesrv-config.ts'
 import { homeDir } from '../cli/home-dir.ts'
 import { readConfig } from '../config/config.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
@@ -66,7 +67,9 @@ export async function checkSettings(
   for (const name of names)
     if (!(await examination.attempt(`setting ${name}`, () => readAlone(silent, file, written, name))))
       refused.push(name)
-  const unknown = names.filter((name) => !isSettingName(name) && !refused.includes(name))
+  const unknown = names.filter(
+    (name) => !isSettingName(name) && !isNamesrvSetting(name) && !refused.includes(name),
+  )
   report('settings', `${names.length - refused.length - unknown.length} of ${names.length} are used`)
   reportIgnored(examination, written, unknown)
   const isNamesrvOnly = isOfNamesrv(file, written)

@@ -3,12 +3,13 @@ import type { Document } from 'yaml'
 import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import type { Authority, Principal } from '../../auth/authority.ts'
 import { type PlainAccount, PlainAccounts } from '../../auth/plain-accounts.ts'
-import { readFile, replaceUserFileSync } from '../../base/atomic-file.ts'
+import { readFile } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { PlainAccountChange, PlainAclPort } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
 import { EMPTY_ACCOUNT, readPlainAcl } from './plain-acl-format.ts'
+import { replaceUserFileSync } from './user-file.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 

@@ -3,6 +3,7 @@ import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.
 import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
+import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
@@ -84,6 +85,7 @@ export function makeNamesrvGateway({
     host,
     kvConfigPath: kvConfigPathOf(host, config.values),
     settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
+    settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
     facts: { listenPort: String(namesrvPort), bindAddress },
   })
