@@ -16,7 +16,7 @@ export interface Option<Value> {
    * @throws MqError invalidParameter with the name, what the value must be and what it is
    */
   readonly parse: (name: string, text: string) => Value
-  /** Joins the values of a flag that is given several times. Default: the last one counts. */
+  /** Joins the values of a flag that is given several times. Default: different ones are refused. */
   readonly joiner?: string
 }
 
@@ -136,6 +136,8 @@ export function moment(about: string, words: readonly string[] = []): Option<str
 export function timeMs(value: string, nowMs: number): number {
   // a date without dashes would be a time in 1970, or far ahead
   if (/^20\d\d(0[1-9]|1[0-2])[0-3]\d(\d\d){0,3}$/.test(value)) return Number.NaN
+  // a year or an offset would be a time in 1970
+  if (/^\d{1,9}$/.test(value) && Number(value) > 0) return Number.NaN
   // as milliseconds, ten digits would be in 1970
   if (/^\d{1,16}$/.test(value)) return Number(value) * (value.length === 10 ? 1000 : 1)
   if (value === 'now') return nowMs

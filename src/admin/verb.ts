@@ -68,6 +68,8 @@ export interface VerbContext {
   readonly cluster: Cluster
   readonly store: StoreTool
   readonly clock: Clock
+  /** The user who signs the requests, if there is one. */
+  readonly user: string | undefined
   /** Aborted when the user interrupts the verb. */
   readonly signal: AbortSignal
   /** Prints a row while the verb runs: `text`, or the row as JSON. */
@@ -76,6 +78,8 @@ export interface VerbContext {
   redraw(output: Output): void
   /** Prints a hint for people on standard error, if that is a terminal. */
   notify(text: string): void
+  /** Prints a warning on standard error, also in scripts. */
+  warn(text: string): void
   /** Shows the progress of a long operation. */
   progress(done: number, total: number, about: string): void
   /**

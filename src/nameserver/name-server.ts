@@ -26,6 +26,8 @@ export interface NameServerOptions {
    * do so (rule R24).
    */
   readonly mayChangeConfig: (peer: Peer) => boolean
+  /** Whether brokers start with it. `needWaitForService` then has no effect, as clients can send at once. */
+  readonly hasOwnBrokers?: boolean
   /** Settings that differ from RocketMQ's defaults. */
   readonly settings?: Partial<NamesrvSettings>
   /** Further read-only values to show with the settings, such as `listenPort`. */
@@ -114,6 +116,7 @@ export class NameServer {
 
   #isReady(): boolean {
     const { needWaitForService, waitSecondsForService } = this.#config.values
+    if (this.#options.hasOwnBrokers) return true
     const upMs = this.#options.host.clock.monoMs() - this.#startedMs
     return !needWaitForService || upMs >= waitSecondsForService * 1000
   }

@@ -31,7 +31,10 @@ export const namesrvSettings = {
   enableTopicList: flag(true, 'allows clients to list the topics of a cluster, and of units'),
   supportActingMaster: flag(false, 'shows a slave as master while the master is not registered'),
   deleteTopicWithBrokerRegistration: flag(false, 'deletes topics that are missing in a registration'),
-  needWaitForService: flag(false, 'returns no routes in the first seconds after the start'),
+  needWaitForService: flag(
+    false,
+    'returns no routes in the first seconds after the start, except in ternmq start',
+  ),
   waitSecondsForService: integer(45, 0, 3600, 'number of these seconds'),
   scanNotActiveBrokerInterval: integer(
     5000,

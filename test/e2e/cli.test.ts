@@ -215,6 +215,7 @@ describe('the command line', () => {
     )
     assert.equal((await cli.run('topic', 'clean-unused')).out, 'broker-a: deleted the queues of 0 topics\n')
     await cli.run('message', 'send', 'orders', 'm', '--queue', '0')
+    await cli.json('group', 'create', 'g')
     const unknown = await cli.run('message', 'entries', 'orders', '--group', 'g')
     assert.match(unknown.out, /Group g has no subscription to orders/)
     assert.doesNotMatch(unknown.out, /passes/)

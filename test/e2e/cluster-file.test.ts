@@ -197,3 +197,53 @@ describe('export and apply', () => {
     )
   })
 })
+
+describe('apply', () => {
+  it('never prunes the user who runs it', async (t) => {
+    const { cli } = await start(t)
+    await cli.json('acl', 'create-user', 'shop', '--password', 'shop-secret')
+    cli.files.set('f.yaml', 'users: { other: { password: other-secret } }')
+    for (const words of [
+      'diff f.yaml --prune',
+      'apply f.yaml --prune --dry-run',
+      'apply f.yaml --prune --yes',
+    ]) {
+      const { exitCode, out } = await cli.run(...words.split(' '))
+      assert.equal(exitCode, 0)
+      assert.match(out, /delete +user +shop.*User root runs this command/s)
+      assert.doesNotMatch(out, /delete +user +root/)
+    }
+    assert.deepEqual(Object.keys((await cli.json<{ users: object }>('export')).users), ['other', 'root'])
+  })
+
+  it('prints the changes that it made before a failure', async (t) => {
+    const { address, cli } = await start(t)
+    await cli.json('acl', 'create-user', 'shop', '--password', 'shop-secret')
+    await cli.json('acl', 'grant', 'User:shop', 'Cluster:*,Topic:*', 'All')
+    await cli.json('acl', 'grant', 'User:shop', 'Group:*', 'Get,List')
+    cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
+    cli.files.set('f.yaml', 'topics: { orders: { readQueues: 1, writeQueues: 1 } }\ngroups: { billing: {} }')
+    const { error, exitCode, out } = await cli.run('apply', 'f.yaml', '--broker', address)
+    assert.match(out, /create +topic +orders.*\nApplied only these 1 of 2 changes/, error)
+    assert.equal(exitCode, 1)
+  })
+
+  it('reads the output of export --json', async (t) => {
+    const { cli } = await start(t)
+    await cli.json('topic', 'create', 'orders')
+    cli.files.set('e.json', (await cli.run('export', '--json')).out)
+    await cli.json('topic', 'delete', 'orders', '--yes')
+    assert.match((await cli.run('apply', 'e.json')).out, /create +topic +orders.*\nApplied 1 change/)
+  })
+})
+
+it('acl change says when it adds permissions', async (t) => {
+  const { cli } = await start(t)
+  await cli.json('acl', 'create-user', 'shop', '--password', 'shop-secret')
+  await cli.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub')
+  const change = async (resources: string): Promise<string> =>
+    (await cli.run('acl', 'change', 'User:shop', resources, 'Sub')).out
+  assert.match(await change('Topic:orders'), /^Changed the permissions of User:shop on/)
+  assert.match(await change('Topic:typo'), /^Found nothing to change.* new permissions for Topic:typo on/)
+  assert.match(await change('Topic:orders,Topic:b'), /^Changed .* new permissions for Topic:b on/)
+})

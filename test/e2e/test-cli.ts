@@ -43,7 +43,7 @@ export class TestCli {
     let exitCode = 0
     const program = new Command('ternmq').exitOverride()
     const environment: CliEnvironment = {
-      variables: this.#variables,
+      variables: { ...this.#variables, TERNMQ_ACCESS_KEY: this.credentials?.accessKey },
       configDir: '/config',
       clock: this.clock,
       log: new FaultLog(),

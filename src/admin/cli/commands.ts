@@ -1,4 +1,5 @@
 import { Command, Help, Option } from 'commander'
+import { MqError } from '../../base/errors.ts'
 import { flagOf, type Option as VerbOption } from '../option.ts'
 import type { Verb } from '../verb.ts'
 import { nouns, shortcuts } from '../verb-files.ts'
@@ -135,8 +136,8 @@ interface SharedFlags {
 
 function sharedOptions(): Option[] {
   return [
-    new Option('-n, --namesrv <addresses>', 'NameServers of the cluster, host:port joined by ;'),
-    new Option('--context <name>', 'use the cluster of this context (see ternmq context)'),
+    single(new Option('-n, --namesrv <addresses>', 'NameServers of the cluster, host:port joined by ;')),
+    single(new Option('--context <name>', 'use the cluster of this context (see ternmq context)')),
     new Option('--json', 'print JSON'),
   ]
 }
@@ -197,7 +198,16 @@ function commandOption(
     option.argParser((next, before: string | undefined) =>
       before === undefined ? next : before + joiner + next,
     )
+  else if (form !== '') single(option)
   return isRequired ? option.makeOptionMandatory() : option
+}
+
+/** Lets an option refuse a second value, which would silently replace the first one. */
+function single(option: Option): Option {
+  return option.argParser((next, before: string | undefined) => {
+    if (before === undefined || before === next) return next
+    throw new MqError('invalidParameter', `${option.long} is given twice with different values. Remove one.`)
+  })
 }
 
 function givenOf(

@@ -36,8 +36,10 @@ export function addContexts(program: Command, environment: CliEnvironment): void
         namesrvByName: new Map([...namesrvByName, [name, namesrv]]),
       })
       const isCurrent = (current ?? name) === name
+      const before = namesrvByName.get(name) ?? namesrv
+      const replaced = before === namesrv ? '' : ` Until now it was ${before}.`
       environment.write(
-        `Context ${name} is ${namesrv}${isCurrent ? ', and the default for commands' : ''}.\n`,
+        `Context ${name} is ${namesrv}${isCurrent ? ', and the default for commands' : ''}.${replaced}\n`,
       )
     })
   command

@@ -1,4 +1,6 @@
+import type { Document } from 'yaml'
 import { MqError, messageOf } from '../../base/errors.ts'
+import { writtenText } from '../../base/written/text.ts'
 import type { CliEnvironment } from './environment.ts'
 
 /**
@@ -31,13 +33,33 @@ export async function readContexts(environment: CliEnvironment): Promise<Context
   }
 }
 
+/** Changes only what differs, so that comments stay. */
 export async function writeContexts(
   environment: CliEnvironment,
   { current, namesrvByName }: Contexts,
 ): Promise<void> {
-  const value = { ...(current !== undefined && { current }), contexts: Object.fromEntries(namesrvByName) }
-  const { stringify } = await import('yaml')
-  environment.writeFile(pathOf(environment), stringify(value))
+  const path = pathOf(environment)
+  const { isMap, parseDocument, Scalar, YAMLMap } = await import('yaml')
+  const before = await readContexts(environment)
+  const content = environment.readFileIfThere(path) ?? Buffer.alloc(0)
+  const text = writtenText({ path, content, kind: 'invalidParameter' })
+  const document: Document = parseDocument(text, { schema: 'failsafe' })
+  if (!isMap(document.contents)) document.contents = new YAMLMap()
+  if (current === undefined) document.delete('current')
+  else if (current !== before.current) {
+    // without quotes, these names would be read as no value
+    const isNothing = /^(null|~|)$/i.test(current)
+    document.set(
+      'current',
+      isNothing ? Object.assign(new Scalar(current), { type: 'QUOTE_DOUBLE' }) : current,
+    )
+  }
+  if (before.namesrvByName.size === 0) document.set('contexts', new YAMLMap())
+  for (const name of before.namesrvByName.keys())
+    if (!namesrvByName.has(name)) document.deleteIn(['contexts', name])
+  for (const [name, namesrv] of namesrvByName)
+    if (before.namesrvByName.get(name) !== namesrv) document.setIn(['contexts', name], namesrv)
+  environment.writeFile(path, document.toString())
 }
 
 /**

@@ -96,14 +96,25 @@ function parseFlags(alias: MqadminAlias, verb: Verb, argv: readonly string[]): P
     if (HELP_FLAGS.has(flag)) return 'help'
     const name = NAMESRV_FLAGS.has(flag) ? NAMESRV : optionOf(alias, flag)
     if (name === undefined) return `unknown flag ${word}`
-    if (name === '') continue
-    const text = givenText(verb, name, value)
-    if (text === undefined) return `${word} needs a value`
-    texts[name] = text
+    const problem = addText(texts, name, givenText(verb, name, value))
+    if (problem !== undefined) return `${word} ${problem}`
   }
   const { [NAMESRV]: namesrv, ...given } = texts
   const missing = missingIn(verb, given)
   return missing === undefined ? { given, namesrv } : `${flagOf(alias, missing)} is missing`
+}
+
+/** @returns what is wrong with the flag of this option */
+function addText(
+  texts: Record<string, string>,
+  option: string,
+  text: string | undefined,
+): string | undefined {
+  if (option === '') return undefined
+  if (text === undefined) return 'needs a value'
+  if ((texts[option] ?? text) !== text) return 'is given twice with different values'
+  texts[option] = text
+  return undefined
 }
 
 /**

@@ -116,6 +116,9 @@ function inputOf(
       throw new MqError('invalidParameter', `Missing ${labelOf(name)}: ${option.about}`)
     else input[name] = option.fallback
   }
+  // one limit alone may pass the default of the other
+  if (given.warn && given.critical && Number(input.warn) > Number(input.critical))
+    throw new MqError('invalidParameter', '--warn must not be above --critical')
   return input
 }
 
@@ -132,6 +135,8 @@ function contextOf(
   return {
     clock,
     signal,
+    user: environment.variables.TERNMQ_ACCESS_KEY || undefined,
+    warn: notifier(environment),
     get store() {
       if (store) return store
       throw new MqError('internal', 'this verb has no store')
@@ -141,7 +146,7 @@ function contextOf(
       throw new MqError('internal', 'a local verb has no cluster')
     },
     readFile: (path) => readNamed(path, environment),
-    writeFile: (path, content) => environment.writeFile(path, content),
+    writeFile: (path, content) => writeNamed(path, content, environment),
     readParts: (path) => readNamedParts(path, environment),
     askSecret: (question) => environment.askSecret(question),
     listenForQuit: () => environment.listenForQuit(),
@@ -170,7 +175,20 @@ async function* readNamedParts(path: string, environment: CliEnvironment): Async
   }
 }
 
+function writeNamed(path: string, content: string, environment: CliEnvironment): void {
+  try {
+    environment.writeFile(path, content)
+  } catch (cause) {
+    throw errnoOf(cause) === 'EISDIR' ? folderError(path) : cause
+  }
+}
+
+function folderError(path: string): MqError {
+  return new MqError('notFound', `${path} is a folder. Give the name of a file.`)
+}
+
 function unreadable(path: string, cause: unknown): MqError {
+  if (errnoOf(cause) === 'EISDIR') return folderError(path)
   if (errnoOf(cause) === 'ENOENT') return new MqError('notFound', `file ${path} does not exist`)
   return new MqError('notFound', `cannot read ${path}: ${messageOf(cause)}`, { cause })
 }

@@ -1,8 +1,10 @@
+import { subjectOf } from '../../auth/acl-table.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { encodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-group-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { type OrderedTopic, orderedTopics } from '../cluster/queue-lists.ts'
 import { putTopics } from '../cluster/unread-queues.ts'
 import {
   deleteRight,
@@ -31,12 +33,17 @@ interface PlanParts {
   readonly broker: BrokerAddress
   readonly file: WantedCluster
   readonly rules: ApplyRules
+  /** The user who runs the command. */
+  readonly caller: string | undefined
 }
 
 /** The changes that a file means for one broker. */
 export class BrokerPlan {
   readonly changes: readonly Change[]
   readonly broker: BrokerAddress
+  /** Whether the file lacks the caller or its permissions, which are never pruned. */
+  readonly keepsCaller: boolean
+  readonly #made = new Set<string>()
   readonly #parts: PlanParts
   readonly #held: Held
   readonly #acl: FileAcl | undefined
@@ -48,7 +55,34 @@ export class BrokerPlan {
     this.#acl = acl
     this.#wanted = parts.file.of(held, acl, parts.rules.prune)
     this.broker = parts.broker
-    this.changes = changesOf({ held, acl, wanted: this.#wanted }, parts.rules)
+    const all = changesOf({ held, acl, wanted: this.#wanted }, parts.rules)
+    this.changes = all.filter((change) => !this.#locksOut(change))
+    this.keepsCaller = this.changes.length < all.length
+  }
+
+  #locksOut({ change, what, name }: Change): boolean {
+    const { caller } = this.#parts
+    if (change !== 'delete' || caller === undefined || what === 'topic' || what === 'group') return false
+    if (what === 'user') return name === caller
+    // super users need no permissions
+    return partsOf(name)[0] === subjectOf(caller) && entryOf(this.#acl?.users, caller)?.type !== 'Super'
+  }
+
+  /** The changes that `apply` has made so far. */
+  get made(): Change[] {
+    return this.changes.filter(({ what, name }) => this.#made.has(`${what} ${name}`))
+  }
+
+  /** The ordered topics that are new or changed. */
+  get orderedTopics(): OrderedTopic[] {
+    const configs = this.#entries('topic', this.#wanted.topics).map(([name, entry]) =>
+      topicOfEntry(name, entry, undefined),
+    )
+    return orderedTopics(this.broker, configs, this.#held.configs)
+  }
+
+  #note(what: Change['what'], name: string): void {
+    this.#made.add(`${what} ${name}`)
   }
 
   /**
@@ -75,7 +109,7 @@ export class BrokerPlan {
   }
 
   /**
-   * Makes the changes. Users come last, as a new password or a deletion can lock this command out.
+   * Makes the changes. The caller comes last, as a change of it can lock this command out.
    * @returns notes for the user
    */
   async apply(): Promise<string[]> {
@@ -83,17 +117,23 @@ export class BrokerPlan {
     const { address } = this.broker
     const notes = await this.#putTopics()
     await this.#putGroups()
-    for (const groupName of this.#names('group', 'delete'))
+    for (const groupName of this.#names('group', 'delete')) {
       await cluster.broker(address, RequestCode.DELETE_SUBSCRIPTIONGROUP, { groupName, cleanOffset: false })
+      this.#note('group', groupName)
+    }
     for (const topic of this.#names('topic', 'delete')) {
       await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
+      this.#note('topic', topic)
       notes.push(...(await cluster.cleanNamesrvs([[RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic }]])))
     }
     // permissions require their user
     await this.#putUsers('create')
     await this.#applyRights()
+    for (const name of this.#names('user', 'delete')) {
+      await deleteUser(cluster, address, name)
+      this.#note('user', name)
+    }
     await this.#putUsers('change')
-    for (const name of this.#names('user', 'delete')) await deleteUser(cluster, address, name)
     return notes
   }
 
@@ -145,15 +185,20 @@ export class BrokerPlan {
     all: readonly (readonly [name: string, config: Config])[],
     put: (configs: readonly Config[]) => Promise<unknown>,
   ): Promise<void> {
+    const what = part === 'topics' ? 'topic' : 'group'
     const together = all.flatMap(([, config]) => (config.attributes.size === 0 ? [config] : []))
     let singles = all.filter(([, config]) => config.attributes.size > 0)
     try {
       if (together.length > 0) await put(together)
+      for (const [name, config] of all) if (config.attributes.size === 0) this.#note(what, name)
     } catch (error) {
       if (!isRefusal(error)) throw error
       singles = [...all]
     }
-    for (const [name, config] of singles) await this.#parts.file.change(part, name, () => put([config]))
+    for (const [name, config] of singles) {
+      await this.#parts.file.change(part, name, () => put([config]))
+      this.#note(what, name)
+    }
   }
 
   async #putTopicsOfGroup(group: string, wanted: FileGroup): Promise<void> {
@@ -179,15 +224,19 @@ export class BrokerPlan {
   }
 
   async #putUsers(kind: 'create' | 'change'): Promise<void> {
-    const { cluster, file, rules } = this.#parts
+    const { caller, cluster, file, rules } = this.#parts
     const isNew = kind === 'create'
-    for (const username of this.#names('user', kind)) {
+    const names = this.#names('user', kind)
+    for (const username of names.toSorted(
+      (one, other) => Number(one === caller) - Number(other === caller),
+    )) {
       const entry = entryOf(this.#wanted.users, username)
       if (!entry) continue
       const user = isNew || rules.setPasswords ? entry : { ...entry, password: undefined }
       await file.change('users', username, () =>
         putUser(cluster, this.broker.address, { username, user, isNew }),
       )
+      this.#note('user', username)
     }
   }
 
@@ -201,8 +250,12 @@ export class BrokerPlan {
         const isNew = !subjects.has(subject)
         await file.change(part, subject, () => putRight(cluster, address, { name, right, policyType, isNew }))
         subjects.add(subject)
+        this.#note(what, name)
       }
     for (const { what, policyType } of RIGHT_KINDS)
-      for (const name of this.#names(what, 'delete')) await deleteRight(cluster, address, name, policyType)
+      for (const name of this.#names(what, 'delete')) {
+        await deleteRight(cluster, address, name, policyType)
+        this.#note(what, name)
+      }
   }
 }

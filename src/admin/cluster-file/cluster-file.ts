@@ -14,17 +14,21 @@ import { readTopic } from './topic-entry.ts'
  */
 export type ClusterFile = TopicsAndGroups & { readonly [Part in keyof FileAcl]?: FileAcl[Part] | undefined }
 
+const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
+
 /** Reads the state that a file means for a broker. What an entry does not name stays as it is there. */
 export class WantedCluster {
   readonly #fields: Record<keyof ClusterFile, YamlValue>
 
   /** @throws MqError invalidParameter with the place in the file */
   constructor(file: WrittenFile) {
-    this.#fields = readYaml(file).fields(['topics', 'groups', 'users', 'rights', 'defaultRights'])
+    const content = readYaml(file)
+    // `export --json` repeats the content as a text
+    this.#fields = content.fields(content.table().has('done') ? [...PARTS, 'done'] : PARTS)
   }
 
   get isEmpty(): boolean {
-    return !Object.values(this.#fields).some(({ given }) => given)
+    return !PARTS.some((part) => this.#fields[part].given)
   }
 
   get hasAcl(): boolean {

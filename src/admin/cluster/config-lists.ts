@@ -10,12 +10,16 @@ import {
 import { readTopicConfig, type TopicConfig, topicConfig } from '../../protocol/model/topic-config.ts'
 import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 
+/** Returns the requests for a broker that has these entries. What the file does not name stays as it is. */
+type ConfigList<Config> = (known: ReadonlyMap<string, Config>) => Config[]
+
 /**
  * Reads a list of topics, as for mqadmin updateTopicList.
  * @throws MqError
  */
-export function readTopicList(file: WrittenFile): TopicConfig[] {
+export function readTopicList(file: WrittenFile): ConfigList<TopicConfig> {
   return readList(file, {
+    nameKey: 'topicName',
     defaults: topicConfig(''),
     example: '[{"topicName":"orders","readQueueNums":8,"writeQueueNums":8,"perm":6}]',
     read: (fields) => {
@@ -29,8 +33,9 @@ export function readTopicList(file: WrittenFile): TopicConfig[] {
  * Reads a list of groups, as for mqadmin updateSubGroupList.
  * @throws MqError
  */
-export function readGroupList(file: WrittenFile): SubscriptionGroupConfig[] {
+export function readGroupList(file: WrittenFile): ConfigList<SubscriptionGroupConfig> {
   return readList(file, {
+    nameKey: 'groupName',
     defaults: { ...subscriptionGroupConfig(''), subscriptionDataSet: [] },
     example: '[{"groupName":"billing","retryMaxTimes":16}]',
     read: (fields) => {
@@ -41,22 +46,34 @@ export function readGroupList(file: WrittenFile): SubscriptionGroupConfig[] {
 }
 
 interface ListFormat<Config> {
+  readonly nameKey: keyof Config & string
   /** Has the known keys, with values of their types. */
   readonly defaults: object
   readonly example: string
   readonly read: (fields: JsonFields) => Config
 }
 
-function readList<Config>(file: WrittenFile, { defaults, example, read }: ListFormat<Config>): Config[] {
+function readList<Config extends object>(
+  file: WrittenFile,
+  { defaults, example, nameKey, read }: ListFormat<Config>,
+): ConfigList<Config> {
   const content = readYaml(file)
   if (content.kind !== 'list') throw content.error(`must be a list such as ${example}`)
-  return content.list().map((entry, index) => {
+  const names = new Set<string>()
+  const all = content.list().map((entry, index) => {
     const fields = entry.fields(Object.keys(defaults))
     fields.groupRetryPolicy?.fields(['type', 'exponentialRetryPolicy', 'customizedRetryPolicy'])
     const entries = Object.entries(defaults).map(([key, like]) => [key, jsonOf(fields[key]?.given, like)])
     const value: FastJson = Object.fromEntries(entries)
-    return entry.check(() => read(new JsonFields(value, `[${index}]`)))
+    const config = entry.check(() => read(new JsonFields(value, `[${index}]`)))
+    const name = String(config[nameKey])
+    if (names.has(name)) throw entry.error(`lists ${name} a second time. Remove one of the entries`)
+    names.add(name)
+    // in a request, attributes are changes
+    const named = Object.entries(config).filter(([key]) => key === 'attributes' || fields[key]?.given)
+    return { name, config, named: Object.fromEntries(named) }
   })
+  return (known) => all.map(({ name, config, named }) => ({ ...(known.get(name) ?? config), ...named }))
 }
 
 function jsonOf(value: YamlValue | undefined, like: unknown): FastJson {

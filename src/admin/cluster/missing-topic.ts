@@ -1,6 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import { NothingDeletedError } from '../verb.ts'
-import { type Cluster, isSilence, slavesWithoutMaster } from './cluster.ts'
+import { type BrokerChoice, type Cluster, isSilence, slavesWithoutMaster } from './cluster.ts'
 
 /** Codes of the same name report missing queues too. */
 const NO_ROUTE = /not exist|no topic route/i
@@ -26,4 +26,11 @@ export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown):
     const isCause = isSilence(cause) || (cause instanceof ClientError && cause.code === 'notFound')
     return isCause ? cause : error
   }
+}
+
+/** @throws ClientError topicNotExist, so that a misspelt name does not look like a topic without lag */
+export async function topicMustExist(cluster: Cluster, topic: string, where: BrokerChoice): Promise<void> {
+  for (const { address } of await cluster.readable(where))
+    if (await cluster.topicConfig(address, topic)) return
+  throw new ClientError('topicNotExist', `topic ${topic} does not exist on these brokers`)
 }

@@ -17,6 +17,9 @@ export type MessageFormat = (typeof messageFormats)[number]
 
 const AS_LINES = 'To send each line as it is, add --format lines'
 
+/** Name of a column with one property. */
+const PROPERTY = /^propert(?:y|ies)\.(.+)$/i
+
 /** The place of a message in a file. */
 interface Entry {
   /** Its first line. */
@@ -40,13 +43,31 @@ export function formatOfPath(path: string): MessageFormat {
   return /\.(ndjson|jsonl|json)$/i.test(path) ? 'ndjson' : 'lines'
 }
 
-export function messageReader(format: MessageFormat): MessageReader {
+/** @param isGuessed whether the user has not named the format */
+export function messageReader(format: MessageFormat, isGuessed = false): MessageReader {
   if (format === 'csv') return new CsvMessages()
   const read = format === 'ndjson' ? jsonMessage : (body: string): FileMessage => ({ body })
+  let mayBeTable = isGuessed && format === 'lines'
   return {
-    add: ({ number, text }) =>
-      text.trim() === '' ? undefined : { line: number, read: (nowMs) => read(text, nowMs) },
+    add: ({ number, text }) => {
+      if (text.trim() === '') return undefined
+      if (mayBeTable && isHeader(text))
+        throw new LineError(number, `this is the header of a table. Add --format csv. ${AS_LINES}`)
+      mayBeTable = false
+      return { line: number, read: (nowMs) => read(text, nowMs) }
+    },
   }
+}
+
+/** Whether a line names several known columns, one of them the body. */
+function isHeader(text: string): boolean {
+  const cells = text.split(/[,;\t|]/).map((cell) => cell.replaceAll('"', '').trim())
+  const names = cells.filter((name) => name !== '')
+  return names.length > 1 && hasBody(names) && names.every((name) => fieldOf(name) ?? PROPERTY.test(name))
+}
+
+function hasBody(names: readonly string[]): boolean {
+  return names.some((name) => fieldOf(name)?.startsWith('body'))
 }
 
 function jsonMessage(json: string, nowMs: number): FileMessage {
@@ -81,10 +102,7 @@ function jsonProperties(json: string): [string, string][] {
 type Column = Field | { readonly property: string } | undefined
 
 class CsvMessages implements MessageReader {
-  readonly #csv = new CsvReader(
-    (names) => names.some((name) => fieldOf(name)?.startsWith('body')),
-    `the first row must name the columns, one of them body. ${AS_LINES}`,
-  )
+  readonly #csv = new CsvReader(hasBody, `the first row must name the columns, one of them body. ${AS_LINES}`)
   #columns: readonly Column[] | undefined
 
   get openLine(): number | undefined {
@@ -108,7 +126,7 @@ function columnsOf({ cells, line }: CsvRow): Column[] {
   const seen = new Set<string>()
   return cells.map((name): Column => {
     if (name === '') return undefined
-    const [, property] = /^propert(?:y|ies)\.(.+)$/i.exec(name) ?? []
+    const [, property] = PROPERTY.exec(name) ?? []
     const field = fieldOf(name)
     if (property === undefined && !field)
       throw new LineError(
@@ -137,7 +155,7 @@ function csvMessage(cells: readonly string[], columns: readonly Column[], nowMs:
       throw invalid(`cell ${at + 1} has no column name. Put a text that contains the separator in quotes`)
     if (typeof column === 'object') properties.push([column.property, cell.trim()])
     else if (column === 'properties') properties.push(...cellProperties(cell.trim()))
-    else texts.set(column, cell)
+    else texts.set(column, column === 'keys' ? cell.replace(/[,;](\s+|$)/g, ' ') : cell)
   }
   return fileMessageOf(texts, properties, nowMs)
 }

@@ -23,6 +23,8 @@ export interface FileOrder {
   /** `-` is standard input. */
   readonly path: string
   readonly format: MessageFormat
+  /** Whether the user has not named the format. */
+  readonly isGuessed?: boolean
   /** Messages that begin before this line are skipped. */
   readonly fromLine: number
   /** The topic, and what messages get that do not have it themselves. */
@@ -94,7 +96,7 @@ class FileWalk {
     this.#context = context
     this.#order = order
     this.#sink = sink
-    this.#reader = messageReader(order.format)
+    this.#reader = messageReader(order.format, order.isGuessed)
   }
 
   async run(): Promise<Stop | undefined> {
@@ -102,6 +104,12 @@ class FileWalk {
       for await (const lines of writtenLines(this.#context.readParts(this.#order.path)))
         await this.#pass(lines)
       this.#reader.end?.()
+      // a command that was interrupted at the end names the line after the last one
+      if (this.#order.fromLine > this.#nextLine)
+        throw new MqError(
+          'invalidParameter',
+          `--from-line is beyond the end: the input has ${counted(this.#nextLine - 1, 'line')}.`,
+        )
       return undefined
     } catch (error) {
       if (!(error instanceof MqError)) throw error

@@ -176,13 +176,40 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
     async run({ cluster }, input) {
+      const added = code === RequestCode.AUTH_UPDATE_ACL ? await newResources(cluster, input) : []
+      const addition = `new permissions for ${added.join(', ')}`
+      const changed = `Changed the permissions of ${input.subject}`
+      const isAllNew = added.length === partsOf(input.resources).length
+      const both = isAllNew
+        ? `Found nothing to change, and gave ${input.subject} ${addition}`
+        : `${changed}, and added ${addition}`
       return onAll(cluster, input, code, {
         fields: { subject: input.subject },
         body: aclOf(input),
-        text: `Changed the permissions of ${input.subject}`,
+        text: added.length === 0 ? changed : both,
       })
     },
   })
+}
+
+/** The resources for which the subject has no permissions on any of the brokers. */
+async function newResources(
+  cluster: Cluster,
+  input: BrokerChoice & { readonly subject: string; readonly resources: string },
+): Promise<string[]> {
+  const held: Row[] = []
+  for (const master of await cluster.masters(input))
+    held.push(...(await heldRights(cluster, master, input.subject)))
+  return partsOf(input.resources).filter((resource) => !held.some((right) => isAbout(right, resource)))
+}
+
+async function heldRights(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  subject: string,
+): Promise<Row[]> {
+  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject })
+  return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
 }
 
 const grant = rightsVerb('grant', 'allow or deny a user actions on resources', {
@@ -210,11 +237,8 @@ const revoke = verb('acl', 'revoke', {
     const fields = { subject: input.subject, resource: input.resource }
     const masters: BrokerAddress[] = []
     for (const master of await cluster.masters(input)) {
-      const { body } = await cluster.broker(master.address, RequestCode.AUTH_GET_ACL, {
-        subject: input.subject,
-      })
-      const held = objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, master.brokerName))
-      if (held.some((right) => isRevoked(right, input.resource))) masters.push(master)
+      const held = await heldRights(cluster, master, input.subject)
+      if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
     }
     const which = input.resource === undefined ? '' : ` for ${input.resource}`
     if (masters.length === 0)
@@ -444,7 +468,7 @@ function aclOf(input: {
 }
 
 /** Brokers accept the type of a resource in any letter case. */
-function isRevoked({ policy, resource }: Row, wanted: string | undefined): boolean {
+function isAbout({ policy, resource }: Row, wanted: string | undefined): boolean {
   if (wanted === undefined) return true
   return (
     policy === 'Custom' &&

@@ -1,5 +1,4 @@
 import { messageOf } from '../../base/errors.ts'
-import { integerOf } from '../../base/written/values.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -10,6 +9,7 @@ import {
   type Cluster,
   slavesWithoutMaster,
 } from '../cluster/cluster.ts'
+import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { clientCount, mustExist, progressOf } from '../cluster/group-progress.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { raftFindings } from '../cluster/raft-findings.ts'
@@ -17,7 +17,7 @@ import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
-import { integer, joined, required } from '../option.ts'
+import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -81,11 +81,7 @@ const brokers = verb('check', 'brokers', {
   options: {
     warn: integer(75, PERCENT, 'disk usage for WARNING, in %'),
     critical: integer(90, PERCENT, 'disk usage for CRITICAL, in %'),
-    expect: joined(
-      ',',
-      'brokers',
-      'CRITICAL unless so many brokers are registered, with slaves and Raft members, or these: broker-a,broker-b or host:port',
-    ),
+    expect: expectOption('CRITICAL'),
     ...choice,
   },
   async run({ cluster, clock }, input) {
@@ -140,20 +136,6 @@ async function registered(cluster: Cluster, where: BrokerChoice): Promise<Broker
     if (error instanceof ClientError && error.code === 'notFound') return error.message
     throw error
   }
-}
-
-/**
- * NameServers forget a broker that has stopped, so only the user knows that it is missing.
- * @param expected numbers, names and addresses, joined by commas
- */
-function missingBrokers(found: readonly BrokerAddress[], expected: string): string[] {
-  const parts = expected.split(/[,;\s]+/).filter((part) => part !== '')
-  return parts.flatMap((part) => {
-    if (found.some(({ brokerName, address }) => part === brokerName || part === address)) return []
-    const count = integerOf(part, AMOUNT)
-    if (count === undefined) return [`${part} is not registered`]
-    return found.length < count ? [`only ${found.length} of ${count} brokers are registered`] : []
-  })
 }
 
 /** What is wrong with the copies that slaves have. */

@@ -1,11 +1,12 @@
 import { stringify } from 'yaml'
+import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { BrokerChoice } from '../cluster/cluster.ts'
-import { heldAcl } from '../cluster-file/acl-file.ts'
+import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import { keepQueueLists } from '../cluster/queue-lists.ts'
 import { BrokerPlan } from '../cluster-file/broker-plan.ts'
 import { WantedCluster } from '../cluster-file/cluster-file.ts'
+import { differenceOf, exportedParts } from '../cluster-file/exported-parts.ts'
 import { type ApplyRules, type Change, jsonRowOf, shownRowsOf } from '../cluster-file/file-changes.ts'
-import { heldAt } from '../cluster-file/held-state.ts'
 import { flag, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { done, JsonOnly, type Output, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -27,9 +28,16 @@ const exporting = verb('', 'export', {
       's,specialTopic': '',
     },
   },
-  async run({ cluster, writeFile }, input) {
-    const { address, brokerName } = await cluster.firstMaster(input)
-    const parts = { ...(await heldAt(cluster, address)).created, ...(await heldAcl(cluster, address)) }
+  async run({ cluster, warn, writeFile }, input) {
+    const masters = await cluster.masters(input)
+    const [{ address, brokerName }, ...others] = masters as [BrokerAddress, ...BrokerAddress[]]
+    const parts = await exportedParts(cluster, address)
+    const found = await Promise.all(others.map((other) => differenceOf(cluster, other, parts)))
+    const lines = found.filter((line) => line !== undefined)
+    if (lines.length > 0) {
+      const risk = `Export each broker with --broker, and apply this file with --broker ${brokerName}: on the others, --prune deletes what it lacks.`
+      warn([`Only ${brokerName} is exported, and the brokers differ.`, ...lines, risk].join('\n  '))
+    }
     const content = stringify(parts)
     if (input.file === undefined)
       return done(
@@ -52,7 +60,7 @@ const diff = verb('', 'diff', {
   },
   positional: ['file'],
   async run(context, input) {
-    return changeTable(await plansOf(context, input), [])
+    return changeTable(await plansOf(context, input), [], context)
   },
 })
 
@@ -72,10 +80,20 @@ const apply = verb('', 'apply', {
   async run(context, input) {
     const plans = await plansOf(context, input)
     const notes: string[] = []
-    for (const plan of input.dryRun ? [] : plans) notes.push(...(await plan.apply()))
     const count = plans.reduce((sum, { changes }) => sum + changes.length, 0)
+    try {
+      for (const plan of input.dryRun ? [] : plans) notes.push(...(await plan.apply()))
+    } catch (error) {
+      const made = plans.map(({ broker, made: changes }) => ({ broker, changes }))
+      const madeCount = made.flatMap(({ changes }) => changes).length
+      if (madeCount === 0 || !(error instanceof MqError)) throw error
+      notes.push(`Applied only these ${madeCount} of ${counted(count, 'change')}.`)
+      return { ...changeTable(made, notes, context), failure: error.message }
+    }
+    const ordered = input.dryRun ? [] : plans.flatMap(({ orderedTopics }) => orderedTopics)
+    notes.push(...(await keepQueueLists(context.cluster, ordered)))
     if (count > 0) notes.push(input.dryRun ? 'Nothing was changed.' : `Applied ${counted(count, 'change')}.`)
-    return changeTable(plans, notes)
+    return changeTable(plans, notes, context)
   },
 })
 
@@ -83,7 +101,7 @@ export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
 
 /** Reads the file for all brokers first, so that a mistake in it changes none of them. */
 async function plansOf(
-  { cluster, readFile }: VerbContext,
+  { cluster, readFile, user }: VerbContext,
   input: { readonly file: string } & ApplyRules & BrokerChoice,
 ): Promise<BrokerPlan[]> {
   const wanted = new WantedCluster(readFile(input.file))
@@ -95,19 +113,25 @@ async function plansOf(
     )
   const plans: BrokerPlan[] = []
   for (const broker of await cluster.masters(input))
-    plans.push(await BrokerPlan.of({ cluster, broker, file: wanted, rules: input }))
+    plans.push(await BrokerPlan.of({ cluster, broker, file: wanted, rules: input, caller: user }))
   return plans
 }
 
-function changeTable(plans: readonly BrokerPlan[], notes: readonly string[]): Output {
+type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
+  Partial<Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller'>>
+
+function changeTable(plans: readonly ShownPlan[], notes: readonly string[], { user }: VerbContext): Output {
   const rowsBy = (rowsOf: (change: Change) => Row | Row[]): Row[] =>
     plans.flatMap(({ broker, changes }) =>
       changes.flatMap(rowsOf).map((row) => ({ broker: broker.brokerName, ...row })),
     )
-  const kept = [...new Set(plans.flatMap(({ keptPasswords }) => keptPasswords))].join(', ')
+  const kept = [...new Set(plans.flatMap(({ keptPasswords }) => keptPasswords ?? []))].join(', ')
   const passwords =
     kept && `Passwords of existing users cannot be compared: ${kept}. apply --set-passwords sets them.`
-  const note = [passwords, ...notes].filter((line) => line !== '').join('\n') || undefined
+  const caller = plans.some(({ keepsCaller }) => keepsCaller)
+    ? `User ${user} runs this command, so --prune keeps it and the permissions that it needs.`
+    : ''
+  const note = [passwords, caller, ...notes].filter((line) => line !== '').join('\n') || undefined
   const columns = ['broker', 'change', 'what', 'name', 'fields']
   return { ...table(rowsBy(shownRowsOf), columns, note), isProse: true, jsonRows: rowsBy(jsonRowOf) }
 }

@@ -1,9 +1,12 @@
 import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import { groupExists } from '../cluster/group-progress.ts'
 import { oneOf, required, requiredInteger } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { namesOf } from '../output/rows.ts'
-import { done, type Row, table, type Verb, verb } from '../verb.ts'
+import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
@@ -40,6 +43,7 @@ const limit = verb('cold-read', 'limit', {
   async run({ cluster }, input) {
     const masters = await cluster.masters(input)
     const body = Buffer.from(javaPropertiesText([[input.group, String(input.bytes)]]))
+    const isKnown = await groupExists(cluster, input.group, input)
     let isOff = false
     for (const { address } of masters) {
       const { extFields } = await cluster.broker(
@@ -51,6 +55,11 @@ const limit = verb('cold-read', 'limit', {
       isOff ||= extFields.coldDataFlowControlEnable === 'false'
     }
     const todo = isOff ? ' The limit applies after: ternmq broker set coldDataFlowControlEnable true' : ''
+    // the first consumer may create the group later
+    if (!isKnown)
+      return done(
+        `Group ${input.group} does not exist. Its limit is stored on ${namesOf(masters)}, and has no effect until it does. To remove it: ternmq cold-read unlimit ${input.group}`,
+      )
     return done(
       `Group ${input.group} may pull ${input.bytes} bytes of old messages in 5 s on ${namesOf(masters)}.${todo}`,
     )
@@ -66,7 +75,17 @@ const unlimit = verb('cold-read', 'unlimit', {
     flags: { ...brokerFlags, 'g,consumerGroup': 'group' },
   },
   async run({ cluster }, input) {
-    const masters = await cluster.masters(input)
+    const masters: BrokerAddress[] = []
+    for (const master of await cluster.masters(input)) {
+      const { body } = await cluster.broker(master.address, RequestCode.GET_COLD_DATA_FLOW_CTR_INFO)
+      const limits = JsonFields.ofBody(body, 'limits').table('configTable', (value) => value)
+      if (limits.has(input.group)) masters.push(master)
+    }
+    if (masters.length === 0)
+      throw new NothingDeletedError(
+        'notFound',
+        `Group ${input.group} has no limit. ternmq cold-read show lists all.`,
+      )
     for (const { address } of masters)
       await cluster.broker(
         address,

@@ -1,6 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import { SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
 import { type BrokerAddress, isMaster } from '../cluster/cluster.ts'
+import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { reportOf } from '../cluster/replication-report.ts'
 import { runtimeInfo } from '../cluster/runtime-info.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
@@ -16,16 +17,17 @@ const doctor = verb('', 'doctor', {
   about: 'check a cluster, and show problems and what to do about them',
   options: {
     readOnly: flag(`change nothing: send no test message to the topic ${DOCTOR_TOPIC}`),
+    expect: expectOption('fail'),
     from: text('file', "check RocketMQ's broker.conf and its store instead: what would TernMQ do with them?"),
   },
   worksOffline: ({ from }) => from !== undefined,
-  async run(context, { from, readOnly }) {
+  async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []
     const report: Report = (what, finding, todo = '') => {
       const ok = todo === SKIPPED ? 'skipped' : todo === '' ? 'yes' : 'NO'
       rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
-    if (from === undefined) await checkCluster(context, readOnly, report)
+    if (from === undefined) await checkCluster(context, { expect, isReadOnly: readOnly }, report)
     else await context.store.examine(from, report, context.notify)
     const wrong = rows.filter(({ isOk }) => !isOk).length
     const failure = wrong > 0 ? `${wrong} of ${rows.length} checks failed. See the todo column.` : undefined
@@ -35,7 +37,11 @@ const doctor = verb('', 'doctor', {
 
 export const doctorVerbs: readonly Verb[] = [doctor]
 
-async function checkCluster(context: VerbContext, isReadOnly: boolean, report: Report): Promise<void> {
+async function checkCluster(
+  context: VerbContext,
+  { expect, isReadOnly }: { readonly expect: string | undefined; readonly isReadOnly: boolean },
+  report: Report,
+): Promise<void> {
   const { clock, cluster } = context
   await checkNamesrvs(cluster, report)
   const all = await cluster.brokers()
@@ -45,6 +51,11 @@ async function checkCluster(context: VerbContext, isReadOnly: boolean, report: R
       'no broker is registered',
       'start a broker with -n, or check its log for errors of the registration',
     )
+  if (expect !== undefined) {
+    const missing = missingBrokers(all, expect)
+    if (missing.length === 0) report('expected brokers', 'all are registered')
+    else report('expected brokers', missing.join(', '), 'start the missing brokers, or check their logs')
+  }
   await checkMasters(cluster, all, report)
   /** Addresses of brokers that have been reported: registered ones, and others with the same name. */
   const known = new Set(all.map(({ address }) => address))

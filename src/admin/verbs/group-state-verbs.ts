@@ -14,6 +14,7 @@ import {
   queueOwners,
   runningInfo,
 } from '../cluster/group-progress.ts'
+import { topicMustExist } from '../cluster/missing-topic.ts'
 import { flag, required, text } from '../option.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
@@ -49,6 +50,7 @@ const progress = verb('group', 'progress', {
     },
   },
   async run({ cluster, clock }, { group, ...input }) {
+    if (input.topic !== undefined) await topicMustExist(cluster, input.topic, input)
     if (group === undefined) return overview(cluster, input, isSystemGroup)
     const owners = input.clients ? await queueOwners(cluster, group, input) : undefined
     const { rows, lag, tps } = await progressOf(cluster, group, input)

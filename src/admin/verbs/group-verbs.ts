@@ -94,20 +94,27 @@ const create = verb('group', 'create', {
 
 const createMany = verb('group', 'create-many', {
   about: 'create or change the groups in a JSON file, with one request per broker',
-  options: { file: required('file', 'JSON list of group settings'), ...choice },
+  options: {
+    file: required(
+      'file',
+      'JSON list with the keys of RocketMQ: groupName, consumeEnable, retryMaxTimes and more (docs/files.md)',
+    ),
+    ...choice,
+  },
   positional: ['file'],
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
   async run({ cluster, readFile }, input) {
     // loaded late, as the parser takes longer than most commands
     const { readGroupList } = await import('../cluster/config-lists.ts')
-    const configs = readGroupList(readFile(input.file))
+    const configsFor = readGroupList(readFile(input.file))
+    const count = configsFor(new Map()).length
     const masters = await cluster.masters(input)
     for (const { address } of masters) {
-      const body = encodeSubscriptionGroupList(configs)
+      const body = encodeSubscriptionGroupList(configsFor(await groupsOfBroker(cluster, address)))
       await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, {}, body)
     }
-    return done(`${counted(configs.length, 'group')} created or changed on ${namesOf(masters)}.`, {
-      groups: configs.length,
+    return done(`${counted(count, 'group')} created or changed on ${namesOf(masters)}.`, {
+      groups: count,
     })
   },
 })

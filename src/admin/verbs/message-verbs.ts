@@ -12,6 +12,7 @@ import {
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { mustExist } from '../cluster/group-progress.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { integer, moment, oneOf, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
@@ -275,6 +276,8 @@ const entries = verb('message', 'entries', {
     const isEmpty = range.maxQueueIndex <= range.minQueueIndex
     // without a subscription, brokers return false for each entry
     const hasFilter = input.group !== undefined && range.subscriptionData !== undefined
+    if (input.group !== undefined && !hasFilter)
+      await mustExist(cluster, input.group, { broker: input.broker })
     const notes = [
       ...(isEmpty ? [] : [`The queue has the entries ${range.minQueueIndex} to ${range.maxQueueIndex - 1}.`]),
       ...(input.group === undefined || hasFilter

@@ -53,12 +53,14 @@ export const sendVerb: Verb = verb('message', 'send', {
         throw usage('Missing body: give a text, or --file. --file - reads standard input.')
       if (dryRun || (format ?? fromLine ?? rate) !== undefined)
         throw usage('--format, --from-line, --rate and --dry-run require --file.')
+      if (body === '-') context.warn('The body is a dash. To send standard input, use --file -')
       return sendOne(context, input, body)
     }
     if (body !== undefined) throw usage('Give either a body or --file.')
     const order = {
       path,
       format: format ?? formatOfPath(path),
+      isGuessed: format === undefined,
       fromLine: fromLine ?? 1,
       shared: sharedOf(input),
     }

@@ -6,8 +6,16 @@ import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { decodeTopicConfigTable, type TopicConfig } from '../../protocol/model/topic-config.ts'
-import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
+import {
+  keepQueueLists,
+  ORDER_NAMESPACE,
+  type OrderedTopic,
+  orderedTopics,
+  putQueueList,
+  queueListOf,
+} from '../cluster/queue-lists.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import {
   flag,
@@ -25,7 +33,6 @@ import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../
 
 const QUEUES = { min: 1, max: 65_536 }
 const PERM_ABOUT = 'permissions. 4 or R: read, 2 or W: write, 6 or RW: both'
-const ORDER_NAMESPACE = 'ORDER_TOPIC_CONFIG'
 
 /** Selects brokers. Default: all masters of the cluster. */
 export const choice = {
@@ -68,21 +75,26 @@ const create = verb('topic', 'create', {
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
     const masters = await cluster.masters(input)
     const notes: string[] = []
+    const ordered: OrderedTopic[] = []
     let isNew = false
     for (const master of masters) {
-      const { address } = master
+      const { address, brokerName } = master
       const known = await cluster.topicConfig(address, topic)
       isNew ||= known === undefined
+      const writeQueueNums = writeQueues ?? queues ?? known?.writeQueueNums ?? 8
+      const wasOrdered = known?.order === true
+      const isOrdered = input.order === undefined ? wasOrdered : input.order === 'true'
+      if (isOrdered) ordered.push({ topic, brokerName, queues: writeQueueNums, wasOrdered })
       const put = (readQueueNums: number): Promise<unknown> =>
         cluster.broker(address, RequestCode.UPDATE_AND_CREATE_TOPIC, {
           topic,
           defaultTopic: SystemTopic.AUTO_CREATE,
           readQueueNums,
-          writeQueueNums: writeQueues ?? queues ?? known?.writeQueueNums ?? 8,
+          writeQueueNums,
           perm: perm ?? known?.perm ?? 6,
           topicFilterType: known?.topicFilterType ?? 'SINGLE_TAG',
           topicSysFlag: known?.topicSysFlag ?? 0,
-          order: input.order ?? known?.order ?? false,
+          order: isOrdered,
           attributes,
         })
       const readQueueNums = readQueues ?? queues ?? known?.readQueueNums ?? 8
@@ -97,7 +109,8 @@ const create = verb('topic', 'create', {
         notes.push(...(await reduceReadQueues(cluster, master, { ...change, put })))
       }
     }
-    if (input.order === 'true') await putOrderConf(cluster, topic, masters, writeQueues ?? queues ?? 8)
+    if (input.order === 'true') await putQueueList(cluster, topic, ordered)
+    else notes.push(...(await keepQueueLists(cluster, ordered)))
     const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(masters)}.`, ...notes].join(
       '\n',
     )
@@ -111,7 +124,13 @@ const create = verb('topic', 'create', {
 
 const createMany = verb('topic', 'create-many', {
   about: 'create or change the topics in a JSON file, with one request per broker',
-  options: { file: required('file', 'JSON list of topic settings'), ...choice },
+  options: {
+    file: required(
+      'file',
+      'JSON list with the keys of RocketMQ: topicName, readQueueNums, writeQueueNums, perm and more (docs/files.md)',
+    ),
+    ...choice,
+  },
   positional: ['file'],
   mqadmin: {
     name: 'updateTopicList',
@@ -120,22 +139,27 @@ const createMany = verb('topic', 'create-many', {
   async run({ cluster, readFile }, input) {
     // loaded late, as the parser takes longer than most commands
     const { readTopicList } = await import('../cluster/config-lists.ts')
-    const configs = readTopicList(readFile(input.file))
+    const configsFor = readTopicList(readFile(input.file))
+    const count = configsFor(new Map()).length
+    const ordered: OrderedTopic[] = []
     const masters = await cluster.masters(input)
     const notes: string[] = []
     const created = new Set<string>()
     for (const master of masters) {
       const known = await topicsOf(cluster, master.address)
+      const configs = configsFor(known)
+      ordered.push(...orderedTopics(master, configs, known))
       for (const { topicName } of configs) if (!known.has(topicName)) created.add(topicName)
       notes.push(...(await putTopics(cluster, master, { configs, known })))
     }
-    const changed = configs.length - created.size
+    notes.push(...(await keepQueueLists(cluster, ordered)))
+    const changed = count - created.size
     const counts = [
       ...(created.size > 0 || changed === 0 ? [`${counted(created.size, 'topic')} created`] : []),
       ...(changed > 0 ? [`${counted(changed, 'topic')} changed`] : []),
     ]
     const text = [`${counts.join(', ')} on ${namesOf(masters)}.`, ...notes].join('\n')
-    return done(text, { topics: configs.length, ...(notes.length > 0 && { notes: notes.join('; ') }) })
+    return done(text, { topics: count, ...(notes.length > 0 && { notes: notes.join('; ') }) })
   },
 })
 
@@ -313,7 +337,7 @@ const order = verb('topic', 'order', {
   async run({ cluster }, { topic, method, value }) {
     const fields = { namespace: ORDER_NAMESPACE, key: topic }
     if (method === 'get') {
-      const queues = await orderConf(cluster, topic)
+      const queues = await queueListOf(cluster, topic)
       return table(queues === undefined ? [] : [{ topic, queues }], ['topic', 'queues'])
     }
     if (method === 'delete') {
@@ -397,25 +421,4 @@ export async function groupsOf(cluster: Cluster, topic: string): Promise<string[
 export async function topicsOf(cluster: Cluster, address: string): Promise<ReadonlyMap<string, TopicConfig>> {
   const { body } = await cluster.broker(address, RequestCode.GET_ALL_TOPIC_CONFIG)
   return decodeTopicConfigTable(body).topicConfigTable
-}
-
-/** The fixed queue list of a topic. Undefined if it has none. */
-async function orderConf(cluster: Cluster, topic: string): Promise<string | undefined> {
-  try {
-    const fields = { namespace: ORDER_NAMESPACE, key: topic }
-    return (await cluster.namesrv(RequestCode.GET_KV_CONFIG, fields)).extFields.value
-  } catch (error) {
-    if (error instanceof ClientError && error.code === 'notFound') return undefined
-    throw error
-  }
-}
-
-async function putOrderConf(
-  cluster: Cluster,
-  topic: string,
-  masters: readonly BrokerAddress[],
-  queues: number,
-): Promise<void> {
-  const value = masters.map(({ brokerName }) => `${brokerName}:${queues}`).join(';')
-  await cluster.eachNamesrv(RequestCode.PUT_KV_CONFIG, { namespace: ORDER_NAMESPACE, key: topic, value })
 }

@@ -49,6 +49,9 @@ export class YamlFile {
     this.document = parseDocument(this.#text, { schema: 'failsafe', prettyErrors: false, uniqueKeys: false })
     const [error] = this.document.errors
     if (error) {
+      const commentAt = this.#text.search(/^[ \t]*\/[/*]/m)
+      if (commentAt >= 0 && commentAt <= error.pos[1])
+        throw this.error(commentAt, 'a comment must begin with #, not with // or /*')
       const problem = SYNTAX_PROBLEMS[error.code] ?? `check the indentation. ${USE_QUOTES}`
       throw this.error(error.pos[0], `this is not valid YAML: ${problem}`)
     }

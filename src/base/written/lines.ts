@@ -10,6 +10,12 @@ import {
   withPlainLineEnds,
 } from './text.ts'
 
+/** Ctrl+Z, with which some programs on Windows end a file. */
+const END_OF_FILE = '\u001a'
+
+/** How .xlsx and .ods begin, and .xls if it is read as UTF-8. */
+const SPREADSHEETS = ['PK\u0003\u0004', `${MISREAD}${MISREAD}\u0011\u0871\u001a`]
+
 /** A line of a file, without its end. */
 export interface Line {
   /** From 1. */
@@ -73,6 +79,7 @@ class LineSplitter {
     ).split('\n')
     if (text !== '') this.#isAfterReturn = text.endsWith('\r')
     const texts = [this.#rest + first, ...others]
+    if (isLast && texts.at(-1)?.endsWith(END_OF_FILE)) texts.push((texts.pop() ?? '').slice(0, -1))
     if (!isLast || texts.at(-1) === '') this.#rest = texts.pop() ?? ''
     return texts.map((each) => ({
       number: ++this.#count,
@@ -91,6 +98,8 @@ class LineSplitter {
   }
 
   #problemOf(text: string): string | undefined {
+    if (this.#count === 1 && SPREADSHEETS.some((start) => text.startsWith(start)))
+      return 'this is not text, but a spreadsheet or an archive. Save it as CSV'
     if (text.includes('\0')) return NOT_TEXT
     return !this.#strict && text.includes(MISREAD) ? SAVE_AS_UTF8 : undefined
   }

@@ -16,6 +16,9 @@ import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from './home-dir.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 
+/** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
+const ECHO_MS = 500
+
 /** Commands print errors themselves, so the log of the client is off. */
 const SILENT: Logger = {
   debug: () => undefined,
@@ -46,7 +49,11 @@ function processEnvironment(): CliEnvironment {
   const { clock, disk } = host
   const { XDG_CONFIG_HOME } = process.env
   const interrupt = new AbortController()
-  process.once('SIGINT', () => interrupt.abort())
+  const onInterrupt = (): void => {
+    interrupt.abort()
+    setTimeout(() => process.off('SIGINT', onInterrupt), ECHO_MS).unref()
+  }
+  process.on('SIGINT', onInterrupt)
   return {
     variables: process.env,
     configDir: `${XDG_CONFIG_HOME || `${homeDir()}/.config`}/ternmq`,

@@ -1,5 +1,6 @@
 import { Command, CommanderError, Help } from 'commander'
 import { terminalWidth } from '../../admin/cli/terminal.ts'
+import { checkStates } from '../../admin/verb.ts'
 import { calledWord, isVerbWord } from '../../admin/verb-files.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { packageVersion } from '../version.ts'
@@ -63,6 +64,12 @@ async function parse(program: Command, argv: readonly string[], word: string | u
     process.exitCode = exitCodeOf(error)
     // commander has already printed the reason
     if (!(error instanceof CommanderError)) process.stderr.write(`ternmq: ${messageOf(error)}\n`)
+    if (word !== 'check' || process.exitCode === 0) return
+    // monitoring systems read 1 and 2 as states, and show only standard output
+    const isHelp = error instanceof CommanderError && error.code === 'commander.help'
+    const reason = isHelp ? 'name a check' : messageOf(error).replace(/^error: /, '')
+    process.stdout.write(`UNKNOWN: ${reason.split('\n')[0]}\n`)
+    process.exitCode = checkStates.indexOf('UNKNOWN')
   }
 }
 

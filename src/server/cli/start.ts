@@ -117,6 +117,7 @@ async function startParts(all: Starting): Promise<void> {
     processId: process.pid,
     hasNamesrv,
     hasBroker,
+    hasOwnBrokers: parts.hasBroker,
     siblings,
     onFailed,
   })

@@ -76,13 +76,15 @@ export function makeNamesrvGateway({
   auth,
   budget,
   config,
+  hasOwnBrokers,
   host,
   mayChangeSettings,
   turn,
-}: SharedParts & { readonly host: Host }): NamesrvGateway {
+}: SharedParts & { readonly host: Host; readonly hasOwnBrokers: boolean }): NamesrvGateway {
   const { bindAddress, brokerClusterName: clusterName, namesrvPort } = config.values
   const nameServer = new NameServer({
     host,
+    hasOwnBrokers,
     kvConfigPath: kvConfigPathOf(host, config.values),
     settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
     settings: namesrvValuesOf(config.otherKeys),

@@ -27,6 +27,8 @@ export interface SystemOptions {
   readonly processId: number
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
+  /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
+  readonly hasOwnBrokers?: boolean
   /** The other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
   /** Additional gateways of the broker, besides RocketMQ's. */
@@ -233,8 +235,8 @@ export class System {
   }
 
   async #startNamesrv(parts: SharedParts): Promise<void> {
-    const { host, config } = this.#options
-    const namesrv = makeNamesrvGateway({ ...parts, host })
+    const { host, config, hasBroker, hasOwnBrokers = hasBroker } = this.#options
+    const namesrv = makeNamesrvGateway({ ...parts, host, hasOwnBrokers })
     this.#namesrv = namesrv
     const use = { what: 'the NameServer', setting: 'namesrvPort', port: config.values.namesrvPort } as const
     this.namesrvEndpoint = await openPort(namesrv, config.values.bindAddress, use)

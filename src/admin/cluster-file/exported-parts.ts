@@ -1,0 +1,43 @@
+import { ClientError } from '../../client/client-error.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { heldAcl } from './acl-file.ts'
+import { entryOf, type Named } from './file-entries.ts'
+import { heldAt } from './held-state.ts'
+
+const NAMED_MAX = 10
+
+/** The content of a cluster file: entries by part and name. */
+type ExportedParts = Named<Named<object>>
+
+/** @throws ClientError */
+export async function exportedParts(cluster: Cluster, address: string): Promise<ExportedParts> {
+  return { ...(await heldAt(cluster, address)).created, ...(await heldAcl(cluster, address)) }
+}
+
+/** A sentence about how a broker differs from an export. Undefined if it does not. */
+export async function differenceOf(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  exported: ExportedParts,
+): Promise<string | undefined> {
+  try {
+    const found = differences(exported, await exportedParts(cluster, address))
+    if (found.length === 0) return undefined
+    const more = found.length > NAMED_MAX ? `, and ${found.length - NAMED_MAX} more` : ''
+    return `${brokerName} ${found.slice(0, NAMED_MAX).join(', ')}${more}.`
+  } catch (error) {
+    if (error instanceof ClientError) return `${brokerName} could not be compared: ${error.message}.`
+    throw error
+  }
+}
+
+function differences(exported: ExportedParts, other: ExportedParts): string[] {
+  return Object.keys({ ...exported, ...other }).flatMap((part) =>
+    Object.keys({ ...other[part], ...exported[part] }).flatMap((name) => {
+      const [here, there] = [entryOf(exported[part], name), entryOf(other[part], name)]
+      if (!here) return [`also has ${part}.${name}`]
+      if (!there) return [`lacks ${part}.${name}`]
+      return JSON.stringify(here) === JSON.stringify(there) ? [] : [`has other values in ${part}.${name}`]
+    }),
+  )
+}
