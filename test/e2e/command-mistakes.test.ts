@@ -134,6 +134,16 @@ it('wrong usage of check is UNKNOWN, and a folder is no file', async (t) => {
   assert.match((await new ServerProcess(t, words).ended).stderr, /is a folder/)
 })
 
+it('export does not replace a folder, and apply does not read one', async (t) => {
+  const { system } = await start(t)
+  const dir = testFolder(t)
+  for (const words of [
+    ['export', '--file', dir],
+    ['apply', dir],
+  ])
+    assert.match((await new ServerProcess(t, ['-n', system.namesrv, ...words]).ended).stderr, /is a folder/)
+})
+
 it('clients of ternmq start can send at once, also with needWaitForService', async (t) => {
   const dir = testFolder(t)
   mkdirSync(join(dir, 'namesrv'))

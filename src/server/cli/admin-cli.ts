@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import type { Command } from 'commander'
 import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
@@ -79,6 +80,9 @@ function processEnvironment(): CliEnvironment {
       }
     },
     writeFile: (path, content) => {
+      // replacing it would rename the folder
+      if (statSync(path, { throwIfNoEntry: false })?.isDirectory())
+        throw Object.assign(new Error(`${path} is a folder`), { code: 'EISDIR' })
       disk.mkdirSync(dirname(path))
       replaceFileSync(disk, path, Buffer.from(content))
     },
