@@ -9,6 +9,7 @@ import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import { NO_MASTER, NO_REPLICA } from '../replication/replication-parts.ts'
 import type { MemberBroker } from './member-broker.ts'
+import { isRemovedStore } from './member-problem.ts'
 
 /** A member that lacks older messages is not in sync. */
 const LAG_MS_MAX = 2000
@@ -103,11 +104,8 @@ export class GroupView {
   }
 
   /** Whether the leader has no seat for the store of this member, and will not give it one. */
-  isRemoved({ last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
-    const present = this.leader?.report?.roster ?? roster
-    return (
-      present.removed.includes(node) || (last.index > 0 && present.seats.every((seat) => seat.node !== node))
-    )
+  isRemoved(own: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
+    return isRemovedStore(own, this.leader?.report)
   }
 
   /** Why there is no leader, and what to do. */

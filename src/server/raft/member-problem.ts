@@ -1,8 +1,22 @@
 import { IF_MAJORITY_LOST } from '../../protocol/body/replication-status.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { MemberBroker } from './member-broker.ts'
 
 export const REMOVED =
   'its store was removed from the group. Stop it, or start it with an empty folder to let it join again'
+
+/**
+ * Whether a store has lost its seat. A missing seat alone does not prove that: a new member can get its first
+ * entries before the leader's next report, and its own roster is that of the entries copied so far.
+ */
+export function isRemovedStore(
+  { last, node, roster }: Pick<MemberReport, 'last' | 'node' | 'roster'>,
+  leader: Pick<MemberReport, 'last' | 'roster'> | undefined,
+): boolean {
+  if ((leader?.roster ?? roster).removed.includes(node)) return true
+  if (!leader || last.index === 0 || leader.last.index <= last.index) return false
+  return leader.roster.seats.every((seat) => seat.node !== node)
+}
 
 /** What is wrong with a member whose store is open, and what to do. Empty if nothing is. */
 export function memberProblem(member: MemberBroker | undefined, isRemoved: boolean): string {
