@@ -16,16 +16,24 @@ export interface ConfigPort {
   readonly mayChangeConfig: (peer: Peer) => boolean
   /** Stores changed settings for the next start. */
   readonly keepSettings: (content: object) => void
+  /** Settings of the process that cannot be changed at run time. */
+  readonly startOnly?: readonly string[] | undefined
   readonly log: Logger
 }
 
 /** Handlers for the settings of the NameServer. */
-export function configHandlers({ config, mayChangeConfig, keepSettings, log }: ConfigPort): HandlerFamily {
+export function configHandlers({
+  config,
+  mayChangeConfig,
+  keepSettings,
+  log,
+  startOnly,
+}: ConfigPort): HandlerFamily {
   return {
     [RequestCode.UPDATE_NAMESRV_CONFIG]: ({ peer, body }) => {
       if (!mayChangeConfig(peer))
         throw new MqError('noPermission', `${peer.address} is not allowed to change settings`)
-      const { applied, unusedNames } = config.change(body, keepSettings)
+      const { applied, unusedNames } = config.change(body, keepSettings, startOnly)
       log.info({ settings: applied, withoutEffect: unusedNames, from: peer.address }, 'settings changed')
       return changeResponse(unusedNames, Object.keys(config.values))
     },

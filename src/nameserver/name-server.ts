@@ -32,6 +32,8 @@ export interface NameServerOptions {
   readonly settings?: Partial<NamesrvSettings>
   /** Further read-only values to show with the settings, such as `listenPort`. */
   readonly facts?: Readonly<Record<string, string>>
+  /** Settings of the process that cannot be changed at run time. Requests to change them are refused. */
+  readonly startOnly?: readonly string[]
   /** Path of the file with settings that were changed at run time. Default: they are lost in a restart. */
   readonly settingsPath?: string
 }
@@ -91,7 +93,13 @@ export class NameServer {
       }),
       ...topicHandlers({ routes, settings, log }),
       ...kvHandlers(kv),
-      ...configHandlers({ config, mayChangeConfig, keepSettings: (content) => this.#keep(content), log }),
+      ...configHandlers({
+        config,
+        mayChangeConfig,
+        keepSettings: (content) => this.#keep(content),
+        log,
+        startOnly: this.#options.startOnly,
+      }),
     }
   }
 

@@ -103,12 +103,14 @@ export class NamesrvConfig {
   /**
    * Changes the settings in a properties text: all, or none if one is invalid or `keep` fails.
    * @param keep stores all changes so far, for `restore`
+   * @param startOnly settings of the process around the NameServer that need a restart
    * @returns the changed settings as text, and the names that are no settings
    * @throws MqError noPermission for a setting that needs a restart, badSetting for an invalid one
    */
   change(
     properties: Buffer,
     keep: (content: object) => void,
+    startOnly: readonly string[] = [],
   ): { applied: Record<string, string>; unusedNames: string[] } {
     if (properties.length > TEXT_BYTES_MAX)
       throw new MqError(
@@ -121,6 +123,8 @@ export class NamesrvConfig {
       if (RESTART_ONLY.includes(name) || Object.hasOwn(this.#facts, name))
         throw new MqError('noPermission', `setting ${name} cannot be changed at run time`)
       if (isNamesrvSetting(name)) applied[name] = text.trim()
+      else if (startOnly.includes(name))
+        throw new MqError('noPermission', `${name} can only be set at the start`)
       else unknown.set(name, text)
     }
     const values = namesrvValuesOf(applied)

@@ -98,8 +98,7 @@ function hintOfClient(error: ClientError, command: FailedCommand): string | unde
   const { verb } = command
   const { code, message } = error
   if (code === 'connectionLost' || code === 'timeout') return unreachableHint(error, command)
-  if (/can only be set at the start/.test(message))
-    return 'Set it in the settings file of the broker or by its flag, and restart the broker.'
+  if (/can only be set at the start/.test(message)) return restartHint(verb.noun)
   if (/cannot be changed at run time/.test(message)) return undefined
   if (/unknown setting/.test(message)) return `ternmq ${verb.noun} config lists all settings.`
   if (/no writable queue/.test(message))
@@ -111,6 +110,11 @@ function hintOfClient(error: ClientError, command: FailedCommand): string | unde
   if (code === 'invalidParameter' && verb.noun === 'acl') return undefined
   if (verb.needs !== undefined && verb.needsCodes.includes(code)) return verb.needs
   return hints[code] ?? (error.retriable ? 'This can be temporary. Try again.' : undefined)
+}
+
+function restartHint(noun: string): string {
+  const server = noun === 'namesrv' ? 'NameServer' : 'broker'
+  return `Set it in the settings file of the ${server} or by its flag, and restart the ${server}.`
 }
 
 /**

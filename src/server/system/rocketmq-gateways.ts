@@ -7,7 +7,7 @@ import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
-import type { Config } from '../config/settings.ts'
+import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */
@@ -89,6 +89,7 @@ export function makeNamesrvGateway({
     settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
     settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
+    startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),
     facts: { listenPort: String(namesrvPort), bindAddress },
   })
   const namesrv = new NamesrvGateway(nameServer, { host, turn, budget, clusterName })
