@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { isLoopback } from '../../base/written/address.ts'
-import { advertisedHost, dialText, endpointText } from './addresses.ts'
+import { advertisedHost, dialText, endpointText, warnOfOpenProxyRange } from './addresses.ts'
 import { type Config, settingNames, settingOf } from './settings.ts'
 
 function configOf(given: Partial<Config>): Config {
@@ -13,6 +13,21 @@ describe('addresses', () => {
   it('are loopback or not', () => {
     for (const host of ['localhost', '127.0.0.1', '127.8.9.10', '::1']) assert(isLoopback(host), host)
     for (const host of ['0.0.0.0', '::', '10.0.0.1', '127.evil.example', '']) assert(!isLoopback(host), host)
+  })
+
+  it('of load balancers give a warning if they include every client', () => {
+    const warns = (proxyProtocolAddresses: string): boolean => {
+      const texts: string[] = []
+      const put = (_: object, text: string): void => void texts.push(text)
+      warnOfOpenProxyRange(configOf({ proxyProtocolAddresses }), {
+        debug: put,
+        info: put,
+        warn: put,
+        error: put,
+      })
+      return texts.length > 0
+    }
+    assert.deepEqual(['0.0.0.0/0', '10.0.0.1,::/0', '10.0.0.0/20', ''].map(warns), [true, true, false, false])
   })
 
   it('are written in the form that clients connect to', () => {

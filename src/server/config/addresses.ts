@@ -1,7 +1,7 @@
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host } from '../../base/host.ts'
+import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Config } from './settings.ts'
 
@@ -10,6 +10,16 @@ const LOOKUP_MS_MAX = 3000
 
 const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort'] as const
 type PortName = (typeof PORT_NAMES)[number]
+
+/** Warns if any client counts as a load balancer. */
+export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Logger): void {
+  const range = proxyProtocolAddresses.split(',').find((each) => /\/0+$/.test(each))
+  if (range !== undefined)
+    log.warn(
+      {},
+      `proxyProtocolAddresses has ${range}, so every client can choose its own address, and pass rules for addresses. List only your load balancers`,
+    )
+}
 
 /** Whether other machines reach the broker: directly, or through a load balancer on this one. */
 export function isOpenToOthers({ bindAddress, brokerIP1, proxyProtocolAddresses }: Config): boolean {

@@ -1,6 +1,6 @@
 import type { Host, Logger } from '../../base/host.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
-import { checkBindAddress, checkPorts, isOpenToOthers } from './addresses.ts'
+import { checkBindAddress, checkPorts, isOpenToOthers, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
@@ -52,10 +52,9 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { texts, ...written } = await fileOf(line)
   const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
   const file = { ...Object.fromEntries(kept), ...formerNullFolders(disk, written.empty) }
-  const environment = environmentSettings(line.environment, host.log)
   const given: GivenSettings = {
     flags: line.flags,
-    environment,
+    environment: environmentSettings(line.environment, host.log),
     runTime: {},
     file,
     ...written,
@@ -73,6 +72,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
   checkBindAddress(config, line.isInsecureOpen)
   checkPorts(config, (name) => sources.get(name) !== 'default')
+  warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
   const mayCreate =
     config.autoCreateTopicEnable && (!isOpen || sources.get('autoCreateTopicEnable') !== 'default')

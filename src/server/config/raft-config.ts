@@ -24,7 +24,7 @@ export function followerIdOf(name: string): number {
  * @throws MqError badSetting
  */
 export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'brokerRole' | 'dLegerGroup'> {
-  const { authenticationEnabled, brokerName, dLegerGroup, dLegerPeers, dLegerSelfId, haSecret } = config
+  const { brokerName, dLegerGroup, dLegerPeers, dLegerSelfId } = config
   const entries = entriesOf(dLegerPeers)
   if (entries.length === 0 || dLegerSelfId === '')
     throw bad(
@@ -41,11 +41,16 @@ export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'broke
   // a host name may be that of this machine
   if (remote && entries.length > 1 && isIP(endpointOf(remote[1]).host) > 0)
     checkRemote(config, remote.join('-'))
+  checkRaftSecret(config)
+  return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
+}
+
+/** @throws MqError badSetting if a Raft group with these settings could not encrypt its users */
+export function checkRaftSecret({ authenticationEnabled, haSecret }: Config): void {
   if (authenticationEnabled && haSecret === '')
     throw bad(
       'a Raft group with authenticationEnabled needs haSecret, which encrypts its users: set the same one on all members',
     )
-  return { brokerRole: 'SLAVE', brokerId: followerIdOf(dLegerSelfId), dLegerGroup: dLegerGroup || brokerName }
 }
 
 /** Warns about settings of Raft groups that have no effect. */

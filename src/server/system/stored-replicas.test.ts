@@ -66,3 +66,9 @@ describe('replicasToStart', () => {
     assert.throws(() => start([], { replicas: '3', brokerRole: 'SLAVE' }), { message: /SLAVE is for/ })
   })
 })
+
+describe('a start of a Raft group with authentication', () => {
+  it('is refused without haSecret before any member starts', () => {
+    assert.throws(() => start([], { replicas: '3', authenticationEnabled: 'true' }), /needs haSecret/)
+  })
+})

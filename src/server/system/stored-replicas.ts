@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
+import { checkRaftSecret } from '../config/raft-config.ts'
 import { isMemberStore, replicaFolder, replicasIn } from '../config/replica-folder.ts'
 import type { Config } from '../config/settings.ts'
 import { groupConfigs, replicaCount } from './broker-plans.ts'
@@ -16,7 +17,11 @@ export function replicasToStart(
   options: { readonly replicas: string | undefined; readonly shards: number | undefined },
 ): number | undefined {
   const count = options.replicas === undefined ? undefined : replicaCount(options.replicas)
-  if (count !== undefined) refuseOtherGroup(config)
+  if (count !== undefined) {
+    refuseOtherGroup(config)
+    // otherwise each member would report it
+    checkRaftSecret(config)
+  }
   for (const group of groupConfigs(config, options.shards)) {
     refuseFewer(disk, group, count)
     if (count !== undefined) refuseSingleStore(disk, group)
