@@ -259,7 +259,9 @@ describe('the secret of a user', () => {
         '-n',
         `127.0.0.1:${from.settings.namesrvPort}`,
       )
-    assert.match((await copy(closed, open, 'desk')).error, /superUsersReadSecrets=true/)
+    const { error } = await copy(closed, open, 'desk')
+    assert.match(error, /superUsersReadSecrets=true/)
+    assert.doesNotMatch(error, /authenticationEnabled/)
     assert.match((await copy(closed, open, 'writer')).out, /not copied.*superUsersReadSecrets=true/)
     assert.match((await copy(open, closed, 'shop')).out, /shop .* created/)
     const shop = new Tool(t, { accessKey: 'shop', secretKey: 'shop-secret' })

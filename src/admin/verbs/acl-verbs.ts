@@ -282,8 +282,8 @@ const list = verb('acl', 'list', {
 
 const usersOf = text('names', 'only these users, joined by commas')
 const copied = {
-  from: required('host:port', 'broker to copy from'),
-  to: required('host:port', 'broker to copy to'),
+  from: required('broker', 'broker to copy from, by name or host:port'),
+  to: required('broker', 'broker to copy to, by name or host:port'),
 }
 
 const copyUsers = verb('acl', 'copy-users', {
@@ -389,21 +389,23 @@ async function copy(
   { from, to, names }: { from: string; to: string; names: string | undefined },
   { what, key, list: listing, get, create, update, complete }: CopyCodes,
 ): Promise<Output> {
-  const there = objectsOf((await cluster.broker(from, listing)).body, what)
+  const source = (await cluster.firstMaster({ broker: from })).address
+  const target = (await cluster.firstMaster({ broker: to })).address
+  const there = objectsOf((await cluster.broker(source, listing)).body, what)
   const wanted = names === undefined ? undefined : partsOf(names)
   const rows: Row[] = []
   for (const listed of there) {
     const name = listed.text(key, '')
     if (wanted && !wanted.includes(name)) continue
-    const isThere = (await cluster.broker(to, get, { [key]: name })).body.length > 0
-    const { fields, lacksSecret } = await complete(cluster, from, listed)
+    const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
+    const { fields, lacksSecret } = await complete(cluster, source, listed)
     if (lacksSecret && !isThere)
       throw new ClientError(
-        'notSupported',
+        'notFound',
         `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,
       )
     const body = fastJsonBytes(fields.whole)
-    await cluster.broker(to, isThere ? update : create, { [key]: name }, body)
+    await cluster.broker(target, isThere ? update : create, { [key]: name }, body)
     rows.push({
       [key]: name,
       from,
