@@ -1,4 +1,5 @@
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { isWritable } from '../../protocol/model/permission.ts'
 import { brokerNameOf, type TopicRoute } from '../cluster/topic-route.ts'
 import type { LatencyFaults } from './latency-faults.ts'
 import { sendTargetFields } from './send-frame.ts'
@@ -31,7 +32,7 @@ export class PublishRoute {
     this.targets = route.writeQueues.flatMap((queue) => {
       const brokerName = brokerNameOf(route, queue)
       const address = masters.get(brokerName)
-      return address === undefined
+      return address === undefined || this.isReadOnly(brokerName)
         ? []
         : [{ queue, brokerName, address, fields: sendTargetFields(producer.group, { ...queue, brokerName }) }]
     })
@@ -59,6 +60,15 @@ export class PublishRoute {
   isWithoutMaster(brokerName: string): boolean {
     const broker = this.route.data.brokerDatas.find((data) => data.brokerName === brokerName)
     return broker !== undefined && !broker.brokerAddrs.has(0)
+  }
+
+  /** Whether this is a broker of a static topic that takes no messages. Its queues stay in the route. */
+  isReadOnly(brokerName: string): boolean {
+    const { data, leaders } = this.route
+    return (
+      leaders.length > 0 &&
+      data.queueDatas.some((queues) => queues.brokerName === brokerName && !isWritable(queues.perm))
+    )
   }
 
   /** Returns the target of this queue. */

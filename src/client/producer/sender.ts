@@ -125,6 +125,10 @@ export class Sender implements SendPort {
     if (queue && view.isWithoutMaster(this.routes.brokerNameOf(queue))) return undefined
     // a broker that has just started is not in the route yet
     this.routes.refreshAfterError(topic)
+    const names = queue ? [this.routes.brokerNameOf(queue)] : view.route.leaders
+    const readOnly = names.find((name) => name !== undefined && view.isReadOnly(name))
+    if (readOnly !== undefined)
+      throw new ClientError('topicNotExist', `topic ${topic} has no writable queue on ${readOnly}`)
     const what = writeQueues.length === 0 ? 'has no writable queue' : 'does not have the chosen queue'
     throw new ClientError('topicNotExist', `topic ${topic} ${what}`)
   }
