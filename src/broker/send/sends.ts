@@ -118,14 +118,25 @@ export class Sends {
     return topics.forSend(name, template, queueNums, isUnitMode)
   }
 
-  /** @throws MqError noPermission if the broker is not writable and the topic is ordered */
-  checkOpen(topic: Topic): void {
-    if (!isWritable(this.#parts.settings.brokerPermission) && topic.config.order) {
+  /**
+   * Producers ignore the permissions in the routes of ordered and static topics.
+   * @throws MqError noPermission if the broker is not writable for such a topic, or a static topic is not
+   */
+  checkOpen({ config, name }: Topic): void {
+    const { mappings, settings } = this.#parts
+    const isBrokerOpen = isWritable(settings.brokerPermission)
+    if (isBrokerOpen && isWritable(config.perm)) return
+    const isStatic = mappings.get(name) !== undefined
+    if (!isBrokerOpen && (isStatic || config.order))
       throw new MqError(
         'noPermission',
-        `topic ${topic.name} is ordered, and the broker is not writable (setting brokerPermission)`,
+        `topic ${name} is ${isStatic ? 'static' : 'ordered'}, and the broker is not writable (setting brokerPermission)`,
       )
-    }
+    if (isStatic)
+      throw new MqError(
+        'noPermission',
+        `static topic ${name} is not writable on ${settings.brokerName}. Change that with ternmq topic perm`,
+      )
   }
 
   #begin({ peer, queueId = -1, topic: name }: SendTarget): IncomingMessage {

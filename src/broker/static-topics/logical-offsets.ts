@@ -130,6 +130,26 @@ export class LogicalOffsets {
         await store.commit(group, queue, startOffset)
     })
     await Promise.all([target.store.commit(group, target.queue, offset), ...rewinds])
+    // not earlier: without an offset in the older segment, the group would skip it
+    this.enter(group, led)
+  }
+
+  /**
+   * Gives a group that is still in an older segment the start of the newest as its offset there, because a
+   * broker reports lag only where a group has offsets. Does nothing if the group may not be created.
+   */
+  enter(group: string, led: LedQueue): void {
+    const { groups, mappings, offsets, queries, topics } = this.#broker
+    const { id, newest, physical, topic } = led
+    if (topics.isCopy || mappings.get(topic)?.find(id) !== led || !led.readable.includes(newest)) return
+    if (offsets.find(group, topic)?.get(newest.queueId) !== undefined) return
+    try {
+      groups.forUse(group)
+    } catch (error) {
+      if (isUnknownGroup(error)) return
+      throw error
+    }
+    queries.commit(group, physical, newest.startOffset)
   }
 
   /** Marks older segments as consumed. Otherwise their brokers would report a backlog forever. */
@@ -141,7 +161,13 @@ export class LogicalOffsets {
     const older = this.segmentsOf(led).slice(0, -1)
     const commits = older.map(async ({ queue, store }) => {
       const end = await store.max(queue)
-      if (groups.has(group)) await store.commit(group, queue, end)
+      try {
+        if (groups.has(group)) await store.commit(group, queue, end)
+      } catch (error) {
+        if (!isUnknownGroup(error)) throw error
+        // that broker reports no backlog for the group, until a client creates it there
+        groups.set(group, clock.monoMs() + SETTLE_AGAIN_MS)
+      }
     })
     Promise.all(commits).catch((error: unknown) => {
       groups.set(group, clock.monoMs() + SETTLE_AGAIN_MS)
@@ -162,4 +188,8 @@ export class LogicalOffsets {
     const store = segment.bname === mapping.bname ? this.#own : this.#others.segmentsAt(segment.bname)
     return { segment, store, queue: { topic, queueId: segment.queueId } }
   }
+}
+
+function isUnknownGroup(error: unknown): boolean {
+  return error instanceof MqError && error.kind === 'groupNotExist'
 }

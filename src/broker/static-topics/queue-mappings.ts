@@ -28,6 +28,8 @@ export class QueueMappings implements MetadataTable {
   onChange: (text: string) => void = () => undefined
   /** Called when a queue has moved away. */
   onLeft: () => void = () => undefined
+  /** Called when a mapping was created or changed. */
+  onPut: () => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #clock: Clock
   #topics = new Map<string, StaticTopic>()
@@ -55,6 +57,7 @@ export class QueueMappings implements MetadataTable {
   /** The caller must have checked the mapping (`nextMapping`). */
   put(mapping: QueueMapping): void {
     this.#change(`+${encodeQueueMapping(mapping).toString()}`)
+    this.onPut()
   }
 
   left(): LeftQueue[] {

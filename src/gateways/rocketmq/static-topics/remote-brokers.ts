@@ -44,11 +44,15 @@ export class RemoteBrokers implements OtherBrokers {
       earliestStoredMs: (queue) => number(RequestCode.GET_EARLIEST_MSG_STORETIME, { ...queue }, 'timestamp'),
       committed: (group, queue) => this.#committed(brokerName, group, queue),
       commit: async (consumerGroup, queue, commitOffset) => {
-        await this.ask(brokerName, RequestCode.UPDATE_CONSUMER_OFFSET, {
-          ...queue,
-          consumerGroup,
-          commitOffset,
-        })
+        const fields = { ...queue, consumerGroup, commitOffset }
+        const { code } = await this.ask(brokerName, RequestCode.UPDATE_CONSUMER_OFFSET, fields, [
+          ResponseCode.SUBSCRIPTION_GROUP_NOT_EXIST,
+        ])
+        if (code === ResponseCode.SUCCESS) return
+        throw new MqError(
+          'groupNotExist',
+          `subscription group ${consumerGroup} does not exist on ${brokerName}, which has a segment of static topic ${queue.topic}`,
+        )
       },
       groupsOf: async (topic) =>
         decodeGroupList((await this.ask(brokerName, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })).body),

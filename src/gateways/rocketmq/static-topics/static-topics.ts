@@ -1,5 +1,6 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { PullRequest } from '../../../broker/pull/message-puller.ts'
+import { FollowingGroups } from '../../../broker/static-topics/following-groups.ts'
 import { LogicalOffsets } from '../../../broker/static-topics/logical-offsets.ts'
 import { MappingCleaner } from '../../../broker/static-topics/mapping-cleaner.ts'
 import type { LedQueue } from '../../../broker/static-topics/static-topic.ts'
@@ -24,6 +25,7 @@ interface Parts {
 export class StaticTopics {
   readonly offsets: LogicalOffsets
   readonly #cleaner: MappingCleaner
+  readonly #following: FollowingGroups
   readonly #late: LateMessages
   readonly #broker: Broker
   readonly #dispatcher: RequestDispatcher
@@ -34,6 +36,7 @@ export class StaticTopics {
     this.#broker = broker
     this.#dispatcher = dispatcher
     this.offsets = new LogicalOffsets(broker, others)
+    this.#following = new FollowingGroups(broker, this.offsets)
     this.#late = new LateMessages(broker, others)
     this.#cleaner = new MappingCleaner(broker, this.offsets, others)
     this.#pulls = new LogicalPulls(broker, this.offsets, others)
@@ -42,11 +45,13 @@ export class StaticTopics {
   /** Begins the work in the background. Called again when the role of the broker has changed. */
   start(): void {
     this.#cleaner.start()
+    this.#following.start()
     this.#late.start()
   }
 
   stop(): void {
     this.#cleaner.stop()
+    this.#following.stop()
     this.#late.stop()
   }
 
