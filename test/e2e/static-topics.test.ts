@@ -80,8 +80,70 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
         ...fields,
         commitOffset: String(offset),
       })
-      assert.equal(await admin.committedOffset('g', queue), offset)
+      // the end of a segment is the same position as the start of the next
+      assert.equal(await admin.committedOffset('g', queue), offset === 10_001 ? 20_000 : offset)
     }
+  })
+
+  it('counts as lag of a group that has stopped, and lets doctor miss its former broker', async (t) => {
+    const cluster = await StaticCluster.start(t, 1)
+    const { cli, client, system } = cluster
+    const commit = (brokerName: string, consumerGroup: string): Promise<unknown> =>
+      cluster.ask(brokerName, RequestCode.UPDATE_CONSUMER_OFFSET, {
+        queueId: '0',
+        consumerGroup,
+        commitOffset: '1',
+      })
+    const lagOf = async (group: string): Promise<number> =>
+      (await cli.json<{ lag: number }[]>('group', 'progress', group)).reduce((sum, { lag }) => sum + lag, 0)
+    await cluster.send(0, 'a', 'b')
+    for (const group of ['early', 'late']) await cli.json('group', 'create', group, '--broker', 'broker-a')
+    await commit('broker-a', 'early')
+    await cluster.moveTo('broker-b')
+    await cluster.send(0, 'c', 'd', 'e')
+    await until(async () => (await lagOf('early')) === 4)
+    assert.equal(await client.admin.committedOffset('early', queueOf(0)), 1)
+    await commit('broker-b', 'late')
+    assert.equal(await lagOf('late'), 4)
+    const finding = async (): Promise<string> => (await cli.run('doctor', '--read-only', '--json')).out
+    assert.match(await finding(), /all its brokers run/)
+    await system.stopBroker()
+    await until(async () => /has a part on broker-a, where no master runs/.test(await finding()))
+  })
+
+  it('causes no warning for a group that its former broker does not know', async (t) => {
+    const cluster = await StaticCluster.start(t, 1)
+    await cluster.moveTo('broker-b')
+    await cluster.cli.json('group', 'create', 'g', '--broker', 'broker-b')
+    const warn = t.mock.method(cluster.system.log, 'warn')
+    const fields = { queueId: '0', consumerGroup: 'g', commitOffset: '10000' }
+    await cluster.ask('broker-b', RequestCode.UPDATE_CONSUMER_OFFSET, fields)
+    // these requests to broker-a follow the two of the commit
+    for (let i = 0; i < 3; i++) await cluster.ask('broker-b', RequestCode.GET_MIN_OFFSET, fields)
+    assert.doesNotMatch(JSON.stringify(warn.mock.calls.map((call) => call.arguments)), /older segment/)
+  })
+
+  it('has the same positions in all commands for messages', async (t) => {
+    const cluster = await StaticCluster.start(t, 2)
+    const { cli } = cluster
+    await cluster.moveTo('broker-b')
+    await cluster.moveTo('broker-a')
+    type Shown = { queue: number; offset: number; id: string; offsetId: string }
+    const { brokerName } = queueOf(1)
+    const where = ['--broker', brokerName, '--queue', '1']
+    const sent = await cli.json<Shown>('message', 'send', topic, 'x', '--keys', 'k', ...where)
+    await until(async () => (await cli.json<Shown[]>('message', 'find', topic, 'k')).length === 1)
+    const shown = [
+      ...(await cli.json<Shown[]>('message', 'find', topic, 'k')),
+      ...(await cli.json<Shown[]>('message', 'print', topic, ...where)),
+      await cli.json<Shown>('message', 'get', topic, sent.id),
+      await cli.json<Shown>('message', 'get', topic, sent.offsetId),
+      await cli.json<Shown>('message', 'at', topic, brokerName, '1', String(sent.offset)),
+    ]
+    assert.deepEqual(
+      shown.map(({ offset, queue }) => `${queue} ${offset}`),
+      Array(5).fill('1 20000'),
+    )
   })
 
   it('is consumed again from its oldest broker after a reset', async (t) => {
@@ -168,6 +230,8 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     await until(() => seen.length === 4)
     assert.deepEqual(seen, all)
     await cluster.cli.json('acl', 'create-user', 'guest', '--password', 'guest-secret')
+    for (const verb of ['copy-users', 'copy-rights'])
+      await cluster.cli.json('acl', verb, 'broker-a', 'broker-b')
     cluster.cli.credentials = undefined
     const guest = await cluster.system.client({ accessKey: 'guest', secretKey: 'guest-secret' })
     const { host, port } = cluster.system.brokerAddress
@@ -224,7 +288,8 @@ describe('a static topic', { concurrency: 3 }, () => {
       ['topic static orders --queues 2', /has 4 queues, and their number cannot be reduced/],
       ['topic static plain --queues 2', /an existing topic cannot become static/],
       ['topic remap orders --brokers nobody', /no broker nobody/],
-      ['topic create orders --write-queues 1', /writeQueueNums of static topic orders must be from 3/],
+      ['topic create orders --write-queues 1', /ternmq topic static orders --queues/],
+      ['topic create orders --queues 16', /ternmq topic static orders --queues/],
       ['topic remap orders --map-file empty.json', /empty.json has no mapping of topic orders/],
     ] as const) {
       cli.files.set('empty.json', '{}')
@@ -232,6 +297,27 @@ describe('a static topic', { concurrency: 3 }, () => {
     }
     await cli.json('topic', 'delete', topic, '--yes')
     assert.equal(system.broker?.mappings.get(topic), undefined)
+  })
+
+  it('takes no messages while it is read-only', async (t) => {
+    const cluster = await StaticCluster.start(t, 2)
+    const { cli } = cluster
+    const fields = { producerGroup: 'p', queueId: '0', sysFlag: '0', bornTimestamp: '0', flag: '0' }
+    const send = (): Promise<unknown> =>
+      cluster.ask('broker-a', RequestCode.SEND_MESSAGE, fields, Buffer.from('x'))
+    await cli.json('namesrv', 'wipe-write', 'broker-a')
+    for (const more of [[], ['--queue', '1']])
+      assert.match(
+        (await cli.run('message', 'send', topic, 'x', ...more)).error,
+        /no writable queue on broker-a/,
+      )
+    await send()
+    await cli.json('topic', 'perm', topic, '4')
+    await assert.rejects(send(), /static topic orders is not writable on broker-a/)
+    await cli.json('topic', 'perm', topic, '6')
+    await send()
+    await cli.json('broker', 'set', 'brokerPermission', '4')
+    await assert.rejects(send(), /topic orders is static, and the broker is not writable/)
   })
 
   it('reaches a slave', async (t) => {

@@ -128,7 +128,7 @@ export async function readersOf(cluster: Cluster, topic: string, where: ReadWher
     (queue) =>
       (where.queueId === undefined || where.queueId === queue.queueId) &&
       (where.broker === undefined ||
-        [nameOf(queue), brokers.get(nameOf(queue))?.address].includes(where.broker)),
+        [queue.brokerName, nameOf(queue), brokers.get(nameOf(queue))?.address].includes(where.broker)),
   )
   if (queues.length === 0) {
     const queue = where.queueId === undefined ? 'queues' : `queue ${where.queueId}`

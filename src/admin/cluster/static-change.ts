@@ -41,7 +41,19 @@ export class StaticChange {
     topic: string,
     given: ReadonlyMap<string, MappedTopic> = new Map(),
   ): Promise<StaticChange> {
-    const { cluster } = context
+    const { layout, masters, missing } = await StaticChange.read(context, topic, given)
+    const change = new StaticChange(context, masters, layout)
+    // without one of them, a queue could end up on two brokers
+    for (const name of missing) change.#addressOf(name)
+    return change
+  }
+
+  /** Like `open`, but returns the names of the topic's brokers without a master as `missing`. */
+  static async read(
+    { cluster }: VerbContext,
+    topic: string,
+    given: ReadonlyMap<string, MappedTopic> = new Map(),
+  ): Promise<{ layout: StaticLayout; masters: BrokerAddress[]; missing: string[] }> {
     const masters = await cluster.masters()
     const known = new Map<string, MappedTopic>()
     for (const { address, brokerName } of masters) {
@@ -50,12 +62,10 @@ export class StaticChange {
       if (response) known.set(brokerName, decodeMappedTopic(response.body))
     }
     const layout = new StaticLayout(topic, new Map([...known, ...given]))
-    const change = new StaticChange(context, masters, layout)
-    // without one of them, a queue could end up on two brokers
     const inSegments = [...layout.queues.values()].flat().map(({ bname }) => bname)
-    for (const name of new Set([...inSegments, ...(await leadersInRoute(cluster, topic))]))
-      change.#addressOf(name)
-    return change
+    const needed = new Set([...inSegments, ...(await leadersInRoute(cluster, topic))])
+    for (const { brokerName } of masters) needed.delete(brokerName)
+    return { layout, masters, missing: [...needed] }
   }
 
   /**

@@ -10,6 +10,7 @@ import { checkMasters, checkNames, checkNamesrvs, reportSameName } from '../doct
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { isForbidden, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
+import { checkStaticTopics } from '../doctor/static-checks.ts'
 import { flag, text } from '../option.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
@@ -65,6 +66,7 @@ async function checkCluster(
   await checkReplication(cluster, { all, clock }, report)
   await checkNames(cluster, known, report)
   if (!isReadOnly) await checkRoundTrips(context, masters, report)
+  await checkStaticTopics(context, masters, report)
   await checkGroups(context, masters, report)
 }
 

@@ -15,6 +15,7 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
+import { logicalPositions } from '../cluster/static-mappings.ts'
 import { integer, moment, oneOf, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { keysOf, messageRecord, messageRow } from '../output/message-text.ts'
 import { type Output, type Row, record, table, type Verb, verb } from '../verb.ts'
@@ -361,7 +362,8 @@ export async function queryMessages(
   },
 ): Promise<MessageExt[]> {
   const found: MessageExt[] = []
-  for (const { address } of await cluster.readableOf(query.topic)) {
+  const placed = await logicalPositions(cluster, query.topic)
+  for (const { address, brokerName } of await cluster.readableOf(query.topic)) {
     const fields = {
       topic: query.topic,
       key: query.key,
@@ -372,7 +374,8 @@ export async function queryMessages(
       ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
     }
     try {
-      found.push(...decodeMessages((await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)).body))
+      const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
+      found.push(...decodeMessages(body).map((message) => placed(brokerName, message)))
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
     }
@@ -395,12 +398,15 @@ async function byOffsetId(cluster: Cluster, name: string, id: string): Promise<M
   if (!place) return undefined
   const { host, offset } = place
   const own = `${host.ip}:${host.port}`
-  const known = (await cluster.readableOf(name)).map(({ address }) => address)
-  for (const address of known.includes(own) ? [] : known) {
+  const known = await cluster.readableOf(name)
+  const placed = await logicalPositions(cluster, name)
+  const owner = known.find(({ address }) => address === own)
+  for (const { address, brokerName } of owner ? [] : known) {
     const copy = await messageAt(cluster, address, offset)
-    if (copy?.storeHost.ip === host.ip && copy.storeHost.port === host.port) return copy
+    if (copy?.storeHost.ip === host.ip && copy.storeHost.port === host.port) return placed(brokerName, copy)
   }
-  return messageAt(cluster, own, offset)
+  const message = await messageAt(cluster, own, offset)
+  return message && owner ? placed(owner.brokerName, message) : message
 }
 
 /** Undefined for unique ids, which have the same format, but contain no valid address. */

@@ -110,13 +110,15 @@ async function wayOf(
   const { queue, topic } = input
   const producer = cluster.client.producer({ group: 'ternmq-cli' })
   if (queue === undefined && input.broker === undefined) return { producer, queues: undefined }
-  const broker = input.broker === undefined ? undefined : await nameOfMaster(cluster, input.broker)
+  const named = input.broker
+  const isAsGiven = named === undefined || isLogicalQueue({ brokerName: named })
+  const broker = isAsGiven ? named : await nameOfMaster(cluster, named)
   const all = queue === undefined ? producer.queues(topic) : cluster.client.admin.queues(topic)
   const nameOf = (await all).some(isLogicalQueue) ? await cluster.brokerNames(topic) : undefined
   const queues = (await all).filter(
     (each) =>
       (queue === undefined || each.queueId === queue) &&
-      (broker === undefined || (nameOf?.(each) ?? each.brokerName) === broker),
+      (broker === undefined || [nameOf?.(each), each.brokerName].includes(broker)),
   )
   if (queues.length > 0) return { producer, queues: queue === undefined ? queues : queues.slice(0, 1) }
   const what = queue === undefined ? 'writable queue' : `queue ${queue}`

@@ -16,6 +16,7 @@ import {
   putQueueList,
   queueListOf,
 } from '../cluster/queue-lists.ts'
+import { refuseStaticQueues } from '../cluster/static-mappings.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import {
   flag,
@@ -74,6 +75,7 @@ const create = verb('topic', 'create', {
   async run({ cluster }, input) {
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
     const masters = await cluster.masters(input)
+    await refuseStaticQueues(cluster, masters, input)
     const notes: string[] = []
     const ordered: OrderedTopic[] = []
     let isNew = false

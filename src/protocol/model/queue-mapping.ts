@@ -93,7 +93,7 @@ export function logicalQueues(topic: string, scope: string, count: number): Mess
   return Array.from({ length: count }, (_, queueId) => ({ topic, brokerName, queueId }))
 }
 
-export function isLogicalQueue({ brokerName }: MessageQueue): boolean {
+export function isLogicalQueue({ brokerName }: Pick<MessageQueue, 'brokerName'>): boolean {
   return brokerName.startsWith(LOGICAL_PREFIX)
 }
 
