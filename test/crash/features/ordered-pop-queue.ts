@@ -88,10 +88,13 @@ export class OrderedPopQueue {
 
   /**
    * Called before messages are acknowledged.
+   * @param popTimeMs of their handles
    * @returns a function to call when the broker has confirmed
    */
-  acknowledging(messages: readonly InOrder[]): () => void {
-    const before = messages.map((message) => ({ message, seen: message.seen }))
+  acknowledging(messages: readonly InOrder[], popTimeMs: number | undefined): () => void {
+    // the broker confirms and ignores the handle of an earlier pop
+    const before =
+      popTimeMs === this.#popTimeMs ? messages.map((message) => ({ message, seen: message.seen })) : []
     for (const message of messages) message.mayBeAcked = true
     while (this.#messages[this.#mayBeEnd]?.mayBeAcked) this.#mayBeEnd++
     return () => {

@@ -96,7 +96,8 @@ export class OrderedPopScenario implements FeatureScenario {
     if (taken.length === 0) return
     const choice = this.#isLast ? 0 : this.#context.pick(0, 100)
     if (choice < 45) await this.#acknowledgeEach(queue, popped, taken)
-    else if (choice < 65) await this.#acknowledge(queue, taken, () => this.#together(popped))
+    else if (choice < 65)
+      await this.#acknowledge(queue, taken, popped[0]?.handle.popTimeMs, () => this.#together(popped))
     else if (choice < 80) await this.#acknowledgeEach(queue, popped.slice(0, this.#context.pick(0, 8)), taken)
     else if (choice < 88) await this.#acknowledgeEach(queue, popped.slice(this.#context.pick(0, 8)), taken)
     else if (choice < 96) await this.#postpone(queue, popped, taken)
@@ -113,16 +114,18 @@ export class OrderedPopScenario implements FeatureScenario {
   ): Promise<void> {
     for (const { handle } of popped) {
       const message = taken.find(({ queueOffset }) => queueOffset === handle.queueOffset)
-      if (message) await this.#acknowledge(queue, [message], () => this.#popClient.ack(handle))
+      if (message)
+        await this.#acknowledge(queue, [message], handle.popTimeMs, () => this.#popClient.ack(handle))
     }
   }
 
   async #acknowledge(
     queue: OrderedPopQueue,
     messages: readonly InOrder[],
+    popTimeMs: number | undefined,
     request: () => Promise<void>,
   ): Promise<void> {
-    const acknowledged = queue.acknowledging(messages)
+    const acknowledged = queue.acknowledging(messages, popTimeMs)
     await request()
     acknowledged()
   }
