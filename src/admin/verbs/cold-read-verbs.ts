@@ -12,6 +12,25 @@ import { choice } from './topic-verbs.ts'
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 const group = required('group', 'name of the consumer group')
 
+/** A row for each group that has a limit of its own or reads old messages, and the general limits. */
+function groupRows(broker: string, info: JsonFields): Row[] {
+  const limits = info.table('configTable', Number)
+  const pulled = info.table('runtimeTable', (reader) => Number(Object(reader).coldAcc))
+  const general = info.number('cgColdReadThreshold')
+  const row = (group: string, pulledBytes: number | undefined, limitBytes: number): Row => ({
+    broker,
+    group,
+    pulledBytes,
+    limitBytes,
+  })
+  const groups = [...new Set([...limits.keys(), ...pulled.keys()])].sort()
+  return [
+    ...groups.map((name) => row(name, pulled.get(name) ?? 0, limits.get(name) ?? general)),
+    row('(each other group)', undefined, general),
+    row('(all together)', info.number('globalAcc'), info.number('globalColdReadThreshold')),
+  ]
+}
+
 const show = verb('cold-read', 'show', {
   about: 'show how many bytes of old messages groups pull, and their limits',
   empty: 'No broker has such limits.',
@@ -19,12 +38,14 @@ const show = verb('cold-read', 'show', {
   mqadmin: { name: 'getColdDataFlowCtrInfo', flags: brokerFlags },
   async run({ cluster }, input) {
     const rows: Row[] = []
+    const jsonRows: Row[] = []
     for (const { address, brokerName } of await cluster.readable(input)) {
       const { body } = await cluster.broker(address, RequestCode.GET_COLD_DATA_FLOW_CTR_INFO)
       for (const [name, value] of Object.entries(rowOfBody(body)))
-        rows.push({ broker: brokerName, name, value })
+        jsonRows.push({ broker: brokerName, name, value })
+      rows.push(...groupRows(brokerName, JsonFields.ofBody(body, 'limits')))
     }
-    return table(rows, ['broker', 'name', 'value'])
+    return { ...table(rows), jsonRows }
   },
 })
 
