@@ -99,7 +99,7 @@ export class OffsetQueries {
     if (!Number.isSafeInteger(offset) || offset < 0 || offset > max) {
       throw new MqError(
         'invalidParameter',
-        `commitOffset must be from 0 to ${max} in queue ${queueId} of topic ${topic}, got ${offset}`,
+        `the offset must be from 0 to ${max} in queue ${queueId} of topic ${topic}, got ${offset}`,
       )
     }
     if (this.#offsets.hasReset(group, topic, queueId)) return

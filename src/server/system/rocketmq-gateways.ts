@@ -7,11 +7,23 @@ import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
+import { meantSetting } from '../config/foreign-settings.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */
 const VIP_DISTANCE = 2
+
+/** Logs the keys without effect, because mqadmin does not print the remark that names them. */
+function changeSettings({ broker, config }: GatewayParts, texts: ReadonlyMap<string, string>): string[] {
+  const unused = config.change(texts)
+  for (const key of unused) {
+    const meant = meantSetting(key)
+    const hint = meant === undefined ? '' : `. Did you mean ${meant}?`
+    broker.host.log.warn({ key }, `a changed key is no setting of TernMQ and has no effect${hint}`)
+  }
+  return unused
+}
 
 /** RocketMQ's remoting protocol. Every broker has it. */
 export const rocketmqGateway = {
@@ -36,7 +48,7 @@ export const rocketmqGateway = {
           return config.version
         },
         properties: () => config.shown(),
-        change: (texts) => config.change(texts),
+        change: (texts) => changeSettings(parts, texts),
         mayChange: mayChangeSettings,
       },
       registration: {
