@@ -79,6 +79,23 @@ describe('dead letters', () => {
     assert.equal((await cli.json<Redriven>(...words, '--again')).redriven, 1, 'sends them again if requested')
   })
 
+  it('are listed and sent although one has no origin, which is named', async (t) => {
+    const { system, cli } = await withDeadLetters(t)
+    const producer = (await system.client()).producer()
+    const properties = { large: 'x'.repeat(32_620) }
+    const { messageId } = await producer.send({ topic: '%DLQ%billing', body: 'large', properties })
+    const listed = await cli.json<{ origin: string }[]>('dlq', 'list', 'billing')
+    assert.deepEqual(
+      listed.map(({ origin }) => origin),
+      [...Array(5).fill('orders'), '(unknown)'],
+    )
+    const { out, error } = await cli.run('dlq', 'redrive', 'billing', '--target', 'origin')
+    assert.ok(out.includes(`Could not send ${messageId} to its first topic`), out)
+    assert.match(out, /redriven +5/)
+    assert.match(error, /1 dead letter could not be sent. Another run cannot help 1 of them/)
+    assert.doesNotMatch(error, /Run the command again/)
+  })
+
   it('are counted as failed if their topic does not exist', async (t) => {
     const { system, cli } = await withDeadLetters(t)
     system.broker?.deleteTopic('orders')

@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { ClientError } from '../../client/client-error.ts'
+import { ClientError, clientErrorOf } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
@@ -12,6 +12,8 @@ import { copyOf, Pace, placeOf, resend } from './resend.ts'
  * came from, with all its groups.
  */
 export const redriveTargets = ['retry', 'origin'] as const
+
+const NO_ORIGIN = 'the dead letter does not contain the topic it came from. Use --target retry'
 
 /** Selects dead letters. They must match all given fields. */
 export interface LetterChoice {
@@ -36,6 +38,12 @@ export interface RedriveCounts {
   /** Skipped, as they had already been sent. */
   skipped: number
   failed: number
+}
+
+interface RedriveResult {
+  readonly counts: RedriveCounts
+  /** Failed dead letters that the same command can never send. */
+  readonly hopeless: number
 }
 
 /** A dead letter with its broker. */
@@ -80,13 +88,15 @@ export async function redrive(
     readonly rate: number | undefined
     readonly again: boolean
   },
-): Promise<RedriveCounts> {
+): Promise<RedriveResult> {
   const counts = { matched: 0, redriven: 0, skipped: 0, failed: 0 }
+  let hopeless = 0
   const pace = new Pace(context, how.rate)
   for await (const { message, address } of lettersOf(context, choice)) {
     counts.matched++
     const topic = how.target === 'retry' ? retryTopicOf(choice.group) : originTopicOf(message)
     try {
+      if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN)
       if (!how.again && (await copyOf(context.cluster, message, { address, topic }))) counts.skipped++
       else {
         await pace.step()
@@ -97,24 +107,27 @@ export async function redrive(
       }
     } catch (error) {
       counts.failed++
-      const id = message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
-      context.print(
-        { id, topic, error: messageOf(error) },
-        `Could not send ${id} to ${topic}: ${messageOf(error)}`,
-      )
+      hopeless += Number(clientErrorOf(error).code === 'messageIllegal')
+      printFailure(context, message, topic, error)
     }
   }
-  return counts
+  return { counts, hopeless }
 }
 
-/**
- * The first topic of a dead letter.
- * @throws ClientError notFound when the message does not contain it
- */
-export function originTopicOf({ properties }: MessageExt): string {
-  const topic = properties.get(PropertyName.RETRY_TOPIC) ?? properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
-  if (topic !== undefined) return topic
-  throw new ClientError('notFound', 'the dead letter does not contain the topic it came from')
+/** The first topic of a dead letter; undefined if the message does not contain it. */
+export function originTopicOf({ properties }: MessageExt): string | undefined {
+  return properties.get(PropertyName.RETRY_TOPIC) ?? properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
+}
+
+function printFailure(
+  context: VerbContext,
+  message: MessageExt,
+  topic: string | undefined,
+  cause: unknown,
+): void {
+  const id = message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
+  const error = messageOf(cause)
+  context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
 async function* messagesBefore(reader: QueueReader, end: number): AsyncGenerator<MessageExt> {

@@ -1,3 +1,5 @@
+import type { MessageExt } from '../../protocol/message/message-codec.ts'
+import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { type LetterChoice, lettersOf, originTopicOf, redrive, redriveTargets } from '../cluster/redrive.ts'
@@ -17,6 +19,10 @@ const letters = {
   id: text('id', 'only this message, by its unique id or by its offset id here or in its first topic'),
 }
 
+function letterRow({ clock }: VerbContext, message: MessageExt): Row {
+  return { origin: originTopicOf(message) ?? '(unknown)', ...messageRow(message, clock) }
+}
+
 const list = verb('dlq', 'list', {
   about: 'list the dead letters of a group',
   empty: ({ group }) => `Group ${group} has no dead letters that match.`,
@@ -25,7 +31,7 @@ const list = verb('dlq', 'list', {
   async run(context, input) {
     const rows: Row[] = []
     for await (const { message } of lettersOf(context, choiceOf(context, input)))
-      rows.push({ origin: originTopicOf(message), ...messageRow(message, context.clock) })
+      rows.push(letterRow(context, message))
     if (rows.length === 0) await mustExist(context.cluster, input.group, {})
     const columns = ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'body']
     return { ...table(rows, columns), spare: ['id', 'queue', 'offset', 'retries', 'tag'] }
@@ -53,17 +59,22 @@ const send = verb('dlq', 'redrive', {
       let matched = 0
       for await (const { message } of lettersOf(context, choice)) {
         matched++
-        const row: Row = { origin: originTopicOf(message), ...messageRow(message, context.clock) }
+        const row = letterRow(context, message)
         context.print(row, `${row.origin} ${lineOf(row, row.id)}`)
       }
       if (matched === 0) await mustExist(context.cluster, input.group, {})
       return record({ matched, redriven: 0, skipped: 0, failed: 0 })
     }
     const { target, rate, again } = input
-    const counts = await redrive(context, choice, { target, rate, again })
+    const { counts, hopeless } = await redrive(context, choice, { target, rate, again })
     if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
-    const failure =
-      counts.failed > 0 ? `${counts.failed} dead letters were not sent. Run the command again.` : undefined
+    const advice = [
+      `${counted(counts.failed, 'dead letter')} could not be sent.`,
+      hopeless > 0 &&
+        `Another run cannot help ${hopeless} of them: see the reasons above. Your program can read them from the topic ${dlqTopicOf(input.group)}.`,
+      hopeless < counts.failed && `Run the command again${hopeless > 0 ? ' for the others' : ''}.`,
+    ]
+    const failure = counts.failed > 0 ? advice.filter(Boolean).join(' ') : undefined
     return { ...record({ ...counts }), failure }
   },
 })
