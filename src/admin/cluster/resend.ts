@@ -1,18 +1,17 @@
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
-import { type CopyTarget, copyFields, UNCONFIRMED_CODES } from '../../protocol/message/message-copy.ts'
+import {
+  COPIED_FROM,
+  COPIED_TIMES,
+  type CopyTarget,
+  copyFields,
+  UNCONFIRMED_CODES,
+} from '../../protocol/message/message-copy.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import type { Cluster } from './cluster.ts'
-
-/**
- * Properties of a message that was sent again: offset id of the original, and how often that has
- * happened.
- */
-export const COPIED_FROM = 'COPIED_FROM'
-export const COPIED_TIMES = 'COPIED_TIMES'
 
 /** The offset id of a message. */
 export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {

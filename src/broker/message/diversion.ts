@@ -12,6 +12,8 @@ export interface Diversion {
   readonly countedFor?: Topic
   /** TIMER_OUT_MS of a timer message, which is needed to recall it. */
   readonly timerOutMs?: number
+  /** Called when the log has taken the message. */
+  readonly onStored?: () => void
 }
 
 /**

@@ -3,7 +3,8 @@ import { ByteView, copyBytes } from '../../protocol/bytes/byte-view.ts'
 import { unescapeJson } from '../../protocol/json/json-unescape.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../protocol/message/property-scan.ts'
-import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
+import { CRC_PROPERTY_BYTES, PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
+import { ADDED_LATER, OF_EARLIER_DELIVERY } from './added-properties.ts'
 import { checkNumbers, hasNumbers } from './number-properties.ts'
 
 const SEPARATOR = 2
@@ -25,6 +26,11 @@ export const DIVERTED_PROPERTIES_BYTES_MAX = PROPERTIES_BYTES_MAX - HEAD_ROOM_BY
 
 /** Maximum number of properties of a new message. */
 export const INCOMING_PROPERTIES_MAX = PROPERTIES_MAX - HEAD_ROOM_COUNT
+
+/** Returns the room for properties in the records of a store. */
+export function propertiesRoomOf({ appendsCrc }: { readonly appendsCrc: boolean }): number {
+  return PROPERTIES_BYTES_MAX - (appendsCrc ? CRC_PROPERTY_BYTES : 0)
+}
 
 /** Room for the largest request header and the properties that are added to it. */
 const SCRATCH_BYTES = 320 * 1024
@@ -56,6 +62,8 @@ export class StoredProperties {
   readonly #target = new ByteView()
   readonly #source = new ByteView()
   #isJoined = false
+  /** Whether the size is checked later, by `makeRoom`. */
+  #isReturned = false
   /** Changes when names or positions of the joined properties change. */
   joinedLayout = 0
   /**
@@ -105,6 +113,7 @@ export class StoredProperties {
     this.frontAt = 0
     this.frontEnd = 0
     this.#isJoined = false
+    this.#isReturned = false
   }
 
   /** Adds properties in the format of the log. */
@@ -183,17 +192,22 @@ export class StoredProperties {
    * Adds the broker's own properties, and a unique key if the client has set none.
    * @param isStoredAgain whether the properties come from a stored message; these may use the space
    *   reserved for features
+   * @param isReturned whether a consumer returns the message, with the properties that it has added;
+   *   `makeRoom` must follow
    * @throws MqError messageIllegal if the properties do not fit into a record
    */
-  finish(uniqueKey: () => string, isStoredAgain = false): void {
+  finish(uniqueKey: () => string, isStoredAgain = false, isReturned = false): void {
     const { scan } = this
     scan.read(this.buffer, 0, this.end)
     if (scan.layout !== this.#plainLayout) this.#amend(uniqueKey)
+    const isCrowded = isReturned && scan.count > INCOMING_PROPERTIES_MAX
+    if (isCrowded) for (const name of OF_EARLIER_DELIVERY) if (scan.find(name) >= 0) this.#strip(name)
     this.separate()
     this.end = this.#putOwn(this.end)
-    this.#checkSize(PROPERTIES_BYTES_MAX)
+    this.#isReturned = isReturned
+    if (!isReturned) this.#checkSize(PROPERTIES_BYTES_MAX)
     if (isStoredAgain) return
-    this.#checkCount()
+    this.#checkCount(isCrowded ? scan.count - this.#countOf(ADDED_LATER) : scan.count)
     if (scan.layout !== this.#numbersLayout) {
       this.#hasNumbers = hasNumbers(scan)
       this.#numbersLayout = scan.layout
@@ -208,13 +222,23 @@ export class StoredProperties {
     for (const [name] of pairs) if (scan.find(name) >= 0) this.#strip(name)
     for (const name of drop) if (scan.find(name) >= 0) this.#strip(name)
     for (const [name, value] of pairs) this.addPair(name, value)
-    if (this.end > PROPERTIES_BYTES_MAX) {
-      throw new MqError(
-        'messageIllegal',
-        `the message properties have ${this.end} bytes, more than ${PROPERTIES_BYTES_MAX}`,
-      )
-    }
+    if (!this.#isReturned) this.#checkSize(PROPERTIES_BYTES_MAX)
     scan.read(buffer, 0, this.end)
+  }
+
+  /**
+   * Removes as few of the `spare` properties as necessary, in their order.
+   * @throws MqError messageIllegal if the others have more than `bytesMax`
+   */
+  makeRoom(spare: readonly string[], bytesMax: number): void {
+    if (this.end <= bytesMax) return
+    this.scan.read(this.buffer, 0, this.end)
+    for (const name of spare) if (this.end > bytesMax && this.scan.find(name) >= 0) this.#strip(name)
+    this.#checkSize(bytesMax)
+  }
+
+  #countOf(names: readonly string[]): number {
+    return names.filter((name) => this.scan.find(name) >= 0).length
   }
 
   #amend(uniqueKey: () => string): void {
@@ -277,8 +301,7 @@ export class StoredProperties {
       throw new MqError('messageIllegal', `the message properties have ${bytes} bytes, more than ${bytesMax}`)
   }
 
-  #checkCount(): void {
-    const { count } = this.scan
+  #checkCount(count: number): void {
     if (count > INCOMING_PROPERTIES_MAX)
       throw new MqError(
         'messageIllegal',

@@ -14,7 +14,7 @@ import { levelQueue, TIMER_REQUESTS } from '../delay/delay-diversion.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
 import type { Diversion } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
-import type { StoredProperties } from '../message/stored-properties.ts'
+import { DIVERTED_PROPERTIES_BYTES_MAX, type StoredProperties } from '../message/stored-properties.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
@@ -167,11 +167,13 @@ export class MessageRetry {
     // a group that locks queues consumes in order: it has already retried locally, and this message
     // has failed for good
     const isOrdered = this.#locks.isHolding(group, this.#clock.nowMs())
-    if (reconsumeTimes <= (reconsumeTimesMax ?? retryMaxTimes) && !isOrdered) return undefined
     const { scan } = properties
+    // a refusal would make the client send it for ever (R14)
+    const cannotWait =
+      properties.end > DIVERTED_PROPERTIES_BYTES_MAX && Number(scan.optionalText(PropertyName.DELAY)) > 0
+    if (reconsumeTimes <= (reconsumeTimesMax ?? retryMaxTimes) && !isOrdered && !cannotWait) return undefined
     const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
     const offsets = origin === undefined ? undefined : this.#offsets.find(group, origin)
-    if (offsets) this.#stats.deadLettered(offsets)
     properties.set([
       [PropertyName.DELAY, '-1'],
       ...originOf({
@@ -179,7 +181,11 @@ export class MessageRetry {
         messageId: scan.optionalText(PropertyName.UNIQ_KEY),
       }),
     ])
-    return { topic: this.deadLetterTopic(group).queues, queueId: 0 }
+    return {
+      topic: this.deadLetterTopic(group).queues,
+      queueId: 0,
+      ...(offsets && { onStored: () => this.#stats.deadLettered(offsets) }),
+    }
   }
 
   #retryChanges(
@@ -212,7 +218,7 @@ export class MessageRetry {
       queueId: 0,
       reconsumeTimes,
       preparedTransactionOffset: 0,
-      isSetOptional: true,
+      mayShrink: true,
       set: new Map([
         ...historyOf(message),
         // a level left from an earlier delay must not delay the dead letter

@@ -1,13 +1,13 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { StoredProperties } from '../message/stored-properties.ts'
+import { SPARE_IN_DEAD_LETTER } from '../message/added-properties.ts'
+import { propertiesRoomOf, StoredProperties } from '../message/stored-properties.ts'
 
 /** Differences between a copy and its record. */
 export interface CopyChanges {
@@ -17,8 +17,8 @@ export interface CopyChanges {
   readonly drop?: ReadonlySet<string>
   /** Properties that are set in the copy. They replace those of the record. */
   readonly set?: ReadonlyMap<string, string>
-  /** Whether the copy is stored without `set` if a record has no room for it. */
-  readonly isSetOptional?: boolean
+  /** Whether properties that brokers and clients have added are left out if a record has no room for them. */
+  readonly mayShrink?: boolean
   readonly reconsumeTimes?: number
   readonly preparedTransactionOffset?: number
   /** Transaction state of the copy (bits of `MessageSysFlag`). */
@@ -55,7 +55,9 @@ export class MessageCopier {
    * @throws MqError notWritable, busy, messageIllegal
    */
   copy(record: RecordScan, changes: CopyChanges, waiter: AppendWaiter | undefined, token: number): number {
-    if (!this.fits(record, changes) && changes.isSetOptional) this.#copyProperties(record, {})
+    this.#copyProperties(record, changes)
+    if (changes.mayShrink)
+      this.#properties.makeRoom(SPARE_IN_DEAD_LETTER, propertiesRoomOf(this.#store.settings))
     const draft = this.#draft
     const { buffer } = record
     draft.queue = this.#store.queues.queue(changes.topic, changes.queueId)
@@ -90,7 +92,7 @@ export class MessageCopier {
   /** Whether a record has room for the properties of the copy. */
   fits(record: RecordScan, changes: CopyChanges): boolean {
     this.#copyProperties(record, changes)
-    return this.#properties.end <= PROPERTIES_BYTES_MAX
+    return this.#properties.end <= propertiesRoomOf(this.#store.settings)
   }
 
   #copyProperties(record: RecordScan, { drop, set }: Pick<CopyChanges, 'drop' | 'set'>): void {

@@ -7,6 +7,7 @@ import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES } from '../../protocol/message/record-draft.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
+import { isDlqTopic } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
@@ -15,6 +16,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import type { Deduplication } from '../dedup/deduplication.ts'
 import type { FirstMessage } from '../dedup/first-message.ts'
+import { SPARE_IN_DEAD_LETTER, SPARE_IN_RETRY } from '../message/added-properties.ts'
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
@@ -23,6 +25,7 @@ import { applyPriority } from '../message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,
   INCOMING_PROPERTIES_MAX,
+  propertiesRoomOf,
   StoredProperties,
 } from '../message/stored-properties.ts'
 import type { Topic } from '../metadata/topic-table.ts'
@@ -125,7 +128,8 @@ export class MessageSender {
    * @throws MqError messageIllegal, or the error of a feature that refuses the message
    */
   prepare(message: IncomingMessage, isStoredAgain = false): void {
-    this.properties.finish(this.#nextUniqueKey, isStoredAgain)
+    const isReturned = !isStoredAgain && isForFailed(message)
+    this.properties.finish(this.#nextUniqueKey, isStoredAgain, isReturned)
     const { scan } = this.properties
     if (!isStoredAgain) checkMarks(message, scan)
     if (scan.layout !== this.#typedLayout) {
@@ -150,6 +154,15 @@ export class MessageSender {
         'messageIllegal',
         `the message properties have ${bytes} bytes, but a delayed or transactional message may have at most ${DIVERTED_PROPERTIES_BYTES_MAX}`,
       )
+    if (isReturned) this.#makeRoom(message)
+  }
+
+  #makeRoom(message: IncomingMessage): void {
+    const isDead = isDlqTopic(this.#diversion?.topic.topic ?? message.topicName)
+    this.properties.makeRoom(
+      isDead ? SPARE_IN_DEAD_LETTER : SPARE_IN_RETRY,
+      propertiesRoomOf(this.#store.settings),
+    )
   }
 
   /**
@@ -219,6 +232,7 @@ export class MessageSender {
     try {
       const physicalOffset = this.#append(draft, countedFor, first ?? diverted, token)
       if (first) first.physicalOffset = physicalOffset
+      this.#diversion?.onStored?.()
       return physicalOffset
     } catch (error) {
       if (first) this.dedup?.refused(first)
@@ -379,6 +393,11 @@ export class MessageSender {
   }
 
   readonly #nextUniqueKey = (): string => this.#uniqueKeys.next(this.#clock.nowMs())
+}
+
+/** Whether a message is sent to a retry or dead-letter topic. */
+function isForFailed({ topic, topicName }: IncomingMessage): boolean {
+  return topic?.isRetry === true || isDlqTopic(topicName)
 }
 
 function tagHashOf(properties: PropertyScan): number {

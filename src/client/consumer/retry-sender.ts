@@ -5,7 +5,7 @@ import { dlqTopicOf, retryTopicOf, SystemGroup } from '../../protocol/model/name
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { ClientError, clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
-import { checkPropertiesLength, type PreparedMessage, pair } from '../message/prepared-message.ts'
+import { type PreparedMessage, pair } from '../message/prepared-message.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
 import { Sender } from '../producer/sender.ts'
 
@@ -122,7 +122,7 @@ export function retryCopyOf(
   }
   const level = delayLevel > 0 ? delayLevel : FIRST_LEVEL + reconsumeTimes
   if (delayLevel >= 0) text += pair(PropertyName.DELAY, String(level))
-  checkPropertiesLength(text)
+  // the size is not checked here: the broker makes room for a message that it has accepted before
   if (message.storedBody.length === 0) throw new ClientError('messageIllegal', 'the message has no body')
   return {
     topic,

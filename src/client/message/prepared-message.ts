@@ -223,7 +223,7 @@ export function pair(name: string, value: string): string {
 }
 
 /** @throws ClientError messageIllegal when the properties do not fit into a stored message */
-export function checkPropertiesLength(properties: string): void {
+function checkPropertiesLength(properties: string): void {
   if (properties.length * 3 <= PROPERTIES_BYTES_MAX) return
   const bytes = Buffer.byteLength(properties)
   if (bytes <= PROPERTIES_BYTES_MAX) return

@@ -4,6 +4,13 @@ import type { MessageExt } from './message-codec.ts'
 import { PropertyName, propertiesText } from './message-properties.ts'
 import { MessageSysFlag } from './sys-flag.ts'
 
+/**
+ * Properties of a message that was sent again: offset id of the original, and how often that has
+ * happened.
+ */
+export const COPIED_FROM = 'COPIED_FROM'
+export const COPIED_TIMES = 'COPIED_TIMES'
+
 /** Properties about the delivery of the original. They would be wrong in a copy. */
 const passing: ReadonlySet<string> = new Set([
   ...[PropertyName.TRAN_MSG, PropertyName.DELAY, PropertyName.REAL_TOPIC, PropertyName.REAL_QID],

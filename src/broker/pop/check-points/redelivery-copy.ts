@@ -56,7 +56,7 @@ export function redeliveryCopyOf(
     changes: {
       queueId: 0,
       set,
-      isSetOptional: true,
+      mayShrink: true,
       reconsumeTimes: record.reconsumeTimes + 1,
       // recovery uses this to find copies that the revive log has no record of
       preparedTransactionOffset: record.physicalOffset + 1,
