@@ -130,7 +130,7 @@ export function compatibilityDoc(supported: SupportedRequests): string {
     '',
     '## Request codes',
     '',
-    `TernMQ supports ${count} of the ${ofRocketmq.length} codes of RocketMQ 5. Other codes get the response REQUEST_CODE_NOT_SUPPORTED (3). Codes from 31001 to 31003 are extensions of TernMQ.`,
+    `TernMQ supports ${count} of the ${ofRocketmq.length} codes of RocketMQ 5. Other codes get the response REQUEST_CODE_NOT_SUPPORTED (3). Codes from 31001 on are extensions of TernMQ.`,
     '',
     '| code | name | supported by |',
     '|---|---|---|',
