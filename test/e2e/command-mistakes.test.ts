@@ -51,6 +51,7 @@ it('export names what differs on other brokers, and doctor misses none of --expe
   assert.match(await said('export'), /Only a is exported.*\n {2}b also has topics.other, lacks topics.orders/)
   assert.doesNotMatch(await said('export --broker a'), /differ/)
   assert.match(await said('doctor --read-only --expect a,b'), /yes +expected brokers/)
+  assert.match(await said('doctor --expect ,'), /^2 .*--expect is empty/s)
   await stop()
   assert.match(
     await said('doctor --read-only --expect a,b'),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type PopConsumer, type ReceivedMessage, Reject, Retry } from '#ternmq/client/index.ts'
 import { createTestBroker, type TestBroker } from '#ternmq/testing/index.ts'
+import { TestSystem, until } from './test-system.ts'
 
 const textsOf = (messages: readonly ReceivedMessage[]): string[] => messages.map(({ text }) => text).sort()
 
@@ -27,6 +28,24 @@ async function all(consumer: PopConsumer): Promise<ReceivedMessage[]> {
 }
 
 describe('a pop consumer', () => {
+  it('gets the messages of each broker of its topic while it waits', async (t) => {
+    const system = await TestSystem.start(t)
+    await system.addBroker('broker-b')
+    const client = await system.client()
+    await until(async () => (await client.admin.clusterInfo()).brokerAddrTable.size === 2)
+    await client.admin.createTopic({ topic: 'popped', queueCount: 1 })
+    await until(async () => (await client.admin.queues('popped').catch(() => [])).length === 2)
+    const consumer = client.pop({ group: 'g', topic: 'popped' })
+    const counters = system.broker?.counters ?? assert.fail()
+    for (const queue of await client.admin.queues('popped')) {
+      const before = counters.pullsMissed
+      const waiting = consumer.pull({ waitMs: 14_000 })
+      await until(() => counters.pullsMissed > before)
+      await client.producer().send({ topic: 'popped', body: queue.brokerName }, { queue })
+      assert.deepEqual(textsOf(await waiting), [queue.brokerName])
+    }
+  })
+
   it('shares the messages of all queues, and does not receive acknowledged ones again', async () => {
     await using broker = await createTestBroker({ topics: ['popped'] })
     await send(broker, 20)

@@ -56,6 +56,18 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     })
   })
 
+  it('brings the settings of its groups to the new broker', async (t) => {
+    const cluster = await StaticCluster.start(t, 1)
+    const { cli } = cluster
+    const settings = ['--retry-max', '2', '--enable', 'false', '--attributes', '+priority.factor=5']
+    await cli.json('group', 'create', 'g', '--broker', 'broker-a', ...settings)
+    await cli.json('offset', 'reset', 'g', topic, '--to', 'earliest', '--broker', 'broker-a')
+    await cluster.moveTo('broker-b')
+    const [before, after] = await cli.json<Record<string, unknown>[]>('group', 'config', 'g')
+    assert.equal(before?.retryMaxTimes, 2)
+    assert.deepEqual(after, { ...before, broker: 'broker-b' })
+  })
+
   it('finds offsets by time, and keeps an offset that goes back to an older broker', async (t) => {
     const cluster = await StaticCluster.start(t, 2)
     const { admin } = cluster.client

@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { integerOf } from '../../base/written/values.ts'
 import { joined, type Option } from '../option.ts'
 import type { BrokerAddress } from './cluster.ts'
@@ -5,7 +6,14 @@ import type { BrokerAddress } from './cluster.ts'
 /** @param effect what happens if a broker is missing */
 export function expectOption(effect: string): Option<string | undefined> {
   const about = `${effect} unless so many brokers are registered, with slaves and Raft members, or these: broker-a,broker-b or host:port`
-  return joined(',', 'brokers', about)
+  const option = joined(',', 'brokers', about)
+  const parse = (name: string, value: string): string | undefined => {
+    // as from a variable of the shell that is not set
+    if (/^[,;\s]*$/.test(value))
+      throw new MqError('invalidParameter', `${name} is empty: give a number, or names of brokers`)
+    return option.parse(name, value)
+  }
+  return { ...option, parse }
 }
 
 /**

@@ -6,6 +6,7 @@ import { lastSegment, type MappedTopic, readMappedTopic } from '../../protocol/m
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { StaticChange } from '../cluster/static-change.ts'
+import { copyGroups } from '../cluster/static-groups.ts'
 import type { StaticLayout } from '../cluster/static-layout.ts'
 import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -74,6 +75,7 @@ const remap = verb('topic', 'remap', {
     const change = await StaticChange.open(context, input.topic)
     const { layout } = change
     checkExists(layout)
+    await copyGroups(context.cluster, input.topic, targets)
     const interrupted = layout.moving.map(({ id }) => id)
     if (interrupted.length > 0) await change.write()
     layout.spread(targets)

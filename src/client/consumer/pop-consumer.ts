@@ -74,8 +74,11 @@ const rules: RulesOf<PopOptions> = {
   drainMs: milliseconds,
 }
 
-/** Longest long poll at one broker, in case other brokers get messages. */
+/** Longest long poll at one broker, in case the topic comes to other brokers. */
 const POLL_MS_MAX = 15_000
+
+/** The same for a topic on several brokers: messages at the others wait that long. */
+const SHARED_POLL_MS_MAX = 500
 
 /** Maximum number of messages that brokers return per pop. */
 const COUNT_MAX = 32
@@ -365,7 +368,8 @@ export class PopConsumer implements HeartbeatMember, GroupListener {
       if (failure) throw failure
       return []
     }
-    return this.#pop(brokerDatas[round % brokerDatas.length]?.brokerName, max, Math.min(restMs, POLL_MS_MAX))
+    const pollMs = Math.min(restMs, isAlone ? POLL_MS_MAX : SHARED_POLL_MS_MAX)
+    return this.#pop(brokerDatas[round % brokerDatas.length]?.brokerName, max, pollMs)
   }
 
   async #pop(brokerName: string | undefined, max: number, pollMs: number): Promise<Popped[]> {

@@ -35,7 +35,7 @@ export async function examineInstallation(
     await checkStore(examination, config, notify)
     await checkUsers(examination, config)
   }
-  checkReach(examination, config)
+  checkReach(examination, config, isNamesrv)
   await checkPorts(examination, config.values, isNamesrv)
   if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each)))
     reportTls(report, config.values)

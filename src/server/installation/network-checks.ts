@@ -7,20 +7,25 @@ import { listenFor } from '../system/listening.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import type { Examination } from './examination.ts'
 
-const OPEN =
-  'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open. Sends then create no topics, unless autoCreateTopicEnable=true is set'
+const OPEN = 'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'
+const NO_NEW_TOPICS = 'Sends then create no topics, unless autoCreateTopicEnable=true is set'
 
 /** Reports who can reach the server. RocketMQ listens on all addresses, also without authentication. */
-export function checkReach({ report }: Examination, { sources, values }: LiveConfig): void {
+export function checkReach(
+  { report }: Examination,
+  { sources, values }: LiveConfig,
+  isNamesrv: boolean,
+): void {
+  const open = isNamesrv ? OPEN : `${OPEN}. ${NO_NEW_TOPICS}`
   const { aclEnable, authorizationEnabled, bindAddress, brokerIP1 } = values
   if (sources.get('bindAddress') === 'flag')
     report(
       'network',
       `brokerIP1 is ${brokerIP1}, but TernMQ listens on this machine only, so the start is refused`,
-      OPEN,
+      open,
     )
   else if (!isOpenToOthers(values))
-    report('network', `only this machine can connect, unlike with RocketMQ. For other machines, ${OPEN}`)
+    report('network', `only this machine can connect, unlike with RocketMQ. For other machines, ${open}`)
   else if (aclEnable || authorizationEnabled)
     report('network', `listens on ${bindAddress}, with authentication`)
   else
