@@ -180,6 +180,25 @@ describe('a page that the device has lost', () => {
     assert.equal((await next.send({ topic: 'T', queueId: 1 })).queueOffset, COUNT / 10 + 50)
   })
 
+  it('hides no message if the process is killed while it writes the page again', async () => {
+    const disk = await filled('a clean stop')
+    const test = open(disk)
+    for (let index = 0; index < 50; index++) await test.send({ topic: 'T', queueId: 1, body: 'later' })
+    await test.host.clock.advance(30_000)
+    for (let step = 0, isKilled = true; isKilled; step++) {
+      const worn = disk.afterProcessKill()
+      lose(worn, '/store/consumequeue/T/1/00000000000000000000', 0)
+      const next = open(worn)
+      await done(next, next.bodies('T', 1))
+      await next.send({ topic: 'T', queueId: 0 })
+      worn.crashAt(worn.opCount + step)
+      await next.host.clock.advance(30_000)
+      isKilled = worn.hasCrashed
+      const last = open(worn.afterProcessKill())
+      assert.equal((await done(last, last.bodies('T', 1))).length, COUNT / 10 + 50, `killed at call ${step}`)
+    }
+  })
+
   it('hides no message of a queue whose first messages expire', async () => {
     for (const strike of [empty, lose]) {
       for (const countBehind of [0, 3]) {

@@ -792,7 +792,11 @@ export class MessageStore {
       lostBetween: (from, end) => store.#holes.between(from, end),
       holds: (queue, entry, queueOffset, isNoted) => store.#lookup.holds(queue, entry, queueOffset, isNoted),
       notedEnd: ({ topic, queueId }) => store.#checkpointer.queueEnds.of(topic, queueId),
-      dispatchAgain: (queue, from, end) => store.#missing.complete(queue, from, end),
+      dispatchAgain: (queue, from, end) => {
+        store.#missing.complete(queue, from, end)
+        if (queue.files.hasLost(0))
+          store.#checkpointer.queueEnds.saveLost(queue, store.log.minOffset, store.#host.log)
+      },
       recall: (queue, range) => store.#missing.recall(queue, range),
     }
   }

@@ -1,4 +1,4 @@
-import { readNewest, replaceFile } from '../../base/atomic-file.ts'
+import { readNewest, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
@@ -26,7 +26,7 @@ const KEY_BYTES = 8
 const CRC_BYTES = 4
 
 /**
- * Ends of all queues at the last clean stop. If the disk replaces entries with zeros, the queue
+ * Ends of all queues at the last clean stop, or when the disk lost a page of one. If the disk replaces entries with zeros, the queue
  * seems to end earlier; this file shows that there were more, and where their records are in the
  * log. It has rows in the order of their keys, then the CRC-32 of all rows:
  *
@@ -94,6 +94,28 @@ export class QueueEnds {
    * @throws the disk's error
    */
   async save(queues: Iterable<QueueLength>, logMinOffset: number): Promise<void> {
+    const newest = this.#merge(queues, logMinOffset)
+    if (newest.equals(this.#savedRows)) return
+    await replaceFile(this.#disk, this.#path, withCrc(newest))
+    this.#savedRows = newest
+  }
+
+  /**
+   * Like `save`, for a queue whose last entries were on a lost page. Only that page shows that they are
+   * missing, and it becomes readable before they are written again. A crash in between would hide them.
+   */
+  saveLost(queue: QueueLength, logMinOffset: number, log: Logger): void {
+    const newest = this.#merge([queue], logMinOffset)
+    try {
+      replaceFileSync(this.#disk, this.#path, withCrc(newest))
+      this.#savedRows = newest
+    } catch (error) {
+      log.warn({ error: messageOf(error) }, 'could not save the ends of queues')
+    }
+  }
+
+  /** Adds these ends to the known ones, and returns all rows. */
+  #merge(queues: Iterable<QueueLength>, logMinOffset: number): Buffer {
     const rows: Buffer[] = []
     for (const queue of queues) if (queue.lastRecordAt >= logMinOffset) rows.push(rowOf(queue))
     for (let at = 0; at < this.#rows.length; at += ROW_BYTES) {
@@ -103,11 +125,7 @@ export class QueueEnds {
     rows.sort(compareKeys)
     const newest = Buffer.concat(rows.filter((row, index) => index === 0 || !isSameKey(row, rows[index - 1])))
     this.#rows = newest
-    if (newest.equals(this.#savedRows)) return
-    const crc = Buffer.alloc(CRC_BYTES)
-    crc.writeUInt32BE(crc32Of(newest))
-    await replaceFile(this.#disk, this.#path, Buffer.concat([newest, crc]))
-    this.#savedRows = newest
+    return newest
   }
 
   /** Position of the first row with this key or a higher one. */
@@ -122,6 +140,12 @@ export class QueueEnds {
     }
     return low * ROW_BYTES
   }
+}
+
+function withCrc(rows: Buffer): Buffer {
+  const crc = Buffer.alloc(CRC_BYTES)
+  crc.writeUInt32BE(crc32Of(rows))
+  return Buffer.concat([rows, crc])
 }
 
 function rowOf(queue: QueueLength): Buffer {
