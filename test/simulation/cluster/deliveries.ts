@@ -40,9 +40,10 @@ export class Deliveries {
       const missing = groups.find((group) => !sent.handledBy.has(group))
       if (missing) return `${missing} has not received ${describe(sent)}`
     }
-    if (mayLoseRetries) return undefined
     const deadLetters = new Set(this.#bodies(dlqTopicOf('pushed')))
-    const poison = outstanding.find(({ id, isPoison }) => isPoison && !deadLetters.has(id))
+    const poison = outstanding.find(
+      ({ id, isCalm, isPoison }) => isPoison && (isCalm || !mayLoseRetries) && !deadLetters.has(id),
+    )
     return poison && `${describe(poison)} is not in the dead-letter topic`
   }
 

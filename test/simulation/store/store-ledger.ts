@@ -28,6 +28,8 @@ export interface Loss {
   readonly fromMs: number
   /** ASYNC_FLUSH: messages before this log offset must be durable. */
   readonly durableEnd: number
+  /** Whether a write to the log was short. A power loss can then tear a record by a few bytes. */
+  readonly wasWriteShort?: boolean
 }
 
 /** No crash: nothing may be lost. */
@@ -51,6 +53,8 @@ export class StoreLedger {
   /** Messages with a damaged record. They may be missing. */
   readonly damaged = new Set<Sent>()
   readonly #damagedQueues = new Set<string>()
+  /** Log offsets of records without a response that were torn so slightly that they count as damaged. */
+  readonly #torn = new Set<number>()
   /**
    * Offset of the wall clock at the last start, and time of the last start at which it had
    * increased.
@@ -125,7 +129,7 @@ export class StoreLedger {
    * messages found.
    */
   async checkStart(test: TestStore, queues: readonly Queue[], loss: Loss): Promise<void> {
-    const stored = await this.#readAll(test, queues)
+    const stored = await this.#readAll(test, queues, loss)
     let firstLost: Sent | undefined
     let lastKept = -1
     for (const sent of this.#sent) {
@@ -147,13 +151,17 @@ export class StoreLedger {
     this.deletedTopic = undefined
   }
 
-  async #readAll(test: TestStore, queues: readonly Queue[]): Promise<Map<Sent, StoredMessage>> {
+  async #readAll(test: TestStore, queues: readonly Queue[], loss: Loss): Promise<Map<Sent, StoredMessage>> {
     const stored = new Map<Sent, StoredMessage>()
     for (const place of queues) {
       const name = `${place.topic}/${place.queueId}`
       const queue = test.store.queues.existing(place.topic, place.queueId)
       const records = queue ? await test.records(place.topic, place.queueId) : []
-      this.#checkQueue(records, place, queue)
+      this.#checkQueue(records, place, queue, (offset) => {
+        const at = queue?.entrySync(offset)?.physicalOffset ?? -1
+        if (loss.isPowerLoss && loss.wasWriteShort && at >= loss.durableEnd) this.#torn.add(at)
+        return this.#torn.has(at)
+      })
       for (const { body, ...rest } of records) {
         const sent = this.#byBody.get(body)
         assert(sent, `I3: unknown message in ${name} at ${rest.queueOffset}: ${short(body)}`)
@@ -226,6 +234,7 @@ export class StoreLedger {
     records: readonly StoredMessage[],
     { topic, queueId }: Queue,
     queue: { readonly minOffset: number; readonly maxOffset: number } | undefined,
+    isTorn: (queueOffset: number) => boolean,
   ): void {
     const offsets = new Set(records.map(({ queueOffset }) => queueOffset))
     assert.equal(offsets.size, records.length, `I2: ${topic}/${queueId} has an offset twice`)
@@ -248,7 +257,7 @@ export class StoreLedger {
     const from = this.#damagedQueues.has(`${topic}/${queueId}`) ? Math.min(...offsets) : queue.minOffset
     for (let offset = from; offset < queue.maxOffset; offset++)
       assert(
-        offsets.has(offset) || gone.has(offset),
+        offsets.has(offset) || gone.has(offset) || isTorn(offset),
         `I2: ${topic}/${queueId} has no message at ${offset}, but ranges from ${queue.minOffset} to ${queue.maxOffset}`,
       )
   }

@@ -98,6 +98,7 @@ export class StoreSchedule {
   #lastOpMs = 0
   /** Since this time, disk errors prevent the end of the log from being durable. */
   #notDurableFromMs: number | undefined
+  #wasWriteShort = false
   #powerLosses = 0
   #ends: (() => void)[] = []
   #work: Work | 'start' = 'start'
@@ -233,6 +234,7 @@ export class StoreSchedule {
       case 'shortWrite': {
         const keepBytes = below(this.#random, 400)
         let left = 1
+        this.#wasWriteShort = true
         this.#ends.push(
           this.#disk.shorten(
             (op) => op.kind === 'write' && when(op) && left-- > 0 && this.#struck('shortWrite', op),
@@ -490,7 +492,14 @@ export class StoreSchedule {
     const diedMs = this.#disk.hasCrashed ? this.#lastOpMs : this.#uptimeMs
     const fromMs = (this.#notDurableFromMs ?? diedMs) - FLUSH_INTERVAL_MS
     const { durableEnd } = this.#test.store.log
-    let loss: Loss = { isPowerLoss: false, isSync: this.#isSync, fromMs, durableEnd }
+    let loss: Loss = {
+      isPowerLoss: false,
+      isSync: this.#isSync,
+      fromMs,
+      durableEnd,
+      wasWriteShort: this.#wasWriteShort,
+    }
+    this.#wasWriteShort = false
     let crash: Crash | undefined = how
     while (crash) {
       this.#tally.add(`${crash} in ${this.#work}`)
