@@ -62,6 +62,8 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     const settings = ['--retry-max', '2', '--enable', 'false', '--attributes', '+priority.factor=5']
     await cli.json('group', 'create', 'g', '--broker', 'broker-a', ...settings)
     await cli.json('offset', 'reset', 'g', topic, '--to', 'earliest', '--broker', 'broker-a')
+    // as its consumers do
+    await cli.json('group', 'create', 'g', '--broker', 'broker-b')
     await cluster.moveTo('broker-b')
     const [before, after] = await cli.json<Record<string, unknown>[]>('group', 'config', 'g')
     assert.equal(before?.retryMaxTimes, 2)

@@ -1,30 +1,68 @@
 import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { encodeSubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
+import {
+  encodeSubscriptionGroupConfig,
+  type SubscriptionGroupConfig,
+  subscriptionGroupConfig,
+} from '../../protocol/model/subscription-group-config.ts'
 import type { Cluster } from './cluster.ts'
 import { groupsOfBroker } from './group-progress.ts'
+import type { StaticLayout } from './static-layout.ts'
 
 /**
- * Gives the brokers to which queues move the groups of a topic that they lack. They would otherwise create
- * them with default settings.
+ * Gives the brokers to which queues move the groups of a topic. A group with default settings is replaced
+ * too, because consumers create one on each broker of the route.
+ * @returns sentences about settings that were copied, or that differ
  */
-export async function copyGroups(cluster: Cluster, topic: string, targets: readonly string[]): Promise<void> {
-  const sources = await cluster.mastersOf(topic)
+export async function copyGroups(
+  cluster: Cluster,
+  layout: StaticLayout,
+  targets: readonly string[],
+): Promise<string[]> {
+  const groups = await groupsOfTopic(cluster, layout)
+  const notes: string[] = []
   for (const broker of targets) {
     const { address } = await cluster.firstMaster({ broker })
-    const known = new Set((await groupsOfBroker(cluster, address)).keys())
-    for (const source of sources) {
-      const { body } = await cluster.broker(source.address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
-      const configs = await groupsOfBroker(cluster, source.address)
-      for (const name of decodeGroupList(body)) {
-        const config = configs.get(name)
-        if (!config || known.has(name)) continue
-        known.add(name)
-        // in a request, these are changes
-        const attributes = new Map([...config.attributes].map(([key, value]) => [`+${key}`, value]))
-        const copy = encodeSubscriptionGroupConfig({ ...config, attributes })
-        await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, copy)
+    const known = await groupsOfBroker(cluster, address)
+    for (const [name, config] of groups) {
+      const own = known.get(name)
+      if (own && (isSame(own, config) || isDefault(config))) continue
+      if (own && !isDefault(own)) {
+        notes.push(`Group ${name} keeps its other settings on ${broker}: see ternmq group config ${name}.`)
+        continue
       }
+      // in a request, these are changes
+      const attributes = new Map([...config.attributes].map(([key, value]) => [`+${key}`, value]))
+      const body = encodeSubscriptionGroupConfig({ ...config, attributes })
+      await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, body)
+      if (!isDefault(config)) notes.push(`Copied the settings of group ${name} to ${broker}.`)
     }
   }
+  return notes
+}
+
+/** The groups at the brokers that have the queues, each with the first settings that are not the default. */
+async function groupsOfTopic(
+  cluster: Cluster,
+  { brokers, topic }: StaticLayout,
+): Promise<Map<string, SubscriptionGroupConfig>> {
+  const groups = new Map<string, SubscriptionGroupConfig>()
+  for (const broker of brokers) {
+    const { address } = await cluster.firstMaster({ broker })
+    const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
+    const configs = await groupsOfBroker(cluster, address)
+    for (const name of decodeGroupList(body)) {
+      const [first, config] = [groups.get(name), configs.get(name)]
+      if (config && (!first || isDefault(first))) groups.set(name, config)
+    }
+  }
+  return groups
+}
+
+function isDefault(config: SubscriptionGroupConfig): boolean {
+  return isSame(config, subscriptionGroupConfig(config.groupName))
+}
+
+function isSame(one: SubscriptionGroupConfig, other: SubscriptionGroupConfig): boolean {
+  return encodeSubscriptionGroupConfig(one).equals(encodeSubscriptionGroupConfig(other))
 }

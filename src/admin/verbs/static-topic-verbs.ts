@@ -75,13 +75,13 @@ const remap = verb('topic', 'remap', {
     const change = await StaticChange.open(context, input.topic)
     const { layout } = change
     checkExists(layout)
-    await copyGroups(context.cluster, input.topic, targets)
+    const notes = await copyGroups(context.cluster, layout, targets)
     const interrupted = layout.moving.map(({ id }) => id)
     if (interrupted.length > 0) await change.write()
     layout.spread(targets)
     const { size } = new Set([...interrupted, ...layout.moving.map(({ id }) => id)])
     await change.write()
-    return layoutTable(layout, `Moved ${size} of ${layout.queues.size} queues.`)
+    return layoutTable(layout, [`Moved ${size} of ${layout.queues.size} queues.`, ...notes].join('\n'))
   },
 })
 
