@@ -68,6 +68,13 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     const [before, after] = await cli.json<Record<string, unknown>[]>('group', 'config', 'g')
     assert.equal(before?.retryMaxTimes, 2)
     assert.deepEqual(after, { ...before, broker: 'broker-b' })
+    await cli.json('group', 'create', 'g', '--broker', 'broker-b', '--retry-max', '9')
+    await until(async () => {
+      const { body } = await cluster.ask('broker-b', RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, {})
+      return body.includes('"g"')
+    })
+    const { out } = await cli.run('topic', 'remap', topic, '--brokers', 'broker-a')
+    assert.match(out, /Group g keeps its other settings on broker-a/)
   })
 
   it('finds offsets by time, and keeps an offset that goes back to an older broker', async (t) => {

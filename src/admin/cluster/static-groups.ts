@@ -1,5 +1,6 @@
 import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { lastSegment } from '../../protocol/model/queue-mapping.ts'
 import {
   encodeSubscriptionGroupConfig,
   type SubscriptionGroupConfig,
@@ -41,13 +42,13 @@ export async function copyGroups(
   return notes
 }
 
-/** The groups at the brokers that have the queues, each with the first settings that are not the default. */
+/** The groups at the brokers that have the queues now, each with the first settings that are not the default. */
 async function groupsOfTopic(
   cluster: Cluster,
-  { brokers, topic }: StaticLayout,
+  { queues, topic }: StaticLayout,
 ): Promise<Map<string, SubscriptionGroupConfig>> {
   const groups = new Map<string, SubscriptionGroupConfig>()
-  for (const broker of brokers) {
+  for (const broker of new Set([...queues.values()].map((segments) => lastSegment(segments).bname))) {
     const { address } = await cluster.firstMaster({ broker })
     const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
     const configs = await groupsOfBroker(cluster, address)
