@@ -6,6 +6,7 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
+import { attributeChanges } from '../cluster-file/file-entries.ts'
 import type { Cluster } from './cluster.ts'
 import { groupsOfBroker } from './group-progress.ts'
 import type { StaticLayout } from './static-layout.ts'
@@ -32,8 +33,7 @@ export async function copyGroups(
         notes.push(`Group ${name} keeps its other settings on ${broker}: see ternmq group config ${name}.`)
         continue
       }
-      // in a request, these are changes
-      const attributes = new Map([...config.attributes].map(([key, value]) => [`+${key}`, value]))
+      const attributes = attributeChanges(undefined, Object.fromEntries(config.attributes))
       const body = encodeSubscriptionGroupConfig({ ...config, attributes })
       await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, body)
       if (!isDefault(config)) notes.push(`Copied the settings of group ${name} to ${broker}.`)

@@ -75,7 +75,7 @@ export class MappingCleaner {
 
   /**
    * Moves the groups in the oldest segment to the next one, if the oldest has no messages. Without an offset
-   * they would begin anew, and skip their backlog.
+   * they would start as new groups, and skip their backlog.
    * @returns whether the segment can be removed
    */
   async #releaseOldest(led: LedQueue): Promise<boolean> {

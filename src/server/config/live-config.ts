@@ -146,7 +146,7 @@ export class LiveConfig {
       changed[name] = setting.print(value)
     }
     const unused = withUnused(this.#unused, unknown)
-    // whoever sets one of these relies on its effect
+    // these keys are refused, because users would rely on their effect
     refuseForeign(Object.fromEntries(unknown), () => 'in the request')
     refuseMisspelt([...unknown.keys()], () => 'in the request')
     this.onRequest(Object.fromEntries(parsed))

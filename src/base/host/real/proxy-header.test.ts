@@ -30,7 +30,7 @@ describe('a header of the PROXY protocol', () => {
     })
   }
 
-  it('is told from frames, TLS and HTTP', () => {
+  it('is distinguished from frames, TLS and HTTP', () => {
     for (const first of ['\0', '\x16\x03', 'POST /', '\r\n\r\nx'])
       assert.equal(readProxyHeader(Buffer.from(first)), 'none')
   })
