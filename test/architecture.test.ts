@@ -20,11 +20,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   broker: ['base', 'protocol', 'store'],
   client: ['base', 'protocol', 'transport', 'remoting'],
   'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
+  'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
   admin: ['base', 'protocol', 'auth', 'client'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
-    ...['gateways/rocketmq', 'admin', 'replication'],
+    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
 }
@@ -51,6 +52,7 @@ const withoutPackages = [
   'broker',
   'client',
   'gateways/rocketmq',
+  'gateways/grpc',
 ]
 
 /** Modules of Node.js that all layers may import, as they depend only on their input. */
