@@ -20,4 +20,16 @@ describe('TopicTable', () => {
     assert.deepEqual([await moved.bodies('orders', 0), await moved.bodies('orders', 2)], [['m0'], ['m2']])
     await moved.close()
   })
+
+  it('creates a topic for all types of messages, but none of a group or of the system', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    const { topics } = test.broker
+    const { attributes, perm, writeQueueNums } = topics.forAllTypes('orders').config
+    assert.deepEqual([[...attributes], perm, writeQueueNums], [[['message.type', 'MIXED']], 6, 8])
+    assert.equal(topics.forAllTypes(test.topic('known', 2).name).config.attributes.size, 0)
+    for (const name of ['%DLQ%billing', '%RETRY%billing', 'rmq_sys_new'])
+      assert.throws(() => topics.forAllTypes(name), { kind: 'topicNotExist' })
+    assert.throws(() => topics.forAllTypes('a b'), { kind: 'invalidParameter' })
+  })
 })

@@ -14,6 +14,7 @@ import {
 } from '../../protocol/model/data-version.ts'
 import {
   checkTopic,
+  groupOfTopic,
   isRetryTopic,
   isSystemTopic,
   replyTopicOf,
@@ -221,8 +222,27 @@ export class TopicTable implements LargeMetadataTable {
    * @throws MqError topicNotExist if the topic must not be created; notMaster
    */
   forSend(name: string, defaultTopic: string, clientQueueNums: number, isUnitMode = false): Topic {
+    const topicSysFlag = isUnitMode ? TopicSysFlag.UNIT : 0
+    return this.#topics.get(name) ?? this.#create(name, defaultTopic, clientQueueNums, { topicSysFlag })
+  }
+
+  /**
+   * Returns the topic that a 5.x client uses. Creates it for all types of messages if it does not exist; for
+   * normal ones if enableMixedMessageType is off.
+   * @throws MqError invalidParameter; as `forSend`
+   */
+  forAllTypes(name: string): Topic {
     const known = this.#topics.get(name)
     if (known) return known
+    checkTopic(name)
+    if (this.isSystem(name) || groupOfTopic(name) !== undefined)
+      throw new MqError('topicNotExist', `topic ${name} does not exist, and only the broker creates it`)
+    const { defaultTopicQueueNums, enableMixedMessageType } = this.#settings
+    const attributes = new Map(enableMixedMessageType === false ? [] : [['message.type', 'MIXED']])
+    return this.#create(name, SystemTopic.AUTO_CREATE, defaultTopicQueueNums, { attributes })
+  }
+
+  #create(name: string, defaultTopic: string, clientQueueNums: number, given: Partial<TopicConfig>): Topic {
     if (this.isCopy)
       throw new MqError('notMaster', `this broker is a slave: only its master can create topic ${name}`)
     const template = this.#topics.get(defaultTopic)?.config
@@ -251,10 +271,7 @@ export class TopicTable implements LargeMetadataTable {
     }
     this.#autoCreated.add(name)
     const perm = template.perm & ~Permission.INHERIT
-    const topicSysFlag = isUnitMode ? TopicSysFlag.UNIT : 0
-    this.#put([
-      topicConfig(name, { readQueueNums: queueNums, writeQueueNums: queueNums, perm, topicSysFlag }),
-    ])
+    this.#put([topicConfig(name, { ...given, readQueueNums: queueNums, writeQueueNums: queueNums, perm })])
     return this.require(name)
   }
 
