@@ -1,6 +1,6 @@
 import type { Connection } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { GrpcParts } from './grpc-parts.ts'
+import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
 
 /** Serves the 5.x clients of a broker. Its owner listens, and passes the connections in. */
 export class GrpcGateway {
@@ -21,6 +21,11 @@ export class GrpcGateway {
   /** Serves a connection that has not been started, if the budget admits it. */
   accept(connection: Connection): void {
     connection.destroy()
+  }
+
+  /** Handles a call that another broker has checked. Its errors are part of the response. */
+  async handleForwarded(call: ForwardedCall): Promise<Buffer> {
+    return call.body
   }
 
   /**

@@ -28,6 +28,18 @@ export interface BrokerRoute {
   readonly messageType: string
 }
 
+/** A call that one broker has checked, and passes on to the broker that has its queue or message. */
+export interface ForwardedCall {
+  /** Such as `SendMessage`. */
+  readonly method: string
+  /** `ip:port` of the client. */
+  readonly address: string
+  /** The queue for the messages of a send; otherwise -1. */
+  readonly queueId: number
+  /** The request as protobuf. It may be as large as a message. */
+  readonly body: Buffer
+}
+
 /** The brokers of the cluster, as gRPC clients use them. */
 export interface GrpcCluster {
   /**
@@ -37,6 +49,12 @@ export interface GrpcCluster {
    * @throws MqError if that is not known at present
    */
   routeOf(topic: string): Promise<readonly BrokerRoute[]>
+  /**
+   * Passes a call to `GrpcGateway.handleForwarded` of another broker of a topic. Calls keep their order.
+   * @returns its response as protobuf
+   * @throws MqError
+   */
+  forward(to: { readonly brokerName: string; readonly topic: string }, call: ForwardedCall): Promise<Buffer>
 }
 
 /** Dependencies of the gateway. */
