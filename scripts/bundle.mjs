@@ -1,7 +1,7 @@
 // Bundles the compiled files: loading some 300 modules one by one took more than half of a start
 // (docs/decisions/0013).
 // - `dist/program`: the program. `cli.cjs` is loaded by each command, `server.cjs` by servers and
-//   store commands.
+//   store commands, `grpc.cjs` for the first 5.x client.
 // - `dist/entry-points`: what package.json publishes, as ES modules that share their common parts
 //   (docs/decisions/0015).
 // - `dist/types`: the types of the entry points.
@@ -22,6 +22,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { GRPC_ENTRY, grpcSplit } from './bundle-grpc.mjs'
 import { copyTypes } from './types.mjs'
 
 const { dependencies, exports: published } = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -59,6 +60,7 @@ await Promise.all([
 async function bundleProgram(folder) {
   const serverParts = 'dist/server/cli/server-parts.js'
   const external = Object.keys(dependencies).filter((name) => !packages.includes(name))
+  const grpc = grpcSplit(serverParts)
   const bundles = await Promise.all([
     build({
       ...cached,
@@ -79,9 +81,10 @@ async function bundleProgram(folder) {
       entryPoints: [serverParts],
       outfile: `${folder}/server.cjs`,
       external,
-      plugins: [{ name: 'shared-errors', setup: shareErrors }],
+      plugins: [{ name: 'shared-errors', setup: shareErrors }, grpc.inServer],
       metafile: true,
     }),
+    bundleGrpc(folder, grpc),
   ])
   for (const name of ['cli', 'server']) inAscii(`${folder}/${name}.cjs`)
   // as CommonJS, which Node.js loads faster; in old syntax, so that an old Node.js can print that it
@@ -103,6 +106,14 @@ async function bundleProgram(folder) {
   keepCode('program', folder)
 }
 
+async function bundleGrpc(folder, { inGrpc }) {
+  const outfile = `${folder}/grpc.cjs`
+  const options = { entryPoints: [GRPC_ENTRY], outfile, plugins: [inGrpc], metafile: true }
+  const result = await build({ ...cached, ...options, packages: 'external' })
+  inAscii(outfile)
+  return result
+}
+
 /** Replaces the server's parts by a module that loads their bundle. */
 function loadServer(build) {
   build.onResolve({ filter: /^ternmq:server$/ }, ({ path }) => ({ path, external: true }))
@@ -117,12 +128,14 @@ function loadServer(build) {
 
 async function bundleEntryPoints(folder) {
   const parts = 'dist/testing/broker-parts.js'
+  const grpc = grpcSplit(parts)
+  await bundleGrpc(folder, grpc)
   await build({
     ...cached,
     entryPoints: [parts],
     outfile: `${folder}/broker.cjs`,
     packages: 'external',
-    plugins: [{ name: 'shared-errors', setup: shareErrors }],
+    plugins: [{ name: 'shared-errors', setup: shareErrors }, grpc.inServer],
   })
   inAscii(`${folder}/broker.cjs`)
   const names = Object.keys(published).flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])
@@ -181,7 +194,9 @@ function loadBroker(build) {
     const contents = `
       import * as errors from '../base/errors.js'
       import { loadBundle } from '../server/bundled-program.js'
-      const bundle = loadBundle(new URL('broker.cjs', import.meta.url), { 'ternmq:errors': errors })
+      const open = (name, shared) => loadBundle(new URL(name + '.cjs', import.meta.url), shared)
+      const load = (name, shared) => open(name, shared).exports
+      const bundle = open('broker', { 'ternmq:errors': errors, 'ternmq:bundles': { load } })
       export const { script } = bundle
       export const { ${names.join(', ')} } = bundle.exports`
     return { contents, resolveDir: join(path, '..') }

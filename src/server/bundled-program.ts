@@ -35,7 +35,7 @@ const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promis
 
 /**
  * Loads the program that scripts/bundle.mjs has created: `cli.cjs` for each command, `server.cjs`
- * when a server or a store command needs it.
+ * when a server or a store command needs it, `grpc.cjs` for the first 5.x client.
  * @param folder folder of the bundles and their code caches
  */
 export function loadBundledProgram(folder: URL): Program {
@@ -52,7 +52,8 @@ export function loadBundledProgram(folder: URL): Program {
     // read, as a cache is only valid for the same flags.
     const { setFlagsFromString } = require('node:v8') as typeof import('node:v8')
     setFlagsFromString('--no-parallel-scavenge')
-    return load('server', { 'ternmq:errors': errors })
+    const tls = loadedWhenUsed(() => require('node:tls'))
+    return load('server', { 'node:tls': tls, 'ternmq:errors': errors, 'ternmq:bundles': { load } })
   }
   const rare = RARE_MODULES.map((id) => [id, loadedWhenUsed(() => require(id))])
   const { runCli } = load<Cli>('cli', { ...Object.fromEntries(rare), 'ternmq:server': { loadServer } })

@@ -22,6 +22,8 @@ export interface Client {
   readonly isRelayed?: boolean
   readonly language: number
   readonly version: number
+  /** The version of a client whose protocol has no number for it, such as `5.0.8`. */
+  readonly versionText?: string
   readonly channel: ClientChannel
 }
 

@@ -86,6 +86,8 @@ export interface RocketmqGatewayParts {
   readonly onNameLost?: (holder: string) => void
   /** Called when another broker wants the name of this one, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
+  /** Fields of the runtime info about gRPC. Default: none. */
+  readonly grpcFacts?: Readonly<Record<string, string>>
   /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
   readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
 }
@@ -107,7 +109,7 @@ export class RocketmqGateway {
   #registration: BrokerRegistration | undefined
 
   constructor(broker: Broker, parts: RocketmqGatewayParts) {
-    const { turn, config, budget, signer } = parts
+    const { turn, budget, signer } = parts
     this.#broker = broker
     this.#registrationSettings = parts.registration
     broker.quotas.onChange(() => this.#quotasChanged())
@@ -145,7 +147,7 @@ export class RocketmqGateway {
       routes: this.#clusterQueues,
       dispatcher: this.#dispatcher,
     })
-    this.#addHandlers(config)
+    this.#addHandlers(parts)
     this.#quotasChanged()
   }
 
@@ -264,7 +266,7 @@ export class RocketmqGateway {
       : undefined
   }
 
-  #addHandlers(config: BrokerConfigPort): void {
+  #addHandlers({ config, grpcFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const broker = this.#broker
     const fields = sendErrorFields(broker)
@@ -293,7 +295,7 @@ export class RocketmqGateway {
       groupHandlers(broker),
       connectionHandlers(broker, this.channels),
       consumeProgressHandlers(broker, this.channels),
-      brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore),
+      brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore, grpcFacts),
       this.#claim.handlers(),
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),

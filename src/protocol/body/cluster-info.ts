@@ -15,6 +15,15 @@ export const SAME_NAME_INFO = 'sameNameAt'
  */
 export const UNREGISTERED_INFO = 'notRegisteredAt '
 
+/** Field of a request for the runtime info. If it is `true`, TernMQ adds one of the next two keys. */
+export const WITH_GRPC_INFO = 'withGrpc'
+
+/** Key in the runtime info of a TernMQ broker: `host:port` for 5.x clients. Missing if gRPC is off. */
+export const GRPC_ADDRESS_INFO = 'grpcAddress'
+
+/** Key in the runtime info of a TernMQ broker: why gRPC is off. */
+export const GRPC_OFF_INFO = 'grpcOffReason'
+
 /**
  * NameServer namespace for brokers that cannot register because another broker has the same name.
  * Key: address; value: broker name. The entry of a killed broker remains.

@@ -9,9 +9,9 @@ export function reportStart(started: Started, log: Logger, output: LogOutput): v
     output.print(startupBanner(started))
     return
   }
-  const { broker, config, http, namesrv, registrationProblem, startMs } = started
+  const { broker, config, grpc, http, namesrv, registrationProblem, startMs } = started
   const fields = {
-    ...{ namesrv, broker, http, clients: clientsOf(namesrv, started) },
+    ...{ namesrv, broker, grpc, http, clients: clientsOf(namesrv, started) },
     ...(broker && config.enableDLegerCommitLog && { group: config.dLegerGroup, member: config.dLegerSelfId }),
     ...{ store: config.storePathRootDir, startMs },
   }

@@ -159,6 +159,7 @@ async function startParts(all: Starting): Promise<void> {
     hasNamesrv,
     hasBroker,
     hasOwnBrokers: parts.hasBroker,
+    hasGrpc: true,
     siblings,
     onFailed,
   })
@@ -202,9 +203,11 @@ async function startParts(all: Starting): Promise<void> {
   const { brokerEndpoint: broker, namesrvEndpoint: namesrv } = system
   const http = running.http?.endpoint
   const startMs = Math.round(process.uptime() * 1000)
-  const started = { config: values, namesrv, broker, http, members, startMs, registrationProblem }
+  const { endpoint: grpc, offReason: grpcOffReason } = system.grpcPort
+  const servers = { namesrv, broker, http, grpc, grpcOffReason, members }
+  const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
-  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, http }, 'listening')
+  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, http }, 'listening')
   else reportStart(started, log, output)
   if (process.connected) process.send?.(BROKER_STARTED)
 }

@@ -12,6 +12,9 @@ export interface Started {
   readonly namesrv: Endpoint | undefined
   readonly broker: Endpoint | undefined
   readonly http: Endpoint | undefined
+  /** The port for 5.x clients. */
+  readonly grpc?: Endpoint | undefined
+  readonly grpcOffReason?: string | undefined
   /** The members of `--replicas`. Default: none. */
   readonly members?: readonly BrokerPlan[]
   /** Time from the start of the process to the open ports. */
@@ -25,6 +28,8 @@ export function startupBanner({
   broker,
   config,
   registrationProblem,
+  grpc,
+  grpcOffReason,
   http,
   members = [],
   namesrv,
@@ -36,6 +41,10 @@ export function startupBanner({
   if (broker) {
     const safety = config.enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
     rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`])
+    rows.push([
+      'gRPC',
+      grpc ? `${dialText(grpc, config)} (endpoint of 5.x clients)` : `off: ${grpcOffReason}`,
+    ])
     if (config.enableDLegerCommitLog) rows.push(['Raft group', groupText(config)])
     rows.push(['store', storePathRootDir])
   }

@@ -5,6 +5,7 @@ import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.t
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
+import { grpcDefaultsOf } from './grpc-config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { ODD_PATH_USED } from './odd-text.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
@@ -97,6 +98,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     config: {
       ...config,
       ...sizes,
+      ...grpcDefaultsOf(config, (name) => sources.get(name) !== 'default'),
       bindAddress,
       autoCreateTopicEnable: mayCreate,
       brokerName,

@@ -80,6 +80,16 @@ export const settings = {
   listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
   httpPort: integer(8082, port, 'port of /healthz, /readyz and /metrics. 0: any free port'),
+  grpcServerPort: integer(
+    8081,
+    port,
+    'port of the broker for 5.x clients, which use gRPC. 0: any free port, which is the default if listenPort is 0',
+  ),
+  grpcServerMode: word(
+    'optional',
+    ['disabled', 'optional', 'required'],
+    'optional: if grpcServerPort is in use, the broker starts without gRPC. required: the start fails, which is the default if grpcServerPort is set',
+  ),
   namesrvAddr: addresses('NameServers to register the broker with', Number.POSITIVE_INFINITY),
   kvConfigPath: path(
     '',
@@ -415,6 +425,31 @@ export const settings = {
   transactionCheckMax: dynamic(
     integer(15, { min: 1, max: 10_000 }, 'checks after which a transactional message is parked'),
   ),
+  // 5.x clients
+  enableTopicMessageTypeCheck: dynamic(
+    flag(true, 'refuse a message of a 5.x client if its topic has another message.type'),
+  ),
+  defaultInvisibleTimeMills: dynamic(
+    integer(
+      60_000,
+      { min: 1000, max: 43_200_000, unit: 'ms' },
+      'time for which a message of a 5.x push consumer is invisible, until the broker renews its receipt',
+    ),
+  ),
+  minInvisibleTimeMillsForRecv: dynamic(
+    integer(
+      10_000,
+      { min: 1, max: 43_200_000, unit: 'ms' },
+      'shortest invisible time that a simple consumer may request',
+    ),
+  ),
+  maxDelayTimeMills: dynamic(
+    integer(
+      86_400_000,
+      { min: 1, max: 100 * 366 * 86_400_000, unit: 'ms' },
+      'longest delay of a message of a 5.x client. timerMaxDelaySec applies too',
+    ),
+  ),
   // authentication and authorization
   authenticationEnabled: flag(false, 'require requests to be signed by a user'),
   authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
@@ -540,6 +575,8 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'listenPort',
   'namesrvPort',
   'httpPort',
+  'grpcServerPort',
+  'grpcServerMode',
   'storePathRootDir',
   'flushDiskType',
   'maxMessageSize',
@@ -564,6 +601,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   autoCreateTopicEnable: 'Topics and groups',
   longPollingEnable: 'Delivery',
   rejectTransactionMessage: 'Transactions',
+  enableTopicMessageTypeCheck: '5.x clients',
   authenticationEnabled: 'Authentication and authorization',
   tlsServerMode: 'TLS',
   quotas: 'Limits',

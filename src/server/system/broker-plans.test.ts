@@ -47,6 +47,7 @@ describe('brokerPlans', () => {
     assert.deepEqual(plans[4]?.settings, {
       ...{ brokerName: 'broker-a-1', listenPort: '10951', httpPort: '8087', raftLingerMs: '0' },
       ...{ enableDLegerCommitLog: 'true', dLegerGroup: 'broker-a-1', dLegerSelfId: 'n1' },
+      ...{ grpcServerPort: '10953', grpcServerMode: 'optional' },
       dLegerPeers: 'n0-127.0.0.1:10942;n1-127.0.0.1:10952;n2-127.0.0.1:10962',
       storePathRootDir: './data/shard-1/replica-1',
       storePathCommitLog: '/a/shard-1/replica-1,/b/shard-1/replica-1',

@@ -9,9 +9,12 @@ import { shardFolder } from '../config/shard-folder.ts'
 
 /**
  * Distance between the ports of two brokers, also on the machine of their masters. Leaves room for
- * the VIP port of each, and for its port for slaves or other members.
+ * the VIP port of each, and for its port for slaves or other members, and for gRPC.
  */
 const PORT_DISTANCE = 10
+
+/** From the port of a broker to its port for gRPC. The ports after 8081 are those for HTTP. */
+const GRPC_DISTANCE = 2
 
 const SHARDS_MAX = 256
 const REPLICAS_MAX = 9
@@ -146,8 +149,17 @@ function memberPlans(config: Config, shard: number | undefined, ports: readonly 
   }))
 }
 
-function portsOf({ httpPort, listenPort }: Config, index: number): Record<'listenPort' | 'httpPort', string> {
-  return { listenPort: portOf(listenPort, PORT_DISTANCE * index), httpPort: portOf(httpPort, 1 + index) }
+function portsOf(config: Config, index: number): Partial<Record<SettingName, string>> {
+  const { grpcServerMode, grpcServerPort, httpPort, listenPort } = config
+  const hasNamedPort = index === 0 || grpcServerPort === 0
+  return {
+    listenPort: portOf(listenPort, PORT_DISTANCE * index),
+    httpPort: portOf(httpPort, 1 + index),
+    grpcServerPort: hasNamedPort
+      ? String(grpcServerPort)
+      : portOf(listenPort, PORT_DISTANCE * index + GRPC_DISTANCE),
+    grpcServerMode,
+  }
 }
 
 function portOf(first: number, distance: number): string {

@@ -6,6 +6,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { RegistrationHistory } from '../../gateways/rocketmq/broker-registration.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
+import type { GrpcPort } from '../grpc/grpc-port.ts'
 import type { Auth } from '../security/auth.ts'
 import { listenFor, type PortUse } from './listening.ts'
 
@@ -33,6 +34,8 @@ export interface SharedParts {
   readonly budget: ConnectionBudget
   readonly config: LiveConfig
   readonly auth: Auth
+  /** It is open before a broker starts, unless gRPC is off. */
+  readonly grpcPort: GrpcPort
   readonly registrationHistory: RegistrationHistory
   /** Whether a client may change settings. */
   readonly mayChangeSettings: (peer: Peer) => boolean

@@ -4,6 +4,7 @@ import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
 
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
+  [8081, " (RocketMQ's proxy has this port too)"],
   [8082, " (RocketMQ's dashboard has this port too)"],
 ])
 

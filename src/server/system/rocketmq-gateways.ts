@@ -4,6 +4,7 @@ import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
+import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
@@ -41,6 +42,7 @@ export const rocketmqGateway = {
       budget,
       connections,
       signer: auth.signer,
+      grpcFacts: grpcFactsOf(parts),
       ...(onNameLost && { onNameLost }),
       ...(onNameWanted && { onNameWanted }),
       config: {
@@ -74,6 +76,10 @@ export function brokerPorts(listenPort: number, port: number): GatewayPort[] {
   const main = { what: 'the broker', setting: 'listenPort', port } as const
   if (listenPort <= VIP_DISTANCE) return [main]
   return [main, { ...main, what: "the broker's VIP listener", port: listenPort - VIP_DISTANCE }]
+}
+
+function grpcFactsOf({ grpcPort: { advertised, offReason = '' } }: SharedParts): Record<string, string> {
+  return advertised ? { [GRPC_ADDRESS_INFO]: endpointText(advertised) } : { [GRPC_OFF_INFO]: offReason }
 }
 
 /** Handlers for requests that manage users, permissions and accounts. */

@@ -12,6 +12,7 @@ import { allLogDirs } from '../../store/store-settings.ts'
 import { advertisedOf, endpointText } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
+import { LazyGateway, sharedGrpcParts } from '../grpc/lazy-gateway.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { BrokerRoles } from '../replication/broker-roles.ts'
 import { GroupNote } from '../replication/group-note.ts'
@@ -70,6 +71,7 @@ export class RunningBroker {
   readonly #parts: Parts
   readonly #reservation = new PortReservation()
   #replication: BrokerReplication | undefined
+  #grpc: LazyGateway | undefined
   #search: MasterSearch | undefined
 
   constructor(parts: Parts) {
@@ -166,7 +168,7 @@ export class RunningBroker {
     const master = replication instanceof MasterReplication ? replication : undefined
     // a slave sends requests to its master through the gateway
     if (!master) await replication?.stop()
-    await Promise.all(this.gateways.splice(0).map((gateway) => gateway.close()))
+    await Promise.all([...this.gateways.splice(0), this.#grpc].map((gateway) => gateway?.close()))
     await this.broker?.close()
     // slaves also need the last messages of the broker itself: otherwise, this log would have
     // messages that a slave which takes over does not have
@@ -238,8 +240,21 @@ export class RunningBroker {
         this.endpoint ??= endpoint
       }
     }
+    this.#serveGrpc(broker)
     for (const gateway of this.gateways) await gateway.announce?.()
     return rocketmq
+  }
+
+  #serveGrpc(broker: Broker): void {
+    const { grpcPort, host } = this.#parts
+    const address = grpcPort.advertised
+    if (!address) return
+    const grpc = new LazyGateway(host.log, ({ GrpcGateway, grpcClusterOf }) => {
+      const cluster = grpcClusterOf({ broker, address })
+      return new GrpcGateway(broker, { ...sharedGrpcParts(this.#parts), cluster })
+    })
+    this.#grpc = grpc
+    grpcPort.onConnection = (connection) => grpc.accept(connection)
   }
 }
 

@@ -12,6 +12,7 @@ import type { MemoryBudget } from '../../transport/memory-budget.ts'
 import { endpointText } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
+import { GrpcPort } from '../grpc/grpc-port.ts'
 import { RunningMember } from '../raft/running-member.ts'
 import type { Rival } from '../replication/rival.ts'
 import type { Restart } from '../replication/role-parts.ts'
@@ -31,6 +32,8 @@ export interface SystemOptions {
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
   readonly hasOwnBrokers?: boolean
+  /** Whether the broker serves gRPC, if the settings allow it. Default: if grpcServerPort is set. */
+  readonly hasGrpc?: boolean
   /** The other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
   /** Additional gateways of the broker, besides RocketMQ's. */
@@ -46,6 +49,7 @@ export interface SystemOptions {
 export class System {
   namesrvEndpoint: Endpoint | undefined
   brokerEndpoint: Endpoint | undefined
+  readonly grpcPort = new GrpcPort()
   /** Whether the log is recovered and the broker has tried to register. */
   isReady = false
   #options: SystemOptions
@@ -93,6 +97,7 @@ export class System {
       if (this.#options.hasBroker) await this.#takeStore()
       const parts = this.#sharedParts(await this.#openAuth())
       if (this.#options.hasNamesrv) await this.#startNamesrv(parts)
+      await this.#openGrpcPort()
       const isMember = this.#options.config.values.enableDLegerCommitLog
       if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
       this.#tls.watch()
@@ -159,9 +164,12 @@ export class System {
     this.#tls.stop()
     this.#isClosing = true
     this.#running?.recovery.stop()
+    // a member of a Raft group passes calls on for some time
+    if (!this.#member) await this.grpcPort.close()
     await this.#restarting
     await this.#closeBroker()
     await this.#member?.close()
+    await this.grpcPort.close()
     this.#member = undefined
     await this.#namesrv?.close()
     await this.#auth?.close()
@@ -281,6 +289,16 @@ export class System {
     this.namesrvEndpoint = await openPort(namesrv, config.values.bindAddress, use)
   }
 
+  async #openGrpcPort(): Promise<void> {
+    const {
+      config,
+      hasBroker,
+      host,
+      hasGrpc = config.sources.get('grpcServerPort') !== 'default',
+    } = this.#options
+    if (hasBroker && hasGrpc) await this.grpcPort.open(host, config.values)
+  }
+
   async #startBroker(parts: SharedParts, known?: KnownMasters): Promise<void> {
     const { gateways = [], host, processId } = this.#options
     const running = new RunningBroker({
@@ -310,6 +328,7 @@ export class System {
       budget: this.#budget,
       config,
       auth,
+      grpcPort: this.grpcPort,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },
     }

@@ -1,0 +1,57 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Connection, Endpoint, Host, Listener } from '../../base/host.ts'
+import { advertisedHost } from '../config/addresses.ts'
+import { otherUseOf } from '../config/grpc-config.ts'
+import type { Config } from '../config/settings.ts'
+import { listenFor, type PortUse } from '../system/listening.ts'
+
+const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
+
+/** The port for 5.x clients. It stays open while the broker of the process is replaced. */
+export class GrpcPort {
+  /** Takes each new connection, which has not been started. Without it, they are closed. */
+  onConnection: ((connection: Connection) => void) | undefined
+  /** The address that clients get. Undefined if gRPC is off. */
+  advertised: Endpoint | undefined
+  /** Why gRPC is off. Undefined if the port is open. */
+  offReason: string | undefined = 'grpcServerMode is disabled'
+  #listener: Listener | undefined
+
+  /** Where it listens. Undefined if gRPC is off. */
+  get endpoint(): Endpoint | undefined {
+    return this.#listener?.endpoint
+  }
+
+  /** @throws MqError portTaken, badSetting if grpcServerMode is required */
+  async open(host: Pick<Host, 'log' | 'net'>, config: Config): Promise<void> {
+    if (config.grpcServerMode === 'disabled') return
+    const clientsHost = advertisedHost(config)
+    try {
+      this.#listener = await this.#listen(host, config)
+      this.advertised = { host: clientsHost, port: this.#listener.endpoint.port }
+      this.offReason = undefined
+    } catch (error) {
+      if (config.grpcServerMode === 'required' || !(error instanceof MqError)) throw error
+      this.offReason = messageOf(error)
+      host.log.warn({}, `gRPC is off, so 5.x clients cannot connect: ${this.offReason}`)
+    }
+  }
+
+  /** Accepts no more connections. */
+  async close(): Promise<void> {
+    await this.#listener?.close()
+  }
+
+  async #listen({ net }: Pick<Host, 'net'>, config: Config): Promise<Listener> {
+    const at = { host: config.bindAddress, port: config.grpcServerPort }
+    const use = otherUseOf(config, at.port)
+    if (use !== undefined)
+      throw new MqError('portTaken', `port ${at.port} is ${use}: choose another port with --grpc-server-port`)
+    return listenFor(GRPC_PORT, at, () => net.listen(at, (connection) => this.#accept(connection), 'clients'))
+  }
+
+  #accept(connection: Connection): void {
+    if (this.onConnection) this.onConnection(connection)
+    else connection.destroy()
+  }
+}
