@@ -294,6 +294,13 @@ export interface ServerTls {
   readonly clientAuth: 'none' | 'optional' | 'require'
   /** Read for every new connection, so a replaced object takes effect without a restart. */
   readonly credentials: TlsCredentials
+  /**
+   * Whether `credentials` is first read for the first handshake. If that throws, the connection is closed,
+   * and the log has the reason. Default: it is checked at once.
+   */
+  readonly isOnDemand?: boolean
+  /** Protocols that are offered by ALPN. A client that names none is served too. Default: none. */
+  readonly protocols?: readonly string[]
   /** Their plain connections are served too. */
   readonly siblings?: Siblings | undefined
 }

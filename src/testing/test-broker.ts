@@ -13,6 +13,7 @@ import {
   type RulesOf,
   text,
   texts,
+  yesOrNo,
 } from '../client/checks.ts'
 import type { Client } from '../client/client.ts'
 import { type ConnectOptions, connect, LOGGER_RULE } from '../client/connect.ts'
@@ -67,6 +68,8 @@ export interface TestBrokerOptions {
    * broker.
    */
   readonly replicas?: number
+  /** Serves RocketMQ's 5.x clients too, at `grpcEndpoints`. Default: false. */
+  readonly grpc?: boolean
   /** Broker settings with RocketMQ's names (docs/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -99,6 +102,7 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   clock: oneOf('virtual', 'real'),
   topics: texts,
   replicas: replicasRule,
+  grpc: yesOrNo,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -137,12 +141,12 @@ export class TestBroker {
   #namesrvSystem: System | undefined
   #closing: Promise<void> | undefined
 
-  constructor({ clock = 'virtual', replicas, settings = {}, log = silent }: TestBrokerOptions) {
+  constructor({ clock = 'virtual', grpc = false, replicas, settings = {}, log = silent }: TestBrokerOptions) {
     this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
     this.#settings = Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
     )
-    this.#group = new TestGroup(this.#machine, replicas, (host, own) =>
+    this.#group = new TestGroup(this.#machine, { replicas, hasGrpc: grpc }, (host, own) =>
       this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
@@ -155,6 +159,14 @@ export class TestBroker {
   /** Address of the broker, as `host:port`. With `replicas`, that of the present leader. */
   get address(): string {
     return `127.0.0.1:${this.#group.port}`
+  }
+
+  /**
+   * Endpoints for RocketMQ's 5.x clients, as `host:port`. With `replicas`, those of all members, joined by `;`.
+   * Empty without the option `grpc`.
+   */
+  get grpcEndpoints(): string {
+    return this.#group.grpcPorts.map((port) => `127.0.0.1:${port}`).join(';')
   }
 
   /**

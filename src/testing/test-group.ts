@@ -10,6 +10,9 @@ const ATTEMPTS_MAX = 50
 const ELECTION_MS_MAX = 20_000
 const LOOK_MS = 2
 
+/** From the port of a broker to that for gRPC. */
+const GRPC_DISTANCE = 2
+
 type Settings = Readonly<Record<string, string>>
 
 /** A broker with its own disk. It keeps its ports when it is stopped. */
@@ -25,17 +28,19 @@ export class TestGroup {
   readonly #machine: Machine
   readonly #members: readonly Member[]
   readonly #isRaft: boolean
+  readonly #hasGrpc: boolean
   readonly #startSystem: (host: Host, settings: Settings) => Promise<System>
   #hasRun = false
 
   /** @param replicas undefined for a single broker */
   constructor(
     machine: Machine,
-    replicas: number | undefined,
+    { hasGrpc, replicas }: { readonly replicas: number | undefined; readonly hasGrpc: boolean },
     startSystem: (host: Host, settings: Settings) => Promise<System>,
   ) {
     this.#machine = machine
     this.#isRaft = replicas !== undefined
+    this.#hasGrpc = hasGrpc
     this.#startSystem = startSystem
     this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
       name: `n${index}`,
@@ -58,6 +63,11 @@ export class TestGroup {
   /** Port of the leader for clients; that of the first member while there is none. */
   get port(): number {
     return (this.#leader ?? this.#members[0])?.port ?? 0
+  }
+
+  /** Ports of all members for gRPC. None if it is off. */
+  get grpcPorts(): number[] {
+    return this.#hasGrpc ? this.#members.map(({ port }) => port + GRPC_DISTANCE) : []
   }
 
   /** @throws Error while no broker has all messages */
@@ -136,7 +146,7 @@ export class TestGroup {
     return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.settings.isSlave === false)
   }
 
-  /** Members get different ports, ten apart: each needs a VIP port below, and one for the others above. */
+  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others and for gRPC above. */
   #choosePorts(): void {
     const first = this.#machine.somePort()
     for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
@@ -148,9 +158,13 @@ export class TestGroup {
   }
 
   #settingsOf({ name, port }: Member): Settings {
-    if (!this.#isRaft) return { listenPort: String(port) }
-    return {
+    const ports = {
       listenPort: String(port),
+      ...(this.#hasGrpc && { grpcServerPort: String(port + GRPC_DISTANCE) }),
+    }
+    if (!this.#isRaft) return ports
+    return {
+      ...ports,
       enableDLegerCommitLog: 'true',
       dLegerPeers: this.#members.map((each) => `${each.name}-127.0.0.1:${each.port + 1}`).join(';'),
       dLegerSelfId: name,

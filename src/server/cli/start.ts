@@ -141,7 +141,7 @@ interface Starting {
 }
 
 async function startParts(all: Starting): Promise<void> {
-  const { config, host, log, output, parts, running, streams } = all
+  const { config, host, log, parts, running, streams } = all
   const { values, sources } = config
   warnOfPorts(all)
   const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
@@ -197,6 +197,15 @@ async function startParts(all: Starting): Promise<void> {
   await system.start()
   const plans = layout ? await startBrokers(all, system, layout, siblings) : []
   writeGitIgnore()
+  await announceStart(all, system, plans)
+}
+
+/** Tells the user or the supervisor what has been started. */
+async function announceStart(
+  { config: { values }, log, output, running }: Starting,
+  system: System,
+  plans: readonly BrokerPlan[],
+): Promise<void> {
   const members = plans.filter(({ member }) => member !== undefined)
   const registrationProblem =
     members.length > 0 ? await running.supervisor?.untilLeaders() : system.registrationProblem

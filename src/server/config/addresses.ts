@@ -8,7 +8,7 @@ import type { Config } from './settings.ts'
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
 
-const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort'] as const
+const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort', 'grpcServerPort'] as const
 type PortName = (typeof PORT_NAMES)[number]
 
 /** Warns if any client counts as a load balancer. */

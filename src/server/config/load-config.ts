@@ -9,7 +9,7 @@ import { grpcDefaultsOf } from './grpc-config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { ODD_PATH_USED } from './odd-text.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
-import { type Config, isSettingName } from './settings.ts'
+import { type Config, isSettingName, type SettingName } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
 
@@ -71,12 +71,13 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const paths = { ...given.paths, 'run time': path }
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
+  const isSet = (name: SettingName): boolean => sources.get(name) !== 'default'
+  const grpc = grpcDefaultsOf(config, isSet)
   checkBindAddress(config, line.isInsecureOpen)
-  checkPorts(config, (name) => sources.get(name) !== 'default')
+  checkPorts(config, (name) => (name === 'grpcServerPort' ? grpc.grpcServerMode === 'required' : isSet(name)))
   warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
-  const mayCreate =
-    config.autoCreateTopicEnable && (!isOpen || sources.get('autoCreateTopicEnable') !== 'default')
+  const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet('autoCreateTopicEnable'))
   if (isOpen && !mayCreate)
     host.log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
   const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name)))
@@ -96,13 +97,8 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, { ...config, brokerName })
   return new LiveConfig({
     config: {
-      ...config,
-      ...sizes,
-      ...grpcDefaultsOf(config, (name) => sources.get(name) !== 'default'),
-      bindAddress,
-      autoCreateTopicEnable: mayCreate,
-      brokerName,
-      acceptOddPaths,
+      ...{ ...config, ...sizes, ...grpc },
+      ...{ bindAddress, autoCreateTopicEnable: mayCreate, brokerName, acceptOddPaths },
       ...identity,
     },
     sources,

@@ -472,7 +472,7 @@ export const settings = {
   tlsServerMode: word(
     'permissive',
     ['disabled', 'permissive', 'enforcing'],
-    'TLS for clients. permissive: clients may use it, enforcing: they must. Without a certificate there is no TLS',
+    'TLS for clients. permissive: clients may use it, enforcing: they must. Without a certificate, only the port for gRPC has TLS',
   ),
   tlsServerCertPath: path('', 'certificate of broker and NameServer with its chain, PEM'),
   tlsServerKeyPath: path('', 'private key of tlsServerCertPath, PEM'),

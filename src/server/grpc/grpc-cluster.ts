@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
@@ -22,6 +23,9 @@ export function grpcClusterOf({ address, broker }: ClusterParts): GrpcCluster {
       const messageType = attributes.get('message.type') ?? 'NORMAL'
       const queues = { readQueueNums: topic.readQueueNums, writeQueueNums, perm: perm & brokerPermission }
       return [{ brokerName, addresses: [address], ...queues, messageType }]
+    },
+    async forward({ brokerName }) {
+      throw new MqError('notFound', `broker ${brokerName} is not in the route`)
     },
   }
 }

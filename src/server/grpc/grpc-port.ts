@@ -1,9 +1,12 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Connection, Endpoint, Host, Listener } from '../../base/host.ts'
+import type { Connection, Endpoint, Host, Listener, Net, ServerTls } from '../../base/host.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import type { Config } from '../config/settings.ts'
+import { OwnCertificate } from '../security/own-certificate.ts'
+import { securedNet } from '../security/secured-net.ts'
 import { listenFor, type PortUse } from '../system/listening.ts'
+import { grpcTlsOf } from './grpc-tls.ts'
 
 const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
 
@@ -16,18 +19,24 @@ export class GrpcPort {
   /** Why gRPC is off. Undefined if the port is open. */
   offReason: string | undefined = 'grpcServerMode is disabled'
   #listener: Listener | undefined
+  #certificate: OwnCertificate | undefined
 
   /** Where it listens. Undefined if gRPC is off. */
   get endpoint(): Endpoint | undefined {
     return this.#listener?.endpoint
   }
 
-  /** @throws MqError portTaken, badSetting if grpcServerMode is required */
-  async open(host: Pick<Host, 'log' | 'net'>, config: Config): Promise<void> {
+  /**
+   * @param tls that of the other ports
+   * @throws MqError portTaken, badSetting if grpcServerMode is required
+   */
+  async open(host: Host, config: Config, tls: ServerTls | undefined): Promise<void> {
     if (config.grpcServerMode === 'disabled') return
     const clientsHost = advertisedHost(config)
+    this.#certificate = new OwnCertificate(host, config.storePathRootDir, clientsHost)
+    const net = securedNet(host.net, config, { server: grpcTlsOf(config, tls, this.#certificate) })
     try {
-      this.#listener = await this.#listen(host, config)
+      this.#listener = await this.#listen(net, config)
       this.advertised = { host: clientsHost, port: this.#listener.endpoint.port }
       this.offReason = undefined
     } catch (error) {
@@ -40,9 +49,10 @@ export class GrpcPort {
   /** Accepts no more connections. */
   async close(): Promise<void> {
     await this.#listener?.close()
+    await this.#certificate?.saved
   }
 
-  async #listen({ net }: Pick<Host, 'net'>, config: Config): Promise<Listener> {
+  async #listen(net: Net, config: Config): Promise<Listener> {
     const at = { host: config.bindAddress, port: config.grpcServerPort }
     const use = otherUseOf(config, at.port)
     if (use !== undefined)

@@ -55,6 +55,18 @@ describe('brokerPlans', () => {
     })
   })
 
+  it('gives each broker its own port for gRPC, and none that another one needs', () => {
+    const ports = (flags: Readonly<Record<string, string>>): unknown[] =>
+      brokerPlans(configOf(flags), { shards: 3, replicas: undefined }).map(
+        ({ settings }) => settings.grpcServerPort,
+      )
+    assert.deepEqual(ports({}), ['8081', '10923', '10933'])
+    assert.deepEqual(ports({ grpcServerPort: '0' }), ['0', '0', '0'])
+    assert.deepEqual(ports({ httpPort: '8079' }), ['0', '10923', '10933'])
+    assert.deepEqual(ports({ listenPort: '8061' }), ['0', '8073', '0'])
+    assert.deepEqual(ports({ haListenPort: '10913' }), ['8081', '0', '0'])
+  })
+
   it('has no shard in names and folders without --shards', () => {
     const config = configOf({ listenPort: '0', bindAddress: '::1' })
     const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [[20_001, 20_007]])

@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { MqError } from '../../base/errors.ts'
 import { endpointText } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
+import { otherUseOf } from '../config/grpc-config.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
 import { replicaFolder } from '../config/replica-folder.ts'
 import type { Config, SettingName } from '../config/settings.ts'
@@ -70,11 +71,30 @@ export function brokerPlans(
   { replicas, shards }: Layout,
   memberPorts: readonly (readonly number[])[] = [],
 ): BrokerPlan[] {
-  return Array.from({ length: shards ?? 1 }).flatMap((_, shard): BrokerPlan[] =>
+  const plans = Array.from({ length: shards ?? 1 }).flatMap((_, shard): BrokerPlan[] =>
     replicas === undefined
       ? [{ shard, member: undefined, settings: shardSettings(config, shard) }]
       : memberPlans(config, shards === undefined ? undefined : shard, memberPorts[shard] ?? []),
   )
+  if (config.grpcServerMode !== 'optional') return plans
+  // the brokers start at the same time, and gRPC must not take a port from one that starts later
+  return plans.map((plan) =>
+    plans.some((other) => needsPort(config, other, Number(plan.settings.grpcServerPort)))
+      ? { ...plan, settings: { ...plan.settings, grpcServerPort: '0' } }
+      : plan,
+  )
+}
+
+/** Whether a broker needs this port for something else than gRPC. */
+function needsPort(config: Config, { member, settings }: BrokerPlan, port: number): boolean {
+  const own: Config = {
+    ...config,
+    listenPort: Number(settings.listenPort),
+    haListenPort: Number(settings.haListenPort ?? 0),
+    dLegerPeers: settings.dLegerPeers ?? '',
+    ...(member !== undefined && { enableDLegerCommitLog: true, dLegerSelfId: member }),
+  }
+  return port === Number(settings.httpPort) || otherUseOf(own, port) !== undefined
 }
 
 /** The port for other members of broker `index`: the next after that for clients. Undefined if that is 0. */

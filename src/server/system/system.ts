@@ -296,7 +296,7 @@ export class System {
       host,
       hasGrpc = config.sources.get('grpcServerPort') !== 'default',
     } = this.#options
-    if (hasBroker && hasGrpc) await this.grpcPort.open(host, config.values)
+    if (hasBroker && hasGrpc) await this.grpcPort.open(host, config.values, this.#tls.security?.server)
   }
 
   async #startBroker(parts: SharedParts, known?: KnownMasters): Promise<void> {

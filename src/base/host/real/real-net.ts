@@ -98,7 +98,7 @@ export class RealNet implements Net {
         // a health check that has ended with a reset has no address any more
         if (isProxy && socket.remoteAddress === undefined) socket.destroy()
         else if (isProxy?.(plainAddress(socket.remoteAddress))) proxies.accept(socket)
-        else onConnection(this.#sniffed(socket, endsOf(socket)) ?? plainConnection(socket))
+        else onConnection(this.#direct(socket))
       })
       const onFailure = (error: Error): void => {
         reject(errnoOf(error) === 'EADDRINUSE' ? portTaken(at, error) : error)
@@ -188,9 +188,17 @@ export class RealNet implements Net {
     })
   }
 
+  /** @param accepted a new connection from which nothing has been read */
+  #direct(accepted: Socket): Connection {
+    const reads = new LentReads()
+    const socket = reads.takeOver(accepted)
+    const ends = endsOf(socket)
+    return this.#sniffed(socket, ends, reads) ?? new RealConnection(socket, reads, ends)
+  }
+
   /** Undefined without TLS. */
-  #sniffed(accepted: Socket, ends: Ends): Connection | undefined {
-    return this.#acceptor?.accept(accepted, ends, () => this.#isOwn(accepted))
+  #sniffed(accepted: Socket, ends: Ends, reads?: LentReads): Connection | undefined {
+    return this.#acceptor?.accept(accepted, ends, () => this.#isOwn(accepted), reads)
   }
 
   /** Whether this is the other end of a connection from here, such as that of a broker to its own NameServer. */
@@ -205,12 +213,6 @@ export class RealNet implements Net {
         isSame(each.remoteAddress, accepted.localAddress),
     )
   }
-}
-
-/** @param accepted a new connection from which nothing has been read */
-function plainConnection(accepted: Socket): Connection {
-  const reads = new LentReads()
-  return new RealConnection(reads.takeOver(accepted), reads)
 }
 
 /** Of the errors of several addresses, that of a server which was reached, such as a wrong certificate. */

@@ -1,17 +1,20 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
 import type { Connection, ConnectionEvents, Endpoint } from '../../host.ts'
+import type { LentReads } from './lent-reads.ts'
 import { RealConnection } from './real-connection.ts'
 import type { Ends } from './socket-ends.ts'
 
 /**
  * First byte of a TLS handshake. A RocketMQ frame starts with the highest byte of its length, which
- * is 0 or 1 because frames are small.
+ * is 0 or 1 because frames are small. HTTP/2 starts with `P`.
  */
 const TLS_HANDSHAKE = 0x16
 
 /** How a connection handles its first byte. */
 export interface Sniffing {
+  /** Set if the socket passes its data to `reads` instead of emitting it. */
+  readonly reads: LentReads | undefined
   /** Returns the bytes to serve of a plain connection that begins with these; undefined to close it. */
   plainPartOf(first: Buffer): Buffer | undefined
   /** Starts the handshake on the socket, and calls `isSecured` after it. */
@@ -40,9 +43,10 @@ export class SniffedConnection implements Connection {
   constructor(socket: Socket, ends: Ends, sniffing: Sniffing) {
     this.#socket = socket
     this.#sniffing = sniffing
-    this.#plain = new RealConnection(socket)
+    this.#plain = new RealConnection(socket, sniffing.reads)
     this.remote = ends.remote
     this.local = ends.local
+    if (sniffing.reads) sniffing.reads.receiver = this.#lentChunk
     socket.once('data', this.#firstChunk)
     socket.once('close', this.#closedEarly)
     socket.resume()
@@ -94,6 +98,15 @@ export class SniffedConnection implements Connection {
     this.#isEnded = true
     if (this.#inner) this.#inner.destroy()
     else this.#socket.destroy()
+  }
+
+  /**
+   * Until a plain connection is started, its data passes the stream of the socket, which keeps it.
+   * @returns false: further data must not overtake this
+   */
+  readonly #lentChunk = (chunk: Buffer): boolean => {
+    this.#socket.push(Buffer.from(chunk))
+    return false
   }
 
   readonly #firstChunk = (chunk: Buffer): void => {

@@ -3,6 +3,7 @@ import { createServer, type Server, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../errors.ts'
 import type { Connection, Logger, ServerTls, TlsCredentials } from '../../host.ts'
 import { beginsWithProxyHeader, UNEXPECTED_PROXY_HEADER } from '../../proxy-signature.ts'
+import type { LentReads } from './lent-reads.ts'
 import { passBytesIn } from './sibling-pass.ts'
 import { SniffedConnection } from './sniffed-connection.ts'
 import type { Ends } from './socket-ends.ts'
@@ -21,41 +22,36 @@ const WITHOUT_TLS =
 export class TlsAcceptor {
   readonly #tls: ServerTls
   readonly #log: Logger
-  readonly #server: Server
   /** Connections during their handshake, by address. */
   readonly #handshakes = new Map<string, SniffedConnection>()
-  #used: TlsCredentials
+  #server: Server | undefined
+  #used: TlsCredentials | undefined
 
   /** @throws MqError badSetting if the credentials cannot be used */
   constructor(tls: ServerTls, log: Logger) {
     this.#tls = tls
     this.#log = log
-    this.#used = tls.credentials
-    secureContextOf(tls.credentials)
-    this.#server = createServer({
-      ...secureContextOptions(tls.credentials),
-      minVersion: TLS_VERSION_MIN,
-      handshakeTimeout: HANDSHAKE_MS_MAX,
-      requestCert: tls.clientAuth !== 'none',
-      rejectUnauthorized: tls.clientAuth === 'require',
-    })
-    this.#server.on('secureConnection', (socket) => this.#secured(socket))
-    this.#server.on('tlsClientError', (error, socket) => this.#failed(socket, messageOf(error)))
+    if (!tls.isOnDemand) secureContextOf(tls.credentials)
   }
 
   /**
    * @param socket a new connection from which nothing has been read
    * @param isOwn returns whether this process has opened it. Its bytes then do not leave the machine
+   * @param reads see `RealConnection`
    */
-  accept(socket: Socket, ends: Ends, isOwn: () => boolean): Connection {
+  accept(socket: Socket, ends: Ends, isOwn: () => boolean, reads?: LentReads): Connection {
     const place = placeOf(socket)
     return new SniffedConnection(socket, ends, {
+      reads,
       plainPartOf: (first) => this.#plainPartOf(first, ends, isOwn),
       secure: (connection) => {
         this.#handshakes.set(place, connection)
         socket.once('close', () => this.#handshakes.delete(place))
-        this.#renew()
-        this.#server.emit('connection', socket)
+        try {
+          this.#presentServer().emit('connection', socket)
+        } catch (error) {
+          this.#failed(socket, messageOf(error))
+        }
       },
     })
   }
@@ -82,7 +78,7 @@ export class TlsAcceptor {
     this.#handshakes.delete(place)
   }
 
-  #failed(socket: TLSSocket, reason: string): void {
+  #failed(socket: Socket, reason: string): void {
     // a client that has hung up has no address
     const peer = this.#handshakes.get(placeOf(socket))?.remote
     this.#log.info({ peer, reason }, 'connection closed: TLS handshake failed')
@@ -90,11 +86,27 @@ export class TlsAcceptor {
   }
 
   /** Uses changed credentials for this and all later handshakes. */
-  #renew(): void {
+  #presentServer(): Server {
     const { credentials } = this.#tls
-    if (credentials === this.#used) return
+    if (!this.#server) this.#server = this.#newServer(credentials)
+    else if (credentials !== this.#used) this.#server.setSecureContext(secureContextOptions(credentials))
     this.#used = credentials
-    this.#server.setSecureContext(secureContextOptions(credentials))
+    return this.#server
+  }
+
+  #newServer(credentials: TlsCredentials): Server {
+    const { clientAuth, protocols } = this.#tls
+    const server = createServer({
+      ...secureContextOptions(credentials),
+      ...(protocols && { ALPNProtocols: [...protocols] }),
+      minVersion: TLS_VERSION_MIN,
+      handshakeTimeout: HANDSHAKE_MS_MAX,
+      requestCert: clientAuth !== 'none',
+      rejectUnauthorized: clientAuth === 'require',
+    })
+    server.on('secureConnection', (socket) => this.#secured(socket))
+    server.on('tlsClientError', (error, socket) => this.#failed(socket, messageOf(error)))
+    return server
   }
 }
 

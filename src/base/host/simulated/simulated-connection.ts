@@ -42,6 +42,7 @@ interface Parcel {
 export class SimulatedConnection implements Connection {
   readonly remote: Endpoint
   readonly local: Endpoint
+  isVerified = false
   readonly #link: Link
   readonly #incoming: Parcel[] = []
   #incomingBytes = 0

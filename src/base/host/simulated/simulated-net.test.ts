@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Connection } from '../../host.ts'
+import type { ClientTls, Connection, ServerTls } from '../../host.ts'
+import { testPem } from '../test-pem.ts'
 import { SeededRandom } from './seeded-random.ts'
 import { SimulatedNetwork, type SimulatedNetworkOptions } from './simulated-net.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -39,6 +40,56 @@ async function connectedHosts(seed = 1, options: SimulatedNetworkOptions = {}) {
   assert.ok(far)
   return { clock, network, received, near, far }
 }
+
+describe('TLS in a SimulatedNetwork', () => {
+  const trusted = testPem('ca.pem')
+  const credentials = { certificate: testPem('server.pem'), trusted }
+  const server: ServerTls = { mode: 'permissive', clientAuth: 'none', credentials }
+
+  /** Whether server and client have verified each other, or why the server has no connection. */
+  async function outcome(tls: ServerTls | undefined, client: ClientTls | undefined): Promise<unknown> {
+    const clock = new VirtualClock(0)
+    const network = new SimulatedNetwork(clock, new SeededRandom(1))
+    const accepted: Connection[] = []
+    const at = { host: B, port: 8081 }
+    await network
+      .net(B)
+      .secured({ server: tls })
+      .listen(at, (connection) => accepted.push(connection))
+    const result = network
+      .net(A)
+      .secured({ client })
+      .connect(at, 3000)
+      .then(
+        (near) => (accepted[0] ? [accepted[0].isVerified, near.isVerified] : 'closed'),
+        (error: Error) => error.message.replace(/.*: /, ''),
+      )
+    await clock.advance(1000)
+    return result
+  }
+
+  it('serves plain connections unless TLS is enforced', async () => {
+    assert.deepEqual(await outcome(server, undefined), [false, false])
+    assert.equal(await outcome({ ...server, mode: 'enforcing' }, undefined), 'closed')
+  })
+
+  it('verifies the certificates of both sides', async () => {
+    const client = { verifiesServer: true, credentials: { trusted } }
+    const signed = { ...client, credentials: { trusted, certificate: testPem('client.pem') } }
+    assert.deepEqual(await outcome({ ...server, mode: 'enforcing' }, client), [false, true])
+    assert.deepEqual(await outcome({ ...server, clientAuth: 'optional' }, signed), [true, true])
+    assert.deepEqual(await outcome(server, { verifiesServer: false, credentials: {} }), [false, false])
+    assert.equal(
+      await outcome(server, { ...client, credentials: {} }),
+      'the certificate of the server is not trusted',
+    )
+    assert.equal(
+      await outcome({ ...server, clientAuth: 'require' }, client),
+      'the client has no trusted certificate',
+    )
+    assert.equal(await outcome(undefined, client), 'the server has no TLS')
+  })
+})
 
 describe('SimulatedNetwork', () => {
   it('delays data, splits writes and joins data that arrives together', async () => {

@@ -1,8 +1,9 @@
 import { MqError } from '../../errors.ts'
-import type { Clock, Connection, Endpoint, Listener, Net, Random } from '../../host.ts'
+import type { Clock, Connection, Endpoint, Listener, Net, NetSecurity, Random } from '../../host.ts'
 import { connectEnded } from '../connect-ended.ts'
 import { below, fraction } from './random-range.ts'
 import { type Link, RETRY_MS, SimulatedConnection } from './simulated-connection.ts'
+import { handshake } from './simulated-tls.ts'
 
 export interface SimulatedNetworkOptions {
   /** Minimum latency between two hosts, in ms. Default: 0.1. */
@@ -33,7 +34,18 @@ const FREE_PORT_MIN = 40_000
 /** Host names that refer to the machine itself. */
 const SELF = new Set(['localhost', '127.0.0.1', '0.0.0.0', '::', '::1', ''])
 
-type Accept = (connection: Connection) => void
+/** A listener. */
+interface Acceptor {
+  readonly accept: (connection: Connection) => void
+  readonly security: NetSecurity
+}
+
+/** How a machine connects. */
+interface Connecting {
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
+  readonly security: NetSecurity
+}
 
 /**
  * Machines and the network between them, controlled by a clock and a seed. As with TCP, streams
@@ -44,7 +56,7 @@ export class SimulatedNetwork {
   readonly #clock: Clock
   readonly #random: Random
   readonly #options: Required<SimulatedNetworkOptions>
-  readonly #listeners = new Map<string, Accept>()
+  readonly #listeners = new Map<string, Acceptor>()
   readonly #connections = new Set<SimulatedConnection>()
   readonly #cuts = new Set<string>()
   readonly #refusing = new Set<string>()
@@ -66,13 +78,11 @@ export class SimulatedNetwork {
   }
 
   /** Returns the network for the machine with this address. */
-  net(address: string): Net {
+  net(address: string, security: NetSecurity = {}): Net {
     return {
-      listen: async (at, onConnection) => this.#listen(address, at, onConnection),
-      connect: (to, timeoutMs, signal) => this.#connect(address, to, { timeoutMs, signal }),
-      secured: () => {
-        throw new MqError('notSupported', 'the simulated network does not support TLS')
-      },
+      listen: async (at, accept) => this.#listen(address, at, { accept, security }),
+      connect: (to, timeoutMs, signal) => this.#connect(address, to, { timeoutMs, signal, security }),
+      secured: (given) => this.net(address, given),
     }
   }
 
@@ -130,27 +140,23 @@ export class SimulatedNetwork {
     }
   }
 
-  #listen(address: string, at: Endpoint, onConnection: Accept): Listener {
+  #listen(address: string, at: Endpoint, acceptor: Acceptor): Listener {
     if (hostFor(address, at.host) !== address) {
       throw new MqError('badSetting', `${at.host} is not an address of ${address}`)
     }
     const port = at.port === 0 ? this.#portNext++ : at.port
     const key = listenerName(address, port)
     if (this.#listeners.has(key)) throw new MqError('portTaken', `port ${port} on ${at.host} is in use`)
-    this.#listeners.set(key, onConnection)
+    this.#listeners.set(key, acceptor)
     return {
       endpoint: { host: at.host, port },
       close: async () => {
-        if (this.#listeners.get(key) === onConnection) this.#listeners.delete(key)
+        if (this.#listeners.get(key) === acceptor) this.#listeners.delete(key)
       },
     }
   }
 
-  #connect(
-    address: string,
-    to: Endpoint,
-    { timeoutMs, signal }: { timeoutMs: number; signal: AbortSignal | undefined },
-  ): Promise<Connection> {
+  #connect(address: string, to: Endpoint, { security, signal, timeoutMs }: Connecting): Promise<Connection> {
     const host = hostFor(address, to.host)
     const place = `${to.host}:${to.port}`
     return new Promise((resolve, reject) => {
@@ -167,9 +173,13 @@ export class SimulatedNetwork {
       const onAbort = (): void => settle(() => reject(connectEnded(place)))
       signal?.addEventListener('abort', onAbort)
       this.#travel(address, host, attempt, () => {
-        const accept = this.#refusing.has(host) ? undefined : this.#listeners.get(listenerName(host, to.port))
-        if (!accept) {
-          const refusal = new MqError('connectionLost', `could not connect to ${place}: ECONNREFUSED`)
+        const acceptor = this.#refusing.has(host)
+          ? undefined
+          : this.#listeners.get(listenerName(host, to.port))
+        const tls = acceptor && security.client && handshake(security.client, acceptor.security.server)
+        if (!acceptor || (tls && 'refusal' in tls)) {
+          const reason = tls && 'refusal' in tls ? tls.refusal : 'ECONNREFUSED'
+          const refusal = new MqError('connectionLost', `could not connect to ${place}: ${reason}`)
           this.#travel(host, address, attempt, () => settle(() => reject(refusal)))
           return
         }
@@ -180,6 +190,8 @@ export class SimulatedNetwork {
         )
         for (const end of ends) this.#connections.add(end)
         const [near, far] = ends
+        near.isVerified = tls?.isServerVerified ?? false
+        far.isVerified = tls?.isClientVerified ?? false
         this.#travel(
           host,
           address,
@@ -187,7 +199,9 @@ export class SimulatedNetwork {
           () => settle(() => resolve(near)),
           () => near.destroy(),
         )
-        accept(far)
+        const isOwn = acceptor.security === security
+        if (tls || isOwn || acceptor.security.server?.mode !== 'enforcing') acceptor.accept(far)
+        else far.destroy()
       })
     })
   }

@@ -1,5 +1,4 @@
-import { MqError } from '../../errors.ts'
-import type { Connection, ConnectionEvents, Endpoint, Listener, Net } from '../../host.ts'
+import type { Connection, ConnectionEvents, Endpoint, Listener, Net, NetSecurity } from '../../host.ts'
 
 /**
  * A network that counts the data in transit between its users. A test waits until there is none
@@ -18,25 +17,20 @@ export class WatchedNet implements Net {
   readonly #open = new Map<string, WatchedConnection>()
 
   constructor(net: Net) {
-    this.#net = net
+    this.#net = this.#watched(net)
   }
 
-  listen(at: Endpoint, onConnection: (connection: Connection) => void): Promise<Listener> {
-    return this.#net.listen(at, (connection) => onConnection(this.#watch(connection)))
+  listen(at: Endpoint, onConnection: (connection: Connection) => void, use?: 'clients'): Promise<Listener> {
+    return this.#net.listen(at, onConnection, use)
   }
 
-  async connect(to: Endpoint, timeoutMs: number, signal?: AbortSignal): Promise<Connection> {
-    this.connecting++
-    try {
-      return this.#watch(await this.#net.connect(to, timeoutMs, signal))
-    } finally {
-      this.connecting--
-      this.activity++
-    }
+  connect(to: Endpoint, timeoutMs: number, signal?: AbortSignal): Promise<Connection> {
+    return this.#net.connect(to, timeoutMs, signal)
   }
 
-  secured(): Net {
-    throw new MqError('notSupported', 'the watched network does not support TLS')
+  /** Its data is counted here too, as it is before encryption. */
+  secured(security: NetSecurity): Net {
+    return this.#net.secured(security)
   }
 
   /** The other end of a connection, if it also uses this network. */
@@ -47,6 +41,23 @@ export class WatchedNet implements Net {
   forget({ local, remote }: Connection): void {
     this.activity++
     this.#open.delete(keyOf(local, remote))
+  }
+
+  #watched(net: Net): Net {
+    return {
+      listen: (at, onConnection, use) =>
+        net.listen(at, (connection) => onConnection(this.#watch(connection)), use),
+      connect: async (to, timeoutMs, signal) => {
+        this.connecting++
+        try {
+          return this.#watch(await net.connect(to, timeoutMs, signal))
+        } finally {
+          this.connecting--
+          this.activity++
+        }
+      },
+      secured: (security) => this.#watched(net.secured(security)),
+    }
   }
 
   #watch(connection: Connection): WatchedConnection {
@@ -71,6 +82,10 @@ class WatchedConnection implements Connection {
     this.#net = net
     this.remote = connection.remote
     this.local = connection.local
+  }
+
+  get isVerified(): boolean {
+    return this.#connection.isVerified ?? false
   }
 
   get bufferedBytes(): number {

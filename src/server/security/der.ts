@@ -1,0 +1,45 @@
+// Values in the Distinguished Encoding Rules of ASN.1 (ITU-T X.690), as far as a certificate needs them.
+
+/** The first byte of a value. */
+export const Tag = {
+  INTEGER: 0x02,
+  BIT_STRING: 0x03,
+  OCTET_STRING: 0x04,
+  OBJECT_ID: 0x06,
+  UTF8_STRING: 0x0c,
+  UTC_TIME: 0x17,
+  GENERALIZED_TIME: 0x18,
+  SEQUENCE: 0x30,
+  SET: 0x31,
+} as const
+
+/** A value with its tag and its length. The content must be shorter than 64 KiB. */
+export function der(tag: number, ...parts: readonly Buffer[]): Buffer {
+  const content = Buffer.concat(parts)
+  const { length } = content
+  const head = length < 0x80 ? [length] : length < 0x100 ? [0x81, length] : [0x82, length >> 8, length & 0xff]
+  return Buffer.concat([Buffer.from([tag, ...head]), content])
+}
+
+export function sequence(...parts: readonly Buffer[]): Buffer {
+  return der(Tag.SEQUENCE, ...parts)
+}
+
+/** @param text such as `2.5.4.3` */
+export function objectId(text: string): Buffer {
+  const [first = 0, second = 0, ...others] = text.split('.').map(Number)
+  const bytes = [first * 40 + second, ...others].flatMap((number) => {
+    const digits = [number & 0x7f]
+    for (let rest = number >> 7; rest > 0; rest >>= 7) digits.unshift(0x80 | (rest & 0x7f))
+    return digits
+  })
+  return der(Tag.OBJECT_ID, Buffer.from(bytes))
+}
+
+/** Years before 2050 have two digits (RFC 5280, 4.1.2.5). */
+export function time(epochMs: number): Buffer {
+  const text = new Date(epochMs).toISOString().replace(/[-:T]|\.\d+/g, '')
+  return text < '2050'
+    ? der(Tag.UTC_TIME, Buffer.from(text.slice(2)))
+    : der(Tag.GENERALIZED_TIME, Buffer.from(text))
+}
