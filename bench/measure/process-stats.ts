@@ -27,14 +27,23 @@ export function startTicks(pid: number): number | undefined {
   return fields && Number(fields[19])
 }
 
-/** utime + stime of the processes, in seconds. Processes that have ended count as zero. */
-export function cpuS(pids: readonly number[]): number {
+/**
+ * utime + stime of the processes, in seconds. Processes that have ended count as zero.
+ * @param pids ids of processes, or `PID/task/ID` for a thread
+ */
+export function cpuS(pids: readonly (number | string)[]): number {
   let ticks = 0
   for (const pid of pids) {
     const fields = statFields(pid)
     ticks += Number(fields?.[11] ?? 0) + Number(fields?.[12] ?? 0)
   }
   return ticks / TICKS_PER_S
+}
+
+/** The part of `cpuS` that the compiler threads of JVMs have used. */
+export function jitCpuS(pids: readonly number[]): number {
+  const threads = pids.flatMap((pid) => readdirSync(`/proc/${pid}/task`).map((id) => `${pid}/task/${id}`))
+  return cpuS(threads.filter((thread) => /^C[12] Compiler/.test(readProc(`/proc/${thread}/comm`) ?? '')))
 }
 
 /** CPU time of the child processes of this process that have ended, in seconds. */
@@ -68,7 +77,7 @@ export function machineBusyS(): number {
 /**
  * Fields of /proc/PID/stat, starting with the third (state). Undefined if the process has ended.
  */
-function statFields(pid: number): string[] | undefined {
+function statFields(pid: number | string): string[] | undefined {
   const stat = readProc(`/proc/${pid}/stat`)
   return stat?.slice(stat.lastIndexOf(')') + 2).split(' ')
 }

@@ -127,14 +127,15 @@ export class Remoting {
 
   /**
    * Creates a topic.
+   * @param attributes such as `+message.type=NORMAL`
    * @throws Error if the broker refuses
    */
-  async createTopic(topic: string, queues: number): Promise<void> {
+  async createTopic(topic: string, queues: number, attributes = ''): Promise<void> {
     const count = String(queues)
     const fields = { topic, defaultTopic: TOPIC_OF_DEFAULTS, readQueueNums: count, writeQueueNums: count }
     const { code, remark } = await this.call(
       17,
-      { ...fields, perm: '6', topicFilterType: 'SINGLE_TAG', topicSysFlag: '0', order: 'false' },
+      { ...fields, perm: '6', topicFilterType: 'SINGLE_TAG', topicSysFlag: '0', order: 'false', attributes },
       30_000,
     )
     if (code !== 0) throw new Error(`could not create topic ${topic}: ${code} ${remark}`)

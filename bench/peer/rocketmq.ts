@@ -1,4 +1,4 @@
-import { mkdirSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from './maven.ts'
@@ -52,6 +52,8 @@ export function heapOf(name: string): Heap {
 
 /** Folder of the pom that downloads RocketMQ. Its jars are stored in `lib/`. */
 const JARS = 'peer/jars/rocketmq'
+const PROXY_JARS = 'peer/jars/rocketmq-proxy'
+const PROXY_HEAP = ['-Xms1g', '-Xmx1g', ...G1, '-XX:MaxDirectMemorySize=1g']
 
 /**
  * Apache RocketMQ from Maven Central: a NameServer and one broker, with default settings unless
@@ -76,6 +78,27 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
       ? [names, master, brokerCommand(processes.dir, 'slave', slavePorts.listenPort, options.heap)]
       : [names, master],
   }
+}
+
+/**
+ * RocketMQ's proxy in cluster mode, in front of the broker of a plan. The port of the command is that
+ * for gRPC. The proxy has no setting for its address: it listens on all.
+ */
+export async function proxyCommand({ processes: { dir }, namesrvPort }: ServerPlan): Promise<ServerCommand> {
+  mavenPackage(PROXY_JARS, 'lib')
+  const { listenPort, httpPort } = await freePorts()
+  const file = join(dir, 'proxy.json')
+  const config = {
+    ...{
+      rocketMQClusterName: 'DefaultCluster',
+      proxyMode: 'CLUSTER',
+      namesrvAddr: `127.0.0.1:${namesrvPort}`,
+    },
+    ...{ grpcServerPort: listenPort, remotingListenPort: httpPort },
+  }
+  writeFileSync(file, JSON.stringify(config))
+  const argv = [...java(dir, PROXY_HEAP, PROXY_JARS), 'org.apache.rocketmq.proxy.ProxyStartup', '-pc', file]
+  return { name: 'proxy', argv, port: listenPort }
 }
 
 /** Options of `dledgerPlan`. */
@@ -118,24 +141,27 @@ function aboutOf(heap: Heap): string {
 }
 
 function namesrvCommand(dir: string, port: number, heap: Heap): ServerCommand {
-  const argv = java(dir, heaps[heap].namesrv, 'org.apache.rocketmq.namesrv.NamesrvStartup', 'namesrv.conf')
+  const main = 'org.apache.rocketmq.namesrv.NamesrvStartup'
+  const argv = [...java(dir, heaps[heap].namesrv, JARS), main, '-c', join(dir, 'namesrv.conf')]
   return { name: 'namesrv', argv, port }
 }
 
 /** @param name also names its file of settings */
 function brokerCommand(dir: string, name: string, port: number, heap: Heap): ServerCommand {
-  const argv = java(dir, heaps[heap].broker, 'org.apache.rocketmq.broker.BrokerStartup', `${name}.conf`)
+  const main = 'org.apache.rocketmq.broker.BrokerStartup'
+  const argv = [...java(dir, heaps[heap].broker, JARS), main, '-c', join(dir, `${name}.conf`)]
   return { name, argv, port }
 }
 
-function java(dir: string, jvm: readonly string[], main: string, file: string): string[] {
+/** A command up to its main class. */
+function java(dir: string, jvm: readonly string[], jars: string): string[] {
   return [
     ...['java', '-server', ...jvm],
     ...['--add-opens', 'java.base/java.nio=ALL-UNNAMED', '--add-opens', 'java.base/sun.nio.ch=ALL-UNNAMED'],
     `-Duser.home=${join(dir, 'home')}`, // folder of logs and offsets
     `-Drocketmq.home.dir=${join(dir, 'home')}`,
     `-Djava.io.tmpdir=${join(dir, 'tmp')}`,
-    ...['-cp', join(benchDir, JARS, 'lib/*'), main, '-c', join(dir, file)],
+    ...['-cp', join(benchDir, jars, 'lib/*')],
   ]
 }
 

@@ -45,6 +45,12 @@ export async function ternmqPlan(
   }
 }
 
+/** The plan of `ternmqPlan` without a slave, with this port for gRPC. */
+export function withGrpcPort(plan: ServerPlan, port: number): ServerPlan {
+  const [command] = plan.commands
+  return { ...plan, commands: [{ ...command, argv: [...command.argv, '--grpc-server-port', String(port)] }] }
+}
+
 async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand> {
   const { httpPort, listenPort } = await freePorts()
   const argv = [

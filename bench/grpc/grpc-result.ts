@@ -1,0 +1,126 @@
+import { type Machine, machineLine } from '../measure/machine.ts'
+import type { Recorded } from '../measure/records.ts'
+import { table } from '../measure/report.ts'
+import { formatSpread, spreadOf } from '../measure/spread.ts'
+import type { LoadOptions, WindowFigures } from './grpc-load.ts'
+import { WAITING_CONSUMERS } from './grpc-server.ts'
+
+type Load = LoadOptions['kind']
+
+/** One window of one server. */
+export interface GrpcResult extends Recorded, WindowFigures {
+  readonly record: 'grpc'
+  readonly label: string
+  readonly load: Load
+  readonly run: number
+}
+
+export function isGrpcResult(record: Recorded): record is GrpcResult {
+  return record.record === 'grpc'
+}
+
+interface Column {
+  readonly title: string
+  readonly digits: number
+  readonly read: (result: GrpcResult) => number
+}
+
+const rate: Column = { title: 'msgs/s', digits: 0, read: (r) => r.messages / r.seconds }
+const cpu: Column = { title: 'CPU us/msg', digits: 1, read: (r) => (1e6 * r.serverCpuS) / r.messages }
+const p99: Column = { title: 'p99 ms', digits: 1, read: (r) => r.p99Us / 1000 }
+const memory: Column = {
+  title: 'KiB per consumer',
+  digits: 1,
+  read: (r) => (1024 * r.residentMiB) / WAITING_CONSUMERS,
+}
+const columns: readonly Column[] = [
+  rate,
+  cpu,
+  { title: 'of it JIT %', digits: 0, read: (r) => (100 * r.jitCpuS) / r.serverCpuS },
+  { title: 'p50 ms', digits: 1, read: (r) => r.p50Us / 1000 },
+  p99,
+  { title: "load's CPU us/msg", digits: 1, read: (r) => (1e6 * r.loadCpuS) / r.messages },
+  { title: "others' CPU s", digits: 1, read: (r) => Math.max(0, r.machineCpuS - r.serverCpuS - r.loadCpuS) },
+]
+
+/** A limit for a figure of TernMQ, or for its ratio to that of RocketMQ. */
+interface Goal {
+  readonly load: Load
+  readonly column: Column
+  readonly text: string
+  readonly isMet: (value: number) => boolean
+}
+
+const ratioGoals: readonly Goal[] = [
+  { load: 'send', column: rate, text: 'at least 2', isMet: (ratio) => ratio >= 2 },
+  { load: 'send', column: cpu, text: 'at most 1/4', isMet: (ratio) => ratio <= 1 / 4 },
+  { load: 'send', column: p99, text: 'below 1', isMet: (ratio) => ratio < 1 },
+  { load: 'receive', column: rate, text: 'at least 2', isMet: (ratio) => ratio >= 2 },
+  { load: 'receive', column: cpu, text: 'at most 1/3', isMet: (ratio) => ratio <= 1 / 3 },
+  { load: 'receive', column: p99, text: 'below 1', isMet: (ratio) => ratio < 1 },
+]
+const memoryGoal: Goal = { load: 'wait', column: memory, text: 'below 64', isMet: (kib) => kib < 64 }
+
+/** The main figures of a window, in one line. */
+export function grpcProgress(result: GrpcResult): string {
+  const shown = result.load === 'wait' ? [memory] : [rate, cpu, p99]
+  return shown.map(({ title, digits, read }) => `${read(result).toFixed(digits)} ${title}`).join(', ')
+}
+
+/** Markdown report: the figures, the goals, and the calls that have failed. */
+export function grpcReport(machines: readonly Machine[], results: readonly GrpcResult[]): string {
+  return [
+    ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
+    ...figureTable(results, ['send', 'receive'], columns),
+    ...figureTable(results, ['wait'], [memory]),
+    ...goalTable(results),
+    ...results
+      .filter(({ refused }) => refused > 0)
+      .map(
+        (r) => `Run ${r.run}, ${r.load}, ${r.label}: ${r.refused} calls failed. The first: ${r.firstRefusal}`,
+      ),
+  ].join('\n\n')
+}
+
+function figureTable(
+  results: readonly GrpcResult[],
+  loads: readonly Load[],
+  shown: readonly Column[],
+): string[] {
+  const labels = [...new Set(results.map(({ label }) => label))]
+  const rows = loads.flatMap((load) =>
+    labels.flatMap((label) => {
+      const runs = resultsOf(results, load, label)
+      const cells = shown.map(({ digits, read }) => formatSpread(spreadOf(runs.map(read)), digits))
+      return runs.length === 0 ? [] : [[load, label, String(runs.length), ...cells]]
+    }),
+  )
+  return rows.length === 0
+    ? []
+    : [table(['load', 'server', 'runs', ...shown.map(({ title }) => title)], rows)]
+}
+
+/** A ratio compares the two windows of one run. The median decides whether a goal is met. */
+function goalTable(results: readonly GrpcResult[]): string[] {
+  const ratios = ({ load, column }: Goal) =>
+    resultsOf(results, load, 'ternmq').flatMap((ours) =>
+      resultsOf(results, load, 'rocketmq')
+        .filter(({ run }) => run === ours.run)
+        .map((theirs) => column.read(ours) / column.read(theirs)),
+    )
+  const row = ({ load, column, text, isMet }: Goal, unit: string, readings: readonly number[]) => {
+    const spread = spreadOf(readings)
+    return spread
+      ? [[load, column.title + unit, formatSpread(spread, 2), text, isMet(spread.median) ? 'yes' : 'no']]
+      : []
+  }
+  const rows = [
+    ...ratioGoals.flatMap((goal) => row(goal, ', ratio to RocketMQ', ratios(goal))),
+    ...row(memoryGoal, '', resultsOf(results, 'wait', 'ternmq').map(memory.read)),
+  ]
+  return rows.length === 0 ? [] : [table(['load', 'figure of TernMQ', 'measured', 'goal', 'met'], rows)]
+}
+
+function resultsOf(results: readonly GrpcResult[], load: Load, label: string): GrpcResult[] {
+  return results.filter((result) => result.load === load && result.label === label)
+}
