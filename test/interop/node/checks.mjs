@@ -33,14 +33,17 @@ export async function controlTarget(what) {
 export async function runChecks(checks, chosen) {
   const names = Object.keys(checks).filter((name) => chosen.length === 0 || chosen.includes(name))
   process.stdout.write(`@plan ${names.join(' ')}\n`)
-  for (const name of names) {
-    const startMs = Date.now()
-    try {
-      await checks[name]()
-      process.stdout.write(`@ok ${name} ${Date.now() - startMs}\n`)
-    } catch (error) {
-      const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-      process.stdout.write(`@not-ok ${name} ${text.replaceAll('\n', ' | ')}\n`)
-    }
+  for (const name of names) await runCheck(name, () => checks[name]())
+}
+
+/** Runs one planned check, and reports its result. */
+export async function runCheck(name, check) {
+  const startMs = Date.now()
+  try {
+    await check()
+    process.stdout.write(`@ok ${name} ${Date.now() - startMs}\n`)
+  } catch (error) {
+    const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
+    process.stdout.write(`@not-ok ${name} ${text.replaceAll('\n', ' | ')}\n`)
   }
 }
