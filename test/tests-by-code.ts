@@ -4,6 +4,7 @@ import type { RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'src/client/consumer/lite-pull-consumer.test.ts': ['LITE_PULL_MESSAGE'],
   'test/e2e/many-entries.test.ts': ['TERN_GET_TOPIC_ENDS', 'TERN_CHECK_TOPIC_LIST', 'TERN_CHECK_GROUP_LIST'],
+  'src/server/grpc/grpc-cluster.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
   'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [
     'UPDATE_COLD_DATA_FLOW_CTR_CONFIG',

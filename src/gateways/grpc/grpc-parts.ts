@@ -1,6 +1,7 @@
 import type { Authority } from '../../auth/authority.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
+import type { ForwardedCall } from '../../protocol/body/grpc-route.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 
 /** Settings of the gateway, with the names that they have in RocketMQ's proxy. They are read at each use. */
@@ -20,6 +21,8 @@ export interface BrokerRoute {
   readonly brokerName: string
   /** Its gRPC ports, in an order that does not change. If there are several, the hosts are IP addresses. */
   readonly addresses: readonly Endpoint[]
+  /** One of them whose process runs now. Default: the first. */
+  readonly running?: Endpoint
   readonly readQueueNums: number
   readonly writeQueueNums: number
   /** See `protocol/model/permission.ts`. The permission of the broker is included. */
@@ -28,17 +31,7 @@ export interface BrokerRoute {
   readonly messageType: string
 }
 
-/** A call that one broker has checked, and passes on to the broker that has its queue or message. */
-export interface ForwardedCall {
-  /** Such as `SendMessage`. */
-  readonly method: string
-  /** `ip:port` of the client. */
-  readonly address: string
-  /** The queue for the messages of a send; otherwise -1. */
-  readonly queueId: number
-  /** The request as protobuf. It may be as large as a message. */
-  readonly body: Buffer
-}
+export type { ForwardedCall }
 
 /** The brokers of the cluster, as gRPC clients use them. */
 export interface GrpcCluster {

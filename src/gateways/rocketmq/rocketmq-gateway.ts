@@ -30,6 +30,7 @@ import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
 import { ClusterQueues } from './clients/cluster-queues.ts'
 import { connectionHandlers } from './clients/connections.ts'
+import { GrpcRequests } from './clients/grpc-requests.ts'
 import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
@@ -64,6 +65,7 @@ const SEND_CODES = [
 const MESSAGE_BODIES: ReadonlySet<number> = new Set([
   RequestCode.SEND_REPLY_MESSAGE,
   RequestCode.SEND_REPLY_MESSAGE_V2,
+  RequestCode.TERN_FORWARD_GRPC_CALL,
 ])
 
 /**
@@ -98,12 +100,13 @@ export interface RocketmqGatewayParts {
  */
 export class RocketmqGateway {
   readonly channels: ClientChannels
+  readonly clusterQueues: ClusterQueues
+  readonly grpc: GrpcRequests
   readonly #broker: Broker
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
   readonly #client: RemotingClient
   readonly #claim: NameClaim
-  readonly #clusterQueues: ClusterQueues
   readonly #statics: StaticTopics
   readonly #registrationSettings: RegistrationSettings | undefined
   #registration: BrokerRegistration | undefined
@@ -141,10 +144,12 @@ export class RocketmqGateway {
     this.#claim.onWanted = parts.onNameWanted ?? this.#claim.onWanted
     dispatcher.add(this.#claim.handlers())
     this.channels = new ClientChannels(parts.connections ?? this.#server.connections)
-    this.#clusterQueues = new ClusterQueues(broker, this.#client)
+    this.clusterQueues = new ClusterQueues(broker, this.#client)
+    this.clusterQueues.namesrvAddrs = parts.registration?.namesrvAddrs ?? []
+    this.grpc = new GrpcRequests(broker)
     this.#statics = new StaticTopics(broker, {
       client: this.#client,
-      routes: this.#clusterQueues,
+      routes: this.clusterQueues,
       dispatcher: this.#dispatcher,
     })
     this.#addHandlers(parts)
@@ -193,7 +198,6 @@ export class RocketmqGateway {
   async announce(): Promise<void> {
     const settings = this.#registrationSettings
     if (!settings) return
-    this.#clusterQueues.namesrvAddrs = settings.namesrvAddrs
     this.#statics.start()
     const parts = { client: this.#client, claim: this.#claim, settings }
     this.#registration?.pause()
@@ -223,7 +227,7 @@ export class RocketmqGateway {
   }
 
   /**
-   * Sends a request to another broker of the group.
+   * Sends a request to another broker.
    * @throws MqError connectionLost, timeout
    */
   invoke(
@@ -290,7 +294,8 @@ export class RocketmqGateway {
       lockHandlers(broker),
       batchAckHandlers(broker),
       popQueryHandlers(broker),
-      assignmentHandlers(broker, this.#clusterQueues),
+      assignmentHandlers(broker, this.clusterQueues),
+      this.grpc.handlers(),
       topicHandlers(broker),
       groupHandlers(broker),
       connectionHandlers(broker, this.channels),

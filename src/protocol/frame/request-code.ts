@@ -193,6 +193,8 @@ export const RequestCode = {
   TERN_GET_TOPIC_ENDS: 31_020,
   TERN_CHECK_TOPIC_LIST: 31_021,
   TERN_CHECK_GROUP_LIST: 31_022,
+  TERN_GET_GRPC_ROUTE: 31_023,
+  TERN_FORWARD_GRPC_CALL: 31_024,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

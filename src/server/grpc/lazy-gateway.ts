@@ -1,20 +1,40 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Logger } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
 import type { GrpcGateway } from '../../gateways/grpc/grpc-gateway.ts'
 import type { GrpcParts } from '../../gateways/grpc/grpc-parts.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import type { ForwardedCall, GrpcPorts } from '../../protocol/body/grpc-route.ts'
 import type { SharedParts } from '../system/gateway.ts'
 
 /** The code that is loaded for the first client. */
-export type GatewayCode = typeof import('./gateway-code.ts')
+type GatewayCode = typeof import('./gateway-code.ts')
 
-/** The parts of a gateway that all brokers of a process have in common. */
-export function sharedGrpcParts({
-  auth,
-  budget,
-  config,
-  turn,
-}: SharedParts): Omit<GrpcParts, 'cluster' | 'gate'> {
-  return { turn, budget, settings: config.values, authority: auth.authority }
+interface Parts extends SharedParts, Pick<GrpcParts, 'gate'> {
+  readonly broker: Broker
+  /** Sends and receives the requests between brokers. */
+  readonly rocketmq: RocketmqGateway
+  /** Returns the ports at which clients reach the broker. */
+  readonly ports: () => GrpcPorts | undefined
+}
+
+/** Returns the gRPC gateway of a broker, and makes it known to other brokers. */
+export function grpcGatewayOf(parts: Parts): LazyGateway {
+  const { auth, broker, budget, config, gate, ports, rocketmq, turn } = parts
+  const lazy = new LazyGateway(broker.host.log, ({ ClusterRoutes, GrpcGateway }) => {
+    const cluster = new ClusterRoutes(broker, rocketmq)
+    return new GrpcGateway(broker, {
+      turn,
+      budget,
+      settings: config.values,
+      authority: auth.authority,
+      cluster,
+      gate,
+    })
+  })
+  rocketmq.grpc.ports = ports
+  rocketmq.grpc.onCall = (call) => lazy.handleForwarded(call)
+  return lazy
 }
 
 /** Creates the gateway of a broker when its first client connects. */
@@ -25,6 +45,7 @@ export class LazyGateway {
   readonly #make: (code: GatewayCode) => GrpcGateway
   /** Connections that arrive while the code loads. */
   readonly #waiting: Connection[] = []
+  #loading: Promise<void> | undefined
   #isOver = false
 
   constructor(log: Logger, make: (code: GatewayCode) => GrpcGateway) {
@@ -32,11 +53,34 @@ export class LazyGateway {
     this.#make = make
   }
 
+  get connectionCount(): number {
+    return this.#waiting.length + (this.gateway?.connectionCount ?? 0)
+  }
+
   /** See `GrpcGateway.accept`. */
   accept(connection: Connection): void {
     if (this.#isOver) connection.destroy()
     else if (this.gateway) this.gateway.accept(connection)
-    else if (this.#waiting.push(connection) === 1) void this.#load()
+    else {
+      this.#waiting.push(connection)
+      this.#loading ??= this.#load()
+    }
+  }
+
+  /** See `GrpcGateway.handleForwarded`. */
+  async handleForwarded(call: ForwardedCall): Promise<Buffer> {
+    if (!this.gateway) {
+      this.#loading ??= this.#load()
+      await this.#loading
+    }
+    if (this.gateway && !this.#isOver) return this.gateway.handleForwarded(call)
+    throw new MqError('busy', 'the gRPC gateway of this broker does not run. Try again')
+  }
+
+  /** See `GrpcGateway.drain`. */
+  async drain(): Promise<void> {
+    if (this.#loading) await this.#loading
+    await this.gateway?.drain()
   }
 
   /** See `GrpcGateway.abandon`. Later connections are closed. */
@@ -61,6 +105,7 @@ export class LazyGateway {
         'could not load the code for gRPC. The next client causes another attempt',
       )
     }
+    this.#loading = undefined
     for (const connection of this.#waiting.splice(0)) {
       if (this.gateway) this.gateway.accept(connection)
       else connection.destroy()

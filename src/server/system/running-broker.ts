@@ -12,7 +12,7 @@ import { allLogDirs } from '../../store/store-settings.ts'
 import { advertisedOf, endpointText } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
-import { LazyGateway, sharedGrpcParts } from '../grpc/lazy-gateway.ts'
+import { grpcGatewayOf, type LazyGateway } from '../grpc/lazy-gateway.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { BrokerRoles } from '../replication/broker-roles.ts'
 import { GroupNote } from '../replication/group-note.ts'
@@ -230,6 +230,7 @@ export class RunningBroker {
       gateway: rocketmq,
     })
     rocketmq.add(roleHandlers(roles, ({ peer }) => mayChangeSettings(peer)))
+    this.#serveGrpc(broker, rocketmq)
     const others = gatewayKinds.map((kind) => [kind, kind.make(parts)] as const)
     await this.#reservation.release()
     for (const [kind, gateway] of [[rocketmqGateway, rocketmq] as const, ...others]) {
@@ -240,18 +241,19 @@ export class RunningBroker {
         this.endpoint ??= endpoint
       }
     }
-    this.#serveGrpc(broker)
     for (const gateway of this.gateways) await gateway.announce?.()
     return rocketmq
   }
 
-  #serveGrpc(broker: Broker): void {
-    const { grpcPort, host } = this.#parts
-    const address = grpcPort.advertised
-    if (!address) return
-    const grpc = new LazyGateway(host.log, ({ GrpcGateway, grpcClusterOf }) => {
-      const cluster = grpcClusterOf({ broker, address })
-      return new GrpcGateway(broker, { ...sharedGrpcParts(this.#parts), cluster })
+  #serveGrpc(broker: Broker, rocketmq: RocketmqGateway): void {
+    const { grpcPort } = this.#parts
+    const running = grpcPort.advertised
+    if (!running) return
+    const grpc = grpcGatewayOf({
+      ...this.#parts,
+      broker,
+      rocketmq,
+      ports: () => ({ addresses: [running], running }),
     })
     this.#grpc = grpc
     grpcPort.onConnection = (connection) => grpc.accept(connection)

@@ -1,4 +1,4 @@
-import { messageOf } from '../../../base/errors.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../../protocol/body/topic-route-data.ts'
@@ -49,7 +49,7 @@ export class ClusterQueues {
     this.#client = client
   }
 
-  /** NameServers as `host:port`. Empty if there is only this broker, as at the start. */
+  /** NameServers as `host:port`. Empty if there is only this broker. */
   set namesrvAddrs(addresses: readonly string[]) {
     const { clock, log } = this.#broker.host
     const onSkipped = (namesrv: string, error: unknown): void =>
@@ -90,6 +90,18 @@ export class ClusterQueues {
     return routedQueues(topic, (await this.#route(topic))?.topicQueueMappingByBroker)[id]?.leader
   }
 
+  /**
+   * Requests the present route of a topic from the NameServers. Undefined if no broker has registered it.
+   * @throws MqError if no NameServer responds, or one refuses the request
+   */
+  async load(topic: string): Promise<TopicRouteData | undefined> {
+    const extFields = { topic, acceptStandardJsonOnly: 'true' }
+    const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
+    if (!response || response.code === ResponseCode.TOPIC_NOT_EXIST) return undefined
+    if (response.code === ResponseCode.SUCCESS) return decodeTopicRouteData(response.body)
+    throw new MqError('refused', `${response.remark ?? ''} (code ${response.code})`)
+  }
+
   /** Loads the route of a topic again soon. */
   outdate(topic: string): void {
     const known = this.#routes.get(topic)
@@ -97,12 +109,11 @@ export class ClusterQueues {
   }
 
   #route(topic: string): Promise<TopicRouteData | undefined> {
-    const namesrvs = this.#namesrvs
-    if (!namesrvs || topic.length > RETRY_TOPIC_LENGTH_MAX) return Promise.resolve(undefined)
+    if (!this.#namesrvs || topic.length > RETRY_TOPIC_LENGTH_MAX) return Promise.resolve(undefined)
     const nowMs = this.#broker.host.clock.monoMs()
     const known = this.#routes.get(topic)
     if (known && nowMs < known.untilMs) return known.data
-    const data = this.#routed(namesrvs, topic, known?.data)
+    const data = this.#routed(topic, known?.data)
     this.#routes.delete(topic)
     this.#routes.set(topic, { loadedMs: nowMs, untilMs: nowMs + ROUTE_TTL_MS, data })
     for (const [oldest, { untilMs }] of this.#routes) {
@@ -114,14 +125,11 @@ export class ClusterQueues {
 
   /** @param before the previous result, which is used if no NameServer responds */
   async #routed(
-    namesrvs: ServerList,
     topic: string,
     before: Promise<TopicRouteData | undefined> | undefined,
   ): Promise<TopicRouteData | undefined> {
     try {
-      const extFields = { topic, acceptStandardJsonOnly: 'true' }
-      const response = await namesrvs.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
-      return response.code === ResponseCode.SUCCESS ? decodeTopicRouteData(response.body) : undefined
+      return await this.load(topic)
     } catch (error) {
       this.#broker.host.log.warn(
         { topic, error: messageOf(error) },

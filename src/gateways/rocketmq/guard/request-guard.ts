@@ -15,9 +15,10 @@ import { rightOf } from './rights.ts'
 /** Maximum length of an access key. */
 const ACCESS_KEY_LENGTH_MAX = 256
 
-/** Periodic requests of brokers, which are not added to the audit log. */
+/** Frequent requests of brokers, which are not added to the audit log. */
 const routine: ReadonlySet<number> = new Set([
   ...[RequestCode.REGISTER_BROKER, RequestCode.QUERY_DATA_VERSION, RequestCode.BROKER_HEARTBEAT],
+  RequestCode.TERN_FORWARD_GRPC_CALL,
 ])
 
 type GuardedConnection = Pick<RemotingConnection, 'address' | 'remote'>

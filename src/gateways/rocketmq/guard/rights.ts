@@ -194,6 +194,7 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   UNLOCK_BATCH_MQ: { ofBody: lock },
   QUERY_ASSIGNMENT: { ofBody: assignment },
   GET_ROUTEINFO_BY_TOPIC: route,
+  TERN_GET_GRPC_ROUTE: both(cluster('Get'), optional('create', topic('topic', 'Create'))),
 
   UPDATE_AND_CREATE_TOPIC: topic('topic', 'Create'),
   UPDATE_AND_CREATE_TOPIC_LIST: { ofBody: topicList },
@@ -234,6 +235,8 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   TERN_HAND_OVER: cluster('Update'),
   TERN_REBUILD_SLAVE: cluster('Update'),
   TERN_LEAVE_MASTER: cluster('Update'),
+  // the sender has checked the rights of its client
+  TERN_FORWARD_GRPC_CALL: cluster('Update'),
   TERN_GET_SLAVE_READS: both(topic('topic', 'Get'), group('group', 'Get')),
   TERN_PREVIEW_OFFSET_RESET: both(topic('topic', 'Get'), group('group', 'Get')),
   // these apply to all groups

@@ -1,0 +1,74 @@
+import type { Endpoint } from '../../base/host.ts'
+import { JsonFields, SHORT_BODY } from '../json/json-fields.ts'
+
+/** The gRPC ports of a broker, or of all members of a Raft group. */
+export interface GrpcPorts {
+  /** In an order that does not change. If there are several, the hosts are IP addresses of one family. */
+  readonly addresses: readonly Endpoint[]
+  /** One of them whose process runs now. */
+  readonly running: Endpoint
+}
+
+/** A topic on one broker. */
+export interface RoutedTopic {
+  readonly readQueueNums: number
+  readonly writeQueueNums: number
+  /** Includes the permission of the broker. */
+  readonly perm: number
+  readonly messageType: string
+  readonly isStatic: boolean
+  /** Whether a request for a route has just created it. Other brokers may not have it yet. */
+  readonly isNew: boolean
+}
+
+/** The response to TERN_GET_GRPC_ROUTE. A slave has neither ports nor a topic. */
+export interface GrpcRoute {
+  readonly isSlave: boolean
+  /** Undefined if the broker does not listen for gRPC. */
+  readonly ports?: GrpcPorts | undefined
+  /** Undefined if the broker does not have it. */
+  readonly topic?: RoutedTopic | undefined
+}
+
+/** A call that one broker has checked, and passes on to the broker that has its queue or message. */
+export interface ForwardedCall {
+  /** Such as `SendMessage`. */
+  readonly method: string
+  /** `ip:port` of the client. */
+  readonly address: string
+  /** The queue for the messages of a send; otherwise -1. */
+  readonly queueId: number
+  /** The request as protobuf. It may be as large as a message. */
+  readonly body: Buffer
+}
+
+export function encodeGrpcRoute(route: GrpcRoute): Buffer {
+  return Buffer.from(JSON.stringify(route))
+}
+
+/** @throws MqError badBody */
+export function decodeGrpcRoute(body: Buffer): GrpcRoute {
+  const fields = JsonFields.ofLimitedBody(body, 'gRPC route', SHORT_BODY)
+  const ports = fields.optionalObject('ports')
+  const topic = fields.optionalObject('topic')
+  return {
+    isSlave: fields.flag('isSlave'),
+    ports: ports && {
+      addresses: ports.objects('addresses', readEndpoint),
+      running: readEndpoint(ports.object('running')),
+    },
+    topic: topic && {
+      readQueueNums: topic.int32('readQueueNums'),
+      writeQueueNums: topic.int32('writeQueueNums'),
+      perm: topic.int32('perm'),
+      messageType: topic.text('messageType'),
+      isStatic: topic.flag('isStatic'),
+      isNew: topic.flag('isNew'),
+    },
+  }
+}
+
+/** @throws MqError badBody */
+export function readEndpoint(fields: JsonFields): Endpoint {
+  return { host: fields.text('host'), port: fields.integer('port') }
+}
