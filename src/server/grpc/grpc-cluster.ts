@@ -162,7 +162,11 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   /** Creates the topic on all brokers that allow it, and adds them to `others`. */
-  async #create(topic: string, others: Map<string, OtherRoute | undefined>, before: View | undefined): Promise<void> {
+  async #create(
+    topic: string,
+    others: Map<string, OtherRoute | undefined>,
+    before: View | undefined,
+  ): Promise<void> {
     // a broker that was silent at the first attempt must not delay each route
     for (const [name, route] of before?.others ?? []) if (!route && !others.has(name)) others.set(name, route)
     const creators = (await this.#listed(SystemTopic.AUTO_CREATE))?.brokerDatas ?? []

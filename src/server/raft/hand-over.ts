@@ -6,6 +6,7 @@ import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { preferredLeadersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import type { MemberBroker } from './member-broker.ts'
+import type { MemberGrpc } from './member-grpc.ts'
 import { waitUntil } from './wait-until.ts'
 
 /** Time for the responses that are due, and then for the election of the successor. */
@@ -22,6 +23,7 @@ interface Parts {
   readonly host: Host
   readonly config: Config
   readonly port: MemberPort
+  readonly grpc: MemberGrpc
   readonly peers: ReadonlyMap<string, Peer>
   /** Called when this member has stopped taking requests. */
   readonly began: () => void
@@ -146,10 +148,11 @@ export class HandOver {
   }
 
   async #run({ broker, node }: MemberBroker, successor: Peer): Promise<void> {
-    const { host, port } = this.#parts
+    const { grpc, host, port } = this.#parts
     const hasEnded = (): boolean => !node?.report.isServing
+    grpc.drain()
     broker.refuseWaiting()
-    await waitUntil(host.clock, () => hasEnded() || port.isIdle, RESPONSES_MS_MAX)
+    await waitUntil(host.clock, () => hasEnded() || (port.isIdle && grpc.isDrained), RESPONSES_MS_MAX)
     node?.transfer(successor)
     await waitUntil(host.clock, hasEnded, ELECTION_MS_MAX)
     // its broker has refused the long polls for good

@@ -29,6 +29,7 @@ import { noteBrokerName } from '../config/broker-identity.ts'
 import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
 import type { SharedParts } from '../system/gateway.ts'
 import { rocketmqGateway } from '../system/rocketmq-gateways.ts'
+import type { MemberGrpc } from './member-grpc.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { MemberTables } from './member-tables.ts'
 
@@ -42,6 +43,7 @@ export interface MemberParts extends SharedParts {
   /** See `RaftLogParts`. */
   readonly bootId: string
   readonly port: MemberPort
+  readonly grpc: MemberGrpc
   readonly peers: ReadonlyMap<string, Peer>
   readonly replication: Replication
   readonly handlers: HandlerFamily
@@ -176,6 +178,7 @@ export class MemberBroker {
     this.#tables.stop()
     this.#follower.abandon()
     this.#parts.port.closes()
+    this.#parts.grpc.closes()
     this.broker.longRequests.stop()
     this.broker.refuseWaiting()
   }

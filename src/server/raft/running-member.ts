@@ -4,9 +4,11 @@ import { StepRunner } from '../../base/steps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import { roleCheck } from '../../gateways/rocketmq/admin/role-requests.ts'
+import type { Gate } from '../../gateways/rocketmq/member/gated-connection.ts'
 import { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
 import { memberHandlers } from '../../gateways/rocketmq/member/member-requests.ts'
 import type { RemoteLeader } from '../../gateways/rocketmq/member/relay.ts'
+import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { Ending } from '../../replication/raft/ending.ts'
 import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
@@ -17,14 +19,17 @@ import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS } from '../../replication/raft/timing.ts'
 import { type Advertised, advertisedOf, endpointText } from '../config/addresses.ts'
 import { preferredLeadersOf, raftPeersOf } from '../config/raft-config.ts'
+import { grpcGatewayOf } from '../grpc/lazy-gateway.ts'
 import type { Gateway, SharedParts } from '../system/gateway.ts'
 import { listenFor } from '../system/listening.ts'
 import { PortReservation } from '../system/port-reservation.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import { Entrance } from './entrance.ts'
+import { groupPortsOf, listedAddressOf } from './group-ports.ts'
 import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
 import { MemberBroker, type MemberParts } from './member-broker.ts'
+import { type GrpcLeader, MemberGrpc } from './member-grpc.ts'
 import { listenForMembers, meshOf } from './member-mesh.ts'
 import { memberProblem, REMOVED } from './member-problem.ts'
 import { MemberRegistration } from './member-registration.ts'
@@ -39,7 +44,7 @@ interface Parts extends SharedParts {
   readonly namesrvAddrs: readonly string[]
 }
 
-interface Remote extends RemoteLeader {
+interface Remote extends RemoteLeader, GrpcLeader {
   readonly peer: Peer
   readonly term: number
   sinceMs: number
@@ -59,6 +64,7 @@ export class RunningMember {
   readonly #bootId: string
   readonly #mesh: Mesh
   readonly #port: MemberPort
+  readonly #grpc: MemberGrpc
   readonly #view: GroupView
   readonly #entrance: Entrance
   readonly #handOver: HandOver
@@ -90,11 +96,13 @@ export class RunningMember {
     this.#folder = new RaftFolder(host.disk, config.values.storePathRootDir)
     this.#bootId = host.bootId ?? host.random.bytes(8).toString('hex')
     this.#port = new MemberPort({ host, turn, budget, problem: () => this.#view.leaderProblem })
+    this.#grpc = new MemberGrpc({ host, turn, budget, isPatient: () => this.#port.isPatient })
     this.#mesh = meshOf(parts, {
       report: () => this.#report,
       changed: (peer) => this.#peerChanged(peer),
       frame: (peer, kind, content) => this.#member?.frame(peer, kind, content),
-      client: (connection) => this.#port.accept(connection),
+      client: (connection, isGrpc) =>
+        isGrpc ? this.#grpc.acceptRelayed(connection) : this.#port.accept(connection),
     })
     const { peers } = this.#mesh
     const common = { config: config.values, peers }
@@ -104,7 +112,13 @@ export class RunningMember {
       member: () => this.#member,
       report: () => this.#report,
     })
-    this.#handOver = new HandOver({ ...common, host, port: this.#port, began: () => this.#changed() })
+    this.#handOver = new HandOver({
+      ...common,
+      host,
+      port: this.#port,
+      grpc: this.#grpc,
+      began: () => this.#changed(),
+    })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
     this.#entrance = new Entrance({ ...common, host, folder: this.#folder })
     this.#registration = new MemberRegistration(host)
@@ -139,6 +153,7 @@ export class RunningMember {
       this.endpoint ??= endpoint
     }
     await listenForMembers(this.#mesh, config.values)
+    this.#parts.grpcPort.onConnection = (connection) => this.#grpc.accept(connection)
     this.#opened(member)
     this.#tick()
     await this.#registration.settled
@@ -155,9 +170,10 @@ export class RunningMember {
       await this.#linger()
     }
     await this.#registration.stop()
+    const grpcClosed = this.#grpc.close()
     if (this.#port.leader === 'self') this.broker?.refuseWaiting()
     await this.#reservation.release()
-    await this.#port.close()
+    await Promise.all([this.#port.close(), grpcClosed])
     this.#isClosed = true
     this.recovery.stop()
     this.#timer?.cancel()
@@ -172,18 +188,26 @@ export class RunningMember {
     return this.#member?.node
   }
 
+  /** A member whose port was taken still serves the clients of the others. */
+  get #hasGrpc(): boolean {
+    return this.#parts.config.values.grpcServerMode !== 'disabled'
+  }
+
   get #report(): MemberReport {
-    const { config, processId } = this.#parts
+    const { config, grpcPort, processId } = this.#parts
     const member = this.#member
     const node = member?.node?.report ?? NO_NODE
     const log = member?.broker.store.log
     const standing = standingOf(member)
+    const grpcAddress = listedAddressOf(this.#advertised, grpcPort)
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
       ...node,
       standing,
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
+      grpcAddress: grpcAddress ? endpointText(grpcAddress) : '',
+      hasGrpc: this.#hasGrpc,
       processId,
       problem: this.#trouble || this.#entrance.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
@@ -202,7 +226,9 @@ export class RunningMember {
     const port = this.#port
     const leftMs = this.#ledMs + config.values.raftLingerMs - host.clock.monoMs()
     const isDone = (): boolean =>
-      port.leader === 'self' || port.server.connections.size === 0 || (!port.leader && !port.isPatient)
+      port.leader === 'self' ||
+      port.server.connections.size + this.#grpc.connectionCount === 0 ||
+      (!port.leader && !port.isPatient)
     if (leftMs <= 0 || isDone()) return
     host.log.info(
       { seconds: Math.ceil(leftMs / 1000) },
@@ -220,6 +246,7 @@ export class RunningMember {
     member?.tick(this.#view.leader)
     this.#considerHandOver()
     this.#port.tick()
+    this.#grpc.tick()
     this.#registration.tick()
   }
 
@@ -254,6 +281,7 @@ export class RunningMember {
     this.#damages.add(logOffset)
     this.#damagedAt = logOffset
     for (const connection of this.#port.server.connections.values()) connection.destroy()
+    this.#grpc.closes()
     node.failed(new MqError('storeUnreadable', `the message at log offset ${logOffset} is damaged`))
   }
 
@@ -282,7 +310,9 @@ export class RunningMember {
       this.#parts.host.log.info({ leader: peer.name, term }, 'another member is the leader')
       this.#registration.successorServes()
     }
-    this.#port.route(own.isServing ? 'self' : this.#remote)
+    const leader = own.isServing ? 'self' : this.#remote
+    this.#port.route(leader)
+    this.#grpc.route(leader)
   }
 
   #updatedRemote(peer: Peer, term: number): Remote {
@@ -301,7 +331,10 @@ export class RunningMember {
       get isHeard() {
         return peer.isHeard
       },
+      hasGrpc: peer.report?.hasGrpc === true,
       connect: ({ local, remote }, done) => this.#mesh.connectFor({ local, remote }, peer, done),
+      connectGrpc: ({ local, remote }, done) =>
+        this.#mesh.connectFor({ local, remote, isGrpc: true }, peer, done),
     }
   }
 
@@ -312,7 +345,14 @@ export class RunningMember {
     member.lead()
     this.#servesSinceMs = this.#parts.host.clock.monoMs()
     this.#parts.host.log.info({ term: node.report.term }, 'this member is the leader')
-    this.#port.leads((callback) => node.whenCommitted(callback))
+    const gate: Gate = (callback) => node.whenCommitted(callback)
+    this.#port.leads(gate)
+    if (this.#hasGrpc) {
+      const { broker, gateway: rocketmq } = member
+      const ports = (): GrpcPorts | undefined =>
+        groupPortsOf(this.#parts, this.#advertised, node.roster, this.#mesh.peers)
+      this.#grpc.leads(grpcGatewayOf({ ...this.#parts, broker, rocketmq, gate, ports }))
+    }
     this.#changed()
     this.#registration.leads()
   }
@@ -387,6 +427,7 @@ export class RunningMember {
       folder: this.#folder,
       bootId: this.#bootId,
       port: this.#port,
+      grpc: this.#grpc,
       peers: this.#mesh.peers,
       replication: this.#replication(),
       handlers: this.#handlers(),

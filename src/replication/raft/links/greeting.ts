@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Random } from '../../../base/host.ts'
+import { readEndpoint } from '../../../protocol/body/grpc-route.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
 import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
@@ -20,6 +21,8 @@ export interface Identity {
 export interface ClientEnds {
   readonly remote: Endpoint
   readonly local: Endpoint
+  /** Whether its bytes are those of gRPC. Default: RocketMQ's frames. */
+  readonly isGrpc?: boolean
 }
 
 export interface GreetingParts {
@@ -111,6 +114,7 @@ export class Greeting {
     this.#client = client && {
       remote: readEndpoint(client.object('remote')),
       local: readEndpoint(client.object('local')),
+      isGrpc: client.flag('isGrpc', false),
     }
   }
 
@@ -146,8 +150,4 @@ function readIdentity(fields: JsonFields, self: Identity): Identity {
     instance: fields.text('instance'),
     shared: Object.fromEntries(Object.keys(self.shared).map((name) => [name, shared.text(name, '')])),
   }
-}
-
-function readEndpoint(fields: JsonFields): Endpoint {
-  return { host: fields.text('host'), port: fields.integer('port') }
 }

@@ -14,6 +14,10 @@ export interface MemberReport {
   readonly standing: (typeof STANDINGS)[number]
   /** `host:port` for clients. */
   readonly address: string
+  /** `host:port` for 5.x clients. Empty if it has no such port. */
+  readonly grpcAddress: string
+  /** Whether it serves the 5.x clients of the others when it leads. Earlier releases do not. */
+  readonly hasGrpc: boolean
   readonly processId: number
   /** What is wrong with it, and what to do. Empty if nothing is. */
   readonly problem: string
@@ -60,6 +64,8 @@ export const NO_NODE: Omit<
   MemberReport,
   | 'standing'
   | 'address'
+  | 'grpcAddress'
+  | 'hasGrpc'
   | 'processId'
   | 'problem'
   | 'peers'
@@ -92,6 +98,8 @@ export function decodeReport(content: Buffer): MemberReport {
   return {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
+    grpcAddress: fields.text('grpcAddress', ''),
+    hasGrpc: fields.flag('hasGrpc', false),
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),

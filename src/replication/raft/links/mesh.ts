@@ -34,7 +34,7 @@ export interface MeshEvents {
   /** The content is valid during the call. */
   frame(peer: Peer, kind: number, content: Buffer): void
   /** Called with a connection on which another member passes on the requests of a client. */
-  client(connection: Connection): void
+  client(connection: Connection, isGrpc: boolean): void
 }
 
 interface Parts extends GreetingParts {
@@ -222,7 +222,7 @@ export class Mesh {
       if (opened) opened(link.release())
       else {
         this.#relayed.set(link.connection, identity.name)
-        events.client(link.release(client))
+        events.client(link.release({ remote: client.remote, local: client.local }), client.isGrpc === true)
       }
       return
     }

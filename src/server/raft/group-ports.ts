@@ -1,0 +1,58 @@
+import { isIP } from 'node:net'
+import type { Endpoint } from '../../base/host.ts'
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import type { Roster } from '../../replication/raft/log/roster.ts'
+import type { Advertised } from '../config/addresses.ts'
+import type { GrpcPort } from '../grpc/grpc-port.ts'
+import type { SharedParts } from '../system/gateway.ts'
+
+/** A member with the address of its gRPC port. */
+interface Listed {
+  readonly name: string
+  /** Undefined if it has none. */
+  readonly address: Endpoint | undefined
+  readonly isRunning: boolean
+}
+
+/**
+ * The gRPC address of a member in the list of its group. Clients accept several addresses only if these are IP
+ * addresses. But a machine may know its own name only as a loopback address.
+ */
+export function listedAddressOf({ host, ip }: Advertised, { advertised }: GrpcPort): Endpoint | undefined {
+  return advertised && { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
+}
+
+/**
+ * The gRPC ports of a group, as its leader sees them. Members that are down stay in the list, because clients
+ * open new connections when it changes.
+ * @param own the address of the leader
+ */
+export function groupPortsOf(
+  { config, grpcPort }: Pick<SharedParts, 'config' | 'grpcPort'>,
+  own: Advertised,
+  { seats }: Roster,
+  peers: ReadonlyMap<string, Peer>,
+): GrpcPorts | undefined {
+  const members: Listed[] = [
+    { name: config.values.dLegerSelfId, address: listedAddressOf(own, grpcPort), isRunning: true },
+    ...seats.flatMap(({ name }) => peers.get(name) ?? []).map(listedOf),
+  ]
+  const running = members.find(({ address, isRunning }) => address && isRunning)?.address
+  if (!running) return undefined
+  const family = isIP(running.host)
+  if (family === 0) return { addresses: [running], running }
+  const addresses = members
+    .sort((one, other) => (one.name < other.name ? -1 : 1))
+    .flatMap(({ address }) => (address && isIP(address.host) === family ? [address] : []))
+  return { addresses, running }
+}
+
+function listedOf({ isHeard, lastReport, name }: Peer): Listed {
+  return {
+    name,
+    address: lastReport?.grpcAddress ? endpointOf(lastReport.grpcAddress) : undefined,
+    isRunning: isHeard,
+  }
+}

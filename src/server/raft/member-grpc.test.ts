@@ -1,0 +1,177 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Connection } from '../../base/host.ts'
+import { Turn } from '../../base/turn.ts'
+import { CONNECTION_CAPS, ConnectionBudget } from '../../transport/connection-budget.ts'
+import { PEER_LIMITS } from '../../transport/peer-link.ts'
+import { type GrpcLeader, type LeaderGateway, MemberGrpc } from './member-grpc.ts'
+
+const MEMBER = { host: '10.0.0.1', port: 8081 }
+const LEADER = { host: '10.0.0.2', port: 10_912 }
+
+/** One side of a connection, with all that it has received. */
+class Side {
+  readonly connection: Connection
+  readonly chunks: Buffer[] = []
+  isClosed = false
+
+  constructor(connection: Connection) {
+    this.connection = connection
+    connection.start({
+      data: (chunk) => this.chunks.push(Buffer.from(chunk)),
+      drained: () => undefined,
+      closed: () => {
+        this.isClosed = true
+      },
+    })
+  }
+
+  get text(): string {
+    return Buffer.concat(this.chunks).toString()
+  }
+}
+
+/** A member, its own gateway, and another member that may lead. */
+class Fixture {
+  readonly clock = new VirtualClock(0)
+  readonly budget = new ConnectionBudget(this.clock, { ...CONNECTION_CAPS, totalMax: 2 })
+  readonly member: MemberGrpc
+  /** The connections that the own gateway and the other member have got. */
+  readonly own: Side[] = []
+  readonly passed: Side[] = []
+  isPatient = true
+  readonly #network = new SimulatedNetwork(this.clock, new SeededRandom(1), { slowShare: 0 })
+
+  constructor() {
+    const { budget, clock } = this
+    const nothing = (): void => undefined
+    const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
+    const isPatient = (): boolean => this.isPatient
+    this.member = new MemberGrpc({ host: { clock, log }, turn: new Turn(clock), budget, isPatient })
+    void this.#network.net(MEMBER.host).listen(MEMBER, (connection) => this.member.accept(connection))
+    void this.#network.net(LEADER.host).listen(LEADER, (connection) => this.passed.push(new Side(connection)))
+  }
+
+  get gateway(): LeaderGateway {
+    return {
+      connectionCount: 0,
+      accept: (connection) => void this.own.push(new Side(connection)),
+      abandon: () => {
+        for (const { connection } of this.own) connection.destroy()
+      },
+      drain: async () => undefined,
+      close: async () => undefined,
+    }
+  }
+
+  leader(hasGrpc = true): GrpcLeader & { isHeard: boolean } {
+    const net = this.#network.net(MEMBER.host)
+    return { isHeard: true, hasGrpc, connectGrpc: (_, done) => void net.connect(LEADER, 1000).then(done) }
+  }
+
+  /** Connects a client that sends a text at once. */
+  async client(text = 'hello'): Promise<Side> {
+    const made = this.#network.net('10.0.0.9').connect(MEMBER, 1000)
+    const side = new Side(await this.clock.advanceUntilSettled(made, 1000))
+    side.connection.write(Buffer.from(text))
+    await this.pass()
+    return side
+  }
+
+  async pass(ms = 50): Promise<void> {
+    this.member.tick()
+    await this.clock.advance(ms)
+  }
+}
+
+describe('MemberGrpc', () => {
+  it('holds connections until this member leads, and closes them with its broker', async () => {
+    const test = new Fixture()
+    const client = await test.client()
+    assert.deepEqual([test.member.connectionCount, test.budget.count], [1, 1])
+    test.member.leads(test.gateway)
+    test.member.route('self')
+    await test.pass()
+    assert.deepEqual([test.own[0]?.text, test.budget.count], ['hello', 0])
+    test.member.closes()
+    await test.pass()
+    assert.equal(client.isClosed, true)
+  })
+
+  it('holds a limited number of connections for a limited time', async () => {
+    const test = new Fixture()
+    const clients = [await test.client(), await test.client(), await test.client()]
+    assert.deepEqual(
+      clients.map(({ isClosed }) => isClosed),
+      [false, false, true],
+    )
+    await test.pass(4000)
+    await test.pass()
+    assert.ok(clients.every(({ isClosed }) => isClosed))
+    test.isPatient = false
+    assert.equal((await test.client()).isClosed, true)
+    assert.equal(test.budget.count, 0)
+  })
+
+  it('passes bytes to the leader and back, also the last ones of a leader that hands over', async () => {
+    const test = new Fixture()
+    const client = await test.client()
+    test.member.route(test.leader())
+    await test.pass()
+    const [passed = assert.fail()] = test.passed
+    assert.equal(passed.text, 'hello')
+    test.member.route(undefined)
+    await test.pass()
+    passed.connection.write(Buffer.from('bye'))
+    passed.connection.end()
+    await test.pass()
+    assert.deepEqual([client.text, client.isClosed], ['bye', true])
+    assert.deepEqual([test.member.connectionCount, test.budget.count], [0, 0])
+  })
+
+  it('closes the connections to a former leader that is silent or replaced', async () => {
+    const test = new Fixture()
+    const silent = test.leader()
+    test.member.route(silent)
+    const first = await test.client()
+    test.member.route(undefined)
+    silent.isHeard = false
+    await test.pass()
+    assert.equal(first.isClosed, true)
+    test.member.route(test.leader())
+    const second = await test.client()
+    assert.equal(second.isClosed, false)
+    test.member.route(test.leader())
+    await test.pass()
+    assert.ok([second, ...test.passed].every(({ isClosed }) => isClosed))
+  })
+
+  it('sends nothing to a leader without gRPC', async () => {
+    const test = new Fixture()
+    test.member.route(test.leader(false))
+    assert.deepEqual([(await test.client()).isClosed, test.passed], [true, []])
+  })
+
+  for (const reader of ['client', 'leader'] as const)
+    it(`stops reading while the ${reader} does not read, and loses nothing`, async () => {
+      const test = new Fixture()
+      test.member.route(test.leader())
+      const client = await test.client('')
+      const [passed = assert.fail()] = test.passed
+      const [from, to] = reader === 'client' ? [passed, client] : [client, passed]
+      const parts = Array.from({ length: 80 }, (_, index) => Buffer.alloc(256 * 1024, index))
+      to.connection.pause()
+      for (const part of parts) {
+        from.connection.write(part)
+        await test.pass(5)
+      }
+      const keptBytes = 80 * 256 * 1024 - from.connection.bufferedBytes
+      assert.ok(keptBytes < PEER_LIMITS.unreadBytesMax + 2 * 1024 * 1024, `${keptBytes} bytes`)
+      to.connection.resume()
+      await test.pass(1000)
+      assert.ok(Buffer.concat(to.chunks).equals(Buffer.concat(parts)))
+    })
+})

@@ -1,0 +1,47 @@
+import type { Connection, ConnectionEvents } from '../base/host.ts'
+import { WrappedConnection } from './wrapped-connection.ts'
+
+/** A connection whose owner is not known yet. It is started at once, but reads nothing until `start`. */
+export class HeldConnection extends WrappedConnection {
+  #events: ConnectionEvents | undefined
+  #isPaused = false
+  #isClosed = false
+  #error: Error | undefined
+
+  constructor(inner: Connection) {
+    super(inner)
+    inner.start({
+      data: (chunk) => this.#events?.data(chunk),
+      drained: () => this.#events?.drained(),
+      closed: (error) => {
+        this.#isClosed = true
+        this.#error = error
+        this.#events?.closed(error)
+      },
+    })
+    inner.pause()
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Like any connection, it calls no handler during this call. */
+  override start(events: ConnectionEvents): void {
+    if (!this.#isClosed) this.#events = events
+    queueMicrotask(() => {
+      if (!this.#events) events.closed(this.#error)
+      else if (!this.#isPaused) this.inner.resume()
+    })
+  }
+
+  override pause(): void {
+    this.#isPaused = true
+    this.inner.pause()
+  }
+
+  override resume(): void {
+    this.#isPaused = false
+    this.inner.resume()
+  }
+}
