@@ -1,15 +1,17 @@
-import type { Connection, ConnectionEvents } from '../base/host.ts'
+import type { Clock, Connection, ConnectionEvents } from '../base/host.ts'
 import { WrappedConnection } from './wrapped-connection.ts'
 
 /** A connection whose owner is not known yet. It is started at once, but reads nothing until `start`. */
 export class HeldConnection extends WrappedConnection {
+  readonly #clock: Clock
   #events: ConnectionEvents | undefined
   #isPaused = false
   #isClosed = false
   #error: Error | undefined
 
-  constructor(inner: Connection) {
+  constructor(inner: Connection, clock: Clock) {
     super(inner)
+    this.#clock = clock
     inner.start({
       data: (chunk) => this.#events?.data(chunk),
       drained: () => this.#events?.drained(),
@@ -29,7 +31,7 @@ export class HeldConnection extends WrappedConnection {
   /** Like any connection, it calls no handler during this call. */
   override start(events: ConnectionEvents): void {
     if (!this.#isClosed) this.#events = events
-    queueMicrotask(() => {
+    this.#clock.after(0, () => {
       if (!this.#events) events.closed(this.#error)
       else if (!this.#isPaused) this.inner.resume()
     })

@@ -1,7 +1,7 @@
 import type { Authority } from '../../auth/authority.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
-import type { ForwardedCall } from '../../protocol/body/grpc-route.ts'
+import type { ForwardedCall } from '../../protocol/model/forwarded-call.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 
 /** Settings of the gateway, with the names that they have in RocketMQ's proxy. They are read at each use. */

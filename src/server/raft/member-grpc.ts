@@ -81,7 +81,8 @@ export class MemberGrpc {
 
   /** Takes a connection on which another member passes on a client. It is never passed on again. */
   acceptRelayed(connection: Connection): void {
-    if (this.#leader === 'self' && this.#gateway) this.#gateway.accept(new HeldConnection(connection))
+    if (this.#leader === 'self' && this.#gateway)
+      this.#gateway.accept(new HeldConnection(connection, this.#parts.host.clock))
     else connection.destroy()
   }
 
@@ -137,7 +138,11 @@ export class MemberGrpc {
       connection.destroy()
       return
     }
-    const held = { connection: new HeldConnection(connection), sinceMs: clock.monoMs(), isCalling: false }
+    const held = {
+      connection: new HeldConnection(connection, clock),
+      sinceMs: clock.monoMs(),
+      isCalling: false,
+    }
     this.#held.add(held)
     this.#settle(held)
   }

@@ -3,13 +3,13 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import {
   encodeGrpcRoute,
-  type ForwardedCall,
   type GrpcPorts,
   type GrpcRoute,
   type RoutedTopic,
 } from '../../../protocol/body/grpc-route.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
 
 /** After this time, all brokers have created a new topic, and the NameServers know that. */
 const NEW_MS = 10_000
