@@ -44,7 +44,7 @@ export const clientsDoc: readonly string[] = [
   '| Rust, `rocketmq-client-rust` | 1.0.0 | sends and push consumers work; the rest was not tested |',
   '| `mqadmin`, `rocketmq-tools` | 5.5.0 | works, see [below](#mqadmin) |',
   '| | 4.9.8 | works, except `updateGlobalWhiteAddr` ([security](security.md#acl-10)) |',
-  "| gRPC, `rocketmq-client-java` | 5.0.8 | works [through RocketMQ's proxy](grpc.md) |",
+  "| gRPC, `rocketmq-client-java` | 5.2.2 | works [through RocketMQ's proxy](grpc.md) |",
   '| other gRPC clients: `rocketmq-client-nodejs`, `rocketmq-python-client`, `rocketmqpy`, `dpyrocketmq` | all | need that proxy too; not in the test suite |',
   '| `rocketmq-client-python`, `apache-rocketmq` (npm) | 2.0.0 | not tested: they require a `librocketmq` that must be installed separately |',
   '| connectors: Flink, Spark, Storm, Canal, Filebeat, Logstash, Fluentd and others | | not tested. TernMQ has none of its own |',

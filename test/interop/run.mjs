@@ -19,7 +19,8 @@ const help = `npm run test:interop -- [options]
   --check a,b      run only these checks
   --jobs N         number of suites that run at the same time (default: 2)
   --lie NAME       put a proxy with this error in front of the target, to see which checks detect it
-  --record         write the output of mqadmin to the transcripts instead of comparing it
+  --record         write the output of mqadmin to the transcripts instead of comparing it;
+                   with --target rocketmq, also write the calls of gRPC suites to test/vectors/grpc
   --keep           keep all files
 
 Suites: ${suites.map(({ name }) => name).join(' ')}

@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { interopDir } from './places.mjs'
 import { parseTranscript } from './transcript.mjs'
 
+const JAVA_CHECK = /\b(?:together|alone|acrossRestart|acrossKill)\(\s*"([\w-]+)"/g
+
 /** Classes with the checks of the Java programs, as in Main.java. `all` has the other ones. */
 const javaClasses = {
   acl: /(Acl|Policy)Checks/,
@@ -23,11 +25,14 @@ export function javaNames(module, program = 'all') {
     program === 'all'
       ? !Object.values(javaClasses).some((classes) => classes.test(file))
       : javaClasses[program].test(file)
-  const names = namesIn(
-    files.filter(isOfProgram),
-    /\b(?:together|alone|acrossRestart|acrossKill)\(\s*"([\w-]+)"/g,
-  )
+  const names = namesIn(files.filter(isOfProgram), JAVA_CHECK)
   return program === 'acl' ? [...signedNames(), ...names] : names
+}
+
+/** Checks of the gRPC client for Java. @param families `Send` for GrpcSendChecks.java, and so on */
+export function grpcJavaNames(...families) {
+  const files = families.map((family) => `java/grpc/src/main/java/interop/Grpc${family}Checks.java`)
+  return namesIn(files, JAVA_CHECK)
 }
 
 /** Checks of `all` that also run with signed requests. */

@@ -1,64 +1,108 @@
-// The official gRPC client, with RocketMQ's proxy in cluster mode between it and the target.
+// Suites of gRPC clients. They connect to TernMQ's own port, or to RocketMQ's proxy in front of the
+// target. A test program runs once per transport, all at the same time, with these variables:
+//
+//     GRPC_ENDPOINTS   HOST:PORT
+//     GRPC_TLS         true or false
+//     GRPC_CA_FILE     the CA of the server's certificate, unless the server creates its own
+//     GRPC_SUFFIX      -plain or -tls. The topic and the group of a check have its name and this ending
+//     GRPC_SERVER      ternmq or proxy
+//     NAMESRV_ADDR     for clients of the remoting protocol and the command line
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { signedBy } from './java-program.mjs'
-import { jarsOf, projectDir } from './places.mjs'
+import { Recorder } from './grpc-recorder.mjs'
+import { projectDir } from './places.mjs'
 import { freePorts } from './ports.mjs'
-import { Child, runToEnd } from './processes.mjs'
+import { runToEnd } from './processes.mjs'
 import { runProgram } from './program.mjs'
+import { startProxy } from './proxy.mjs'
+import { certificates, featureSettings, tlsServer } from './settings.mjs'
 import { withTarget } from './targets.mjs'
 
-const STEP_MS_MAX = 240_000
-const JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx512m']
+const STEP_MS_MAX = 600_000
 const RETRY_SOON = { type: 'CUSTOMIZED', customizedRetryPolicy: { next: Array(18).fill(1000) } }
 
-/** The checks of GrpcChecks.java, with the message type of their topics. */
-const messageTypes = {
-  'grpc-normal': 'NORMAL',
-  'grpc-invisible': 'NORMAL',
-  'grpc-push': 'NORMAL',
-  'grpc-fifo': 'FIFO',
-  'grpc-delay': 'DELAY',
-  'grpc-transaction': 'TRANSACTION',
-  'grpc-refused': 'NORMAL',
+/** The certificate of `tlsServer`, in the words of the proxy. */
+const proxyCertificate = {
+  tlsTestModeEnable: false,
+  tlsCertPath: tlsServer.tlsServerCertPath,
+  tlsKeyPath: tlsServer.tlsServerKeyPath,
 }
 
-export const grpcNames = Object.keys(messageTypes).filter((name) => name !== 'grpc-refused')
-export const grpcAclNames = ['grpc-normal', 'grpc-transaction', 'grpc-refused']
-
-/** The user of the gRPC clients, if signatures are required. It is no super user. */
-const shop = { accessKey: 'shop', secretKey: 'shop-secret' }
-
-/** @param signer the super user of the proxy, if the settings require signatures */
-export function grpcSuite({ names, settings, signer }) {
-  return async ({ name, dir, kind, checks, report }) => {
-    const chosen = names.filter((each) => checks.length === 0 || checks.includes(each))
-    await withTarget(
-      { kind, dir: join(dir, 'target'), settings: { ...settings, transactionCheckMax: 100 }, signer },
-      async (target) => {
-        const ports = await freePorts()
-        const proxy = await startProxy({ dir: join(dir, 'proxy'), target, ports, signer })
-        try {
-          await Promise.all([prepare({ dir, target, names, signer }), proxy.started])
-          await runProgram({
-            ...{ suite: name, command: 'java', cwd: dir, target, report, limitMs: STEP_MS_MAX },
-            args: [
-              ...[...JVM, `-Duser.home=${dir}`, `-Dinterop.proxy=127.0.0.1:${ports.broker}`],
-              ...(signer ? signedBy(shop) : []),
-              ...['-cp', jarsOf('grpc'), 'interop.GrpcChecks', ...chosen],
-            ],
-            logFile: join(dir, 'client.log'),
-          })
-        } finally {
-          await proxy.child.stop('SIGKILL')
-        }
-      },
-    )
+/**
+ * Returns an entry of `suites`.
+ * @param names returns the names of its checks
+ * @param program returns `{ command, args, env }` for `{ dir, target, checks }`
+ * @param install gets the folder of the suite, and builds or installs the program
+ * @param topics message types by the names of checks. Each gets a topic with 2 queues, and a group
+ *   that allows one retry after a second. The group of a FIFO topic is orderly
+ * @param prepare gets `ternmq(...words)`, which runs the command line, for users and the like
+ * @param transports `plain`, `tls` or both
+ * @param createsCertificate whether the server has to create its certificate
+ * @param settings of the broker, in addition to `featureSettings`
+ * @param gatewaySettings settings that TernMQ and the proxy both have
+ * @param signer the super user, if the settings require signatures
+ * @param ternmqOnly checks that are left out with the proxy
+ * @param isBehindProxy whether TernMQ also gets the proxy in front of it
+ */
+export function grpcSuite({ name, names, isOptional, mostlyWaits, ternmqOnly = [], ...suite }) {
+  const run = async ({ dir, kind, checks, report, record }) => {
+    const hasProxy = kind === 'rocketmq' || suite.isBehindProxy === true
+    const chosen = names()
+      .filter((each) => checks.length === 0 || checks.includes(each))
+      .filter((each) => !(hasProxy && ternmqOnly.includes(each)))
+    if (chosen.length === 0) return
+    const isRecorded = record && kind === 'rocketmq'
+    const transports = isRecorded ? ['plain'] : (suite.transports ?? ['plain', 'tls'])
+    await suite.install?.(dir)
+    await withServer({ ...suite, dir, kind, hasProxy }, async (target, port) => {
+      await prepare({ ...suite, dir, target, transports })
+      const recorder = isRecorded ? await Recorder.start(port) : undefined
+      const env = {
+        GRPC_ENDPOINTS: `127.0.0.1:${recorder?.port ?? port}`,
+        GRPC_CA_FILE: suite.createsCertificate ? undefined : join(certificates, 'ca.pem'),
+        GRPC_SERVER: hasProxy ? 'proxy' : 'ternmq',
+        NAMESRV_ADDR: target.namesrv,
+      }
+      try {
+        await runPrograms({ ...suite, name, dir, target, transports, env, checks: chosen, report })
+      } finally {
+        await recorder?.close(join(projectDir, 'test/vectors/grpc', `${name}.jsonl`))
+      }
+    })
   }
+  return { name, names, run, isOptional, mostlyWaits }
 }
 
-/** Creates topics, groups and the user. */
-async function prepare({ dir, target, names, signer }) {
+/** Starts the target, and the proxy if there is one. `use` gets the target and the gRPC port. */
+async function withServer({ dir, kind, hasProxy, signer, gatewaySettings, ...suite }, use) {
+  const ports = await freePorts()
+  const own = {
+    grpcServerPort: ports.broker,
+    ...(!suite.createsCertificate && tlsServer),
+    ...gatewaySettings,
+  }
+  const settings = {
+    ...{ ...featureSettings, transactionCheckMax: 100 },
+    ...suite.settings,
+    ...(!hasProxy && own),
+    ...(hasProxy && signer && { superUsersReadSecrets: true }),
+  }
+  await withTarget({ kind, dir: join(dir, 'target'), settings, signer }, async (target) => {
+    if (!hasProxy) return use(target, ports.broker)
+    const proxy = await startProxy({
+      ...{ dir: join(dir, 'proxy'), namesrv: target.namesrv, ports, signer },
+      settings: { ...(!suite.createsCertificate && proxyCertificate), ...gatewaySettings },
+    })
+    try {
+      await use(target, ports.broker)
+    } finally {
+      await proxy.stop('SIGKILL')
+    }
+  })
+}
+
+/** Creates the topics and groups, and what else the suite needs. */
+async function prepare({ dir, target, transports, signer, topics = {}, ...suite }) {
   const ternmq = (...words) =>
     runToEnd({
       name: `ternmq ${words.join(' ')}`,
@@ -68,69 +112,76 @@ async function prepare({ dir, target, names, signer }) {
       logFile: join(dir, 'prepare.log'),
       limitMs: STEP_MS_MAX,
     })
-  const createMany = async (noun, entries) => {
-    await writeFile(join(dir, `${noun}s.json`), JSON.stringify(entries))
+  const typed = Object.entries(topics).flatMap(([check, type]) =>
+    transports.map((transport) => [`${check}-${transport}`, type]),
+  )
+  const createMany = async (noun, entryOf) => {
+    if (typed.length === 0) return
+    await writeFile(join(dir, `${noun}s.json`), JSON.stringify(typed.map(entryOf)))
     await ternmq(noun, 'create-many', join(dir, `${noun}s.json`))
   }
-  await createMany(
-    'topic',
-    names.map((topicName) => ({
-      ...{ topicName, readQueueNums: 2, writeQueueNums: 2, perm: 6 },
-      attributes: { '+message.type': messageTypes[topicName] },
-    })),
-  )
-  await createMany(
-    'group',
-    names.map((groupName) => ({
-      ...{ groupName, retryMaxTimes: 1, groupRetryPolicy: RETRY_SOON },
-      consumeMessageOrderly: messageTypes[groupName] === 'FIFO',
-    })),
-  )
-  if (!signer) return
-  const allowed = names.filter((name) => name !== 'grpc-refused')
-  await ternmq('acl', 'create-user', shop.accessKey, '--password', shop.secretKey)
-  const resources = allowed.flatMap((name) => [`Topic:${name}`, `Group:${name}`])
-  await ternmq('acl', 'grant', `User:${shop.accessKey}`, resources.join(), 'Pub,Sub')
+  await createMany('topic', ([topicName, type]) => ({
+    ...{ topicName, readQueueNums: 2, writeQueueNums: 2, perm: 6 },
+    attributes: { '+message.type': type },
+  }))
+  await createMany('group', ([groupName, type]) => ({
+    ...{ groupName, retryMaxTimes: 1, groupRetryPolicy: RETRY_SOON },
+    consumeMessageOrderly: type === 'FIFO',
+  }))
+  await suite.prepare?.(ternmq)
 }
 
-/** The configuration follows docs/grpc.md. The proxy has no setting for its address: it listens on all. */
-async function startProxy({ dir, target, ports, signer }) {
-  const providers = 'org.apache.rocketmq.proxy.auth'
-  const config = {
-    ...{ rocketMQClusterName: 'DefaultCluster', proxyMode: 'CLUSTER', namesrvAddr: target.namesrv },
-    ...{ grpcServerPort: ports.broker, remotingListenPort: ports.vip },
-    // the broker can check a transaction only after such a heartbeat
-    transactionHeartbeatPeriodSecond: 1,
-    ...(signer && {
-      authenticationEnabled: true,
-      authenticationMetadataProvider: `${providers}.ProxyAuthenticationMetadataProvider`,
-      authorizationEnabled: true,
-      authorizationMetadataProvider: `${providers}.ProxyAuthorizationMetadataProvider`,
-      enableAclRpcHookForClusterMode: true,
-      innerClientAuthenticationCredentials: JSON.stringify(signer),
-    }),
+async function runPrograms({ name, dir, target, transports, program, env, checks, report }) {
+  const shared = new SharedTarget(target, transports.length)
+  const runOver = async (transport) => {
+    const cwd = join(dir, transport)
+    await mkdir(cwd)
+    const { command, args, env: own } = program({ dir: cwd, target, checks })
+    await runProgram({
+      ...{ suite: `${name}-${transport}`, command, args, cwd, report, limitMs: STEP_MS_MAX },
+      env: { ...env, GRPC_TLS: String(transport === 'tls'), GRPC_SUFFIX: `-${transport}`, ...own },
+      target: shared,
+      logFile: join(cwd, 'client.log'),
+    })
+    shared.leave()
   }
-  await mkdir(dir)
-  await writeFile(join(dir, 'rmq-proxy.json'), JSON.stringify(config))
-  let child
-  const started = new Promise((resolve, reject) => {
-    child = new Child({
-      name: 'proxy',
-      command: 'java',
-      args: [
-        ...[...JVM, `-Duser.home=${dir}`, `-Djava.io.tmpdir=${dir}`, '-cp', jarsOf('proxy')],
-        ...['org.apache.rocketmq.proxy.ProxyStartup', '-pc', join(dir, 'rmq-proxy.json')],
-      ],
-      env: { ROCKETMQ_HOME: dir, NAMESRV_ADDR: undefined },
-      cwd: dir,
-      logFile: join(dir, 'proxy.log'),
-      onLine: (line) => line.includes('startup successfully') && resolve(),
+  await Promise.all(transports.map(runOver))
+}
+
+/** Restarts or kills a target once, when all programs that still run have asked for it. */
+class SharedTarget {
+  #target
+  #programCount
+  #waiting = []
+
+  constructor(target, programCount) {
+    this.#target = target
+    this.#programCount = programCount
+  }
+
+  restart() {
+    return this.#join(() => this.#target.restart())
+  }
+
+  killAndStart() {
+    return this.#join(() => this.#target.killAndStart())
+  }
+
+  leave() {
+    this.#programCount--
+    this.#actIfAllWait()
+  }
+
+  #join(act) {
+    return new Promise((resolve) => {
+      this.#waiting.push({ act, resolve })
+      this.#actIfAllWait()
     })
-    const limit = setTimeout(() => reject(new Error('the proxy did not start')), STEP_MS_MAX).unref()
-    child.ended.then(async (how) => {
-      clearTimeout(limit)
-      reject(new Error(`the proxy ended with ${how}\n${await child.tail()}`))
-    })
-  })
-  return { child, started }
+  }
+
+  #actIfAllWait() {
+    if (this.#waiting.length === 0 || this.#waiting.length < this.#programCount) return
+    const done = this.#waiting[0].act()
+    for (const { resolve } of this.#waiting.splice(0)) resolve(done)
+  }
 }

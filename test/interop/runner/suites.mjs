@@ -6,15 +6,16 @@ import { join } from 'node:path'
 import { goProgram } from './build.mjs'
 import { goNames, javaNames, mqadminNames, nodeNames, pythonNames } from './check-names.mjs'
 import { examples, popExamples } from './examples.mjs'
-import { grpcAclNames, grpcNames, grpcSuite } from './grpc.mjs'
+import { grpcJavaSuites } from './grpc-java.mjs'
 import { haproxySuite } from './haproxy.mjs'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { manyTopicsNames, runManyTopics } from './many-topics.mjs'
 import { mqadminSuite } from './mqadmin.mjs'
-import { interopDir, projectDir } from './places.mjs'
+import { interopDir } from './places.mjs'
 import { runProgram } from './program.mjs'
 import { pythonSuite } from './python.mjs'
 import { replicationNames, runReplication } from './replication.mjs'
+import { aclSettings, certificates, credentials, featureSettings, tlsServer } from './settings.mjs'
 import { runStorePairs } from './store-pairs.mjs'
 import { withTarget } from './targets.mjs'
 
@@ -35,16 +36,6 @@ const strictSettings = {
   deleteWhen: Array.from({ length: 24 }, (_, hour) => String(hour).padStart(2, '0')).join(';'),
 }
 
-const certificates = join(projectDir, 'test/fixtures/tls')
-
-/**
- * TLS and plain clients use the same ports. Clients with TLS check TernMQ's certificate. RocketMQ
- * creates one of its own, which is not checked.
- */
-const tlsServer = {
-  tlsServerCertPath: join(certificates, 'server.pem'),
-  tlsServerKeyPath: join(certificates, 'server.key'),
-}
 const tlsClient = (kind) => [
   '-Dtls.enable=true',
   '-Dtls.test.mode.enable=false',
@@ -66,32 +57,6 @@ const tlsTrust = () => ({ ca: readFileSync(join(certificates, 'ca.pem'), 'utf8')
 
 /** Checks of the SDK for signed requests and TLS. */
 const sdkSecuredChecks = ['send', 'request-reply', 'transaction', 'ordered', 'retry', 'pop-run']
-
-/** Switches on all features that are off by default, with short intervals for the checks. */
-const featureSettings = {
-  messageDelayLevel: Array.from({ length: 18 }, (_, level) => `${level + 1}s`).join(' '),
-  enablePropertyFilter: true,
-  traceTopicEnable: true,
-  recallMessageEnable: true,
-  transactionTimeOut: 4000,
-  transactionCheckInterval: 2000,
-  transactionCheckMax: 5,
-}
-
-/** A broker that requires signatures. This user has all permissions. */
-const credentials = { accessKey: 'operator', secretKey: 'operator-secret' }
-const authPackage = 'org.apache.rocketmq.auth'
-const aclSettings = {
-  authenticationEnabled: true,
-  authorizationEnabled: true,
-  // RocketMQ requires the classes that store users and permissions
-  authenticationMetadataProvider: `${authPackage}.authentication.provider.LocalAuthenticationMetadataProvider`,
-  authorizationMetadataProvider: `${authPackage}.authorization.provider.LocalAuthorizationMetadataProvider`,
-  initAuthenticationUser: JSON.stringify({
-    username: credentials.accessKey,
-    password: credentials.secretKey,
-  }),
-}
 
 /** Command line arguments with the credentials. */
 const signerWords = [credentials.accessKey, credentials.secretKey]
@@ -189,16 +154,7 @@ export const suites = [
   { name: 'cli', names: () => nodeNames('node/cli.mjs'), run: cliSuite },
   { name: 'examples', ...examples },
   { name: 'examples-pop', ...popExamples },
-  { name: 'grpc', names: () => grpcNames, run: grpcSuite({ names: grpcNames, settings: featureSettings }) },
-  {
-    name: 'grpc-acl',
-    names: () => grpcAclNames,
-    run: grpcSuite({
-      names: grpcAclNames,
-      settings: { ...featureSettings, ...aclSettings, superUsersReadSecrets: true },
-      signer: credentials,
-    }),
-  },
+  ...grpcJavaSuites,
   {
     name: 'mqadmin',
     mostlyWaits: true,

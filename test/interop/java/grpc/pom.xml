@@ -12,25 +12,20 @@
     <dependency>
       <groupId>org.apache.rocketmq</groupId>
       <artifactId>rocketmq-client-java</artifactId>
-      <version>5.0.8</version>
+      <version>5.2.2</version>
+    </dependency>
+    <dependency>
+      <!-- runs the checks, and has the clients of the remoting protocol -->
+      <groupId>interop</groupId>
+      <artifactId>client5</artifactId>
+      <version>1</version>
+      <exclusions>
+        <exclusion>
+          <!-- the gRPC client has its own classes of these names -->
+          <groupId>org.apache.rocketmq</groupId>
+          <artifactId>rocketmq-proto</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
   </dependencies>
-  <build>
-    <plugins>
-      <plugin>
-        <groupId>org.codehaus.mojo</groupId>
-        <artifactId>build-helper-maven-plugin</artifactId>
-      </plugin>
-      <plugin>
-        <!-- the other shared sources need the remoting client -->
-        <artifactId>maven-compiler-plugin</artifactId>
-        <configuration>
-          <includes>
-            <include>interop/Control.java</include>
-            <include>interop/Grpc*.java</include>
-          </includes>
-        </configuration>
-      </plugin>
-    </plugins>
-  </build>
 </project>

@@ -19,7 +19,7 @@ final class Runner {
     private static final int CHECK_SECONDS_MAX = 240;
 
     /** Most checks wait most of the time. */
-    private static final int SIDE_BY_SIDE = 8;
+    private static final int SIDE_BY_SIDE = Integer.getInteger("interop.sideBySide", 8);
 
     private static final ExecutorService THREADS = Executors.newCachedThreadPool();
 

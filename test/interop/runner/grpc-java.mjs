@@ -1,0 +1,60 @@
+// The suites of the official gRPC client for Java (java/grpc).
+import { join } from 'node:path'
+import { grpcJavaNames } from './check-names.mjs'
+import { grpcSuite } from './grpc.mjs'
+import { signedBy } from './java-program.mjs'
+import { jarsOf, projectDir } from './places.mjs'
+import { aclSettings, credentials } from './settings.mjs'
+
+/** Messages that a killed server has handed out return soon, and renewals are needed soon. */
+const gatewaySettings = { defaultInvisibleTimeMills: 10_000 }
+
+const guarded = {
+  settings: { ...aclSettings, autoCreateTopicEnable: false, autoCreateSubscriptionGroup: false },
+  signer: credentials,
+  program: javaProgram(signedBy(credentials)),
+}
+
+/** Entries of `suites`. */
+export const grpcJavaSuites = [
+  grpcSuite({
+    name: 'grpc-java',
+    names: () => grpcJavaNames('Consume', 'Send', 'Mixed', 'Request', 'Load'),
+    program: javaProgram(),
+    createsCertificate: true,
+    isOptional: true,
+    gatewaySettings,
+    // RocketMQ's proxy creates no topics. In cluster mode it does not tell the broker about its consumers
+    ternmqOnly: ['new-topic', 'thread-dump', 'verify-message', 'group-status'],
+  }),
+  grpcSuite({ name: 'grpc-java-acl', names: () => grpcJavaNames('Acl'), ...guarded, isOptional: true }),
+  grpcSuite({
+    name: 'proxy',
+    names: () => ['normal', 'invisible', 'push-retry', 'fifo', 'delay', 'recall', 'transaction'],
+    program: javaProgram(),
+    transports: ['tls'],
+    isBehindProxy: true,
+  }),
+  grpcSuite({
+    name: 'proxy-acl',
+    names: () => ['user-normal', 'user-transaction', 'user-forbidden', 'wrong-secret'],
+    ...guarded,
+    transports: ['tls'],
+    isBehindProxy: true,
+  }),
+]
+
+function javaProgram(properties = []) {
+  return ({ dir, checks }) => ({
+    command: 'java',
+    args: [
+      ...['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx768m', `-Duser.home=${dir}`],
+      ...[
+        `-Dinterop.node=${process.execPath}`,
+        `-Dinterop.ternmq=${join(projectDir, 'dist/program/main.js')}`,
+      ],
+      ...['-Dinterop.sideBySide=24', ...properties],
+      ...['-cp', jarsOf('grpc'), 'interop.GrpcMain', ...checks],
+    ],
+  })
+}
