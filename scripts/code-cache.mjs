@@ -1,15 +1,18 @@
 // Runs what scripts/bundle.mjs has bundled, and keeps the code that V8 compiled. Arguments: what to
 // run, and the folder.
-// - `program`: a server on free ports with a temporary store
+// - `program`: a server on free ports with a temporary store, until a gRPC call has its response
 // - `commands`: some commands of that server; started by `program`
 // - `broker`: a test broker, until a message is consumed
 import { execFile } from 'node:child_process'
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
+import { realHost } from '../dist/base/host/real/real-host.js'
 import { codeCacheOf, loadBundledProgram } from '../dist/server/bundled-program.js'
+import { freePort } from '../dist/server/system/free-ports.js'
 
 // settings of the user: with NAMESRV_ADDR this broker would register in a real cluster
 for (const name of Object.keys(process.env)) {
@@ -19,29 +22,36 @@ for (const name of Object.keys(process.env)) {
 const [, , what, place, address] = process.argv
 const folder = pathToFileURL(`${resolve(place)}/`)
 
+const machine = realHost(console)
+
 const runs = {
   async program() {
     const store = mkdtempSync(join(tmpdir(), 'ternmq-code-cache-'))
     process.on('exit', () => rmSync(store, { recursive: true, force: true }))
     process.env.TERNMQ_RUN_DIR = join(store, 'run')
     const { runCli, scripts } = loadBundledProgram(folder)
-    const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
-    const printed = await printedBy(() => runCli(['start', ...ports, '--store-path-root-dir', store]))
-    const [, namesrv] = /NAMESRV_ADDR=([\d.:]+\d)/.exec(printed) ?? []
+    // a server writes its log directly to the descriptor, so its ports cannot be read from there
+    const namesrvPort = await freePort(machine, '127.0.0.1', new Set())
+    const grpcPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort]))
+    const ports = [`--namesrv-port=${namesrvPort}`, `--grpc-server-port=${grpcPort}`, '--listen-port=0', '--http-port=0']
+    await runCli(['start', ...ports, '--store-path-root-dir', store])
     // in a process of its own: servers set flags of V8, and a cache is only valid for the same flags
-    const args = [process.argv[1], 'commands', place, namesrv]
+    const args = [process.argv[1], 'commands', place, `127.0.0.1:${namesrvPort}`]
     await promisify(execFile)(process.execPath, args)
     keep(scripts.get('server'), new URL('server.cache', folder))
+    await queryRoute(grpcPort)
+    keep(scripts.get('grpc'), new URL('grpc.cache', folder))
     // not process.kill: on Windows that ends the process without its handlers
     process.emit('SIGTERM')
   },
 
   async commands() {
     const { runCli, scripts } = loadBundledProgram(folder)
-    await printedBy(async () => {
+    await silently(async () => {
       await runCli(['-n', address, 'topic', 'create', 'code-cache'])
       await runCli(['-n', address, 'message', 'send', 'code-cache', 'x'])
       await runCli(['-n', address, 'topic', 'list'])
+      if (process.exitCode) throw new Error('a command has failed')
       await runCli(['--help'])
     })
     keep(scripts.get('cli'), new URL('cli.cache', folder))
@@ -60,17 +70,28 @@ const runs = {
   },
 }
 
-/** Runs a function. Returns what it prints on standard output. */
-async function printedBy(run) {
+/** Asks for the route of the topic `t`, as a 5.x client does first. */
+function queryRoute(port) {
+  return new Promise((resolve) => {
+    const session = connect(`http://127.0.0.1:${port}`).on('close', resolve).on('error', resolve)
+    const call = session.request({
+      ...{ ':method': 'POST', ':path': '/apache.rocketmq.v2.MessagingService/QueryRoute' },
+      ...{ 'content-type': 'application/grpc', 'x-mq-client-id': 'code-cache' },
+    })
+    call.on('error', resolve).on('close', () => session.close())
+    call.resume().end(Buffer.from('00000000050a03120174', 'hex'))
+  })
+}
+
+/** Runs a function without its standard output. */
+async function silently(run) {
   const { write } = process.stdout
-  const printed = []
-  process.stdout.write = (text) => printed.push(String(text)) > 0
+  process.stdout.write = () => true
   try {
     await run()
   } finally {
     process.stdout.write = write
   }
-  return printed.join('')
 }
 
 function keep(script, file) {
