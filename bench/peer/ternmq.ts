@@ -57,7 +57,7 @@ async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand>
     ...[...program, 'broker'],
     ...['--namesrv-addr', `127.0.0.1:${namesrvPort}`, '--listen-port', String(listenPort)],
     ...['--http-port', String(httpPort), '--store-path-root-dir', join(dir, 'slave')],
-    ...['--broker-name', 'broker-a', '--broker-role', 'SLAVE', '--broker-id', '1'],
+    ...['--broker-name', 'broker-a', '--broker-role', 'SLAVE', '--broker-id', '1', '--grpc-server-port', '0'],
   ]
   return { name: 'slave', argv, port: listenPort }
 }
@@ -81,6 +81,7 @@ export async function ternmqGroupPlan(options: TernmqGroupOptions): Promise<Serv
       namesrvAddr: `127.0.0.1:${namesrvPort}`,
       listenPort: ports.listenPort,
       httpPort: ports.httpPort,
+      grpcServerPort: 0,
       storePathRootDir: join(processes.dir, name),
       raftAckFrom,
       raftLingerMs: 0,

@@ -192,6 +192,7 @@ export class ProbedBrokers {
       ...settings,
       listenPort,
       httpPort,
+      grpcServerPort: 0,
       storePathRootDir: join(dir, name),
     })
     const [node = '', ...main] = program

@@ -34,6 +34,7 @@ export class CrashServer {
     this.#argv = [
       ...[MAIN, 'start', '--store-path-root-dir', dir, '--log-level', 'warn', '--http-port', '0'],
       ...['--namesrv-port', String(ports.namesrv), '--listen-port', String(ports.broker)],
+      ...['--grpc-server-port', '0'],
       ...['--flush-disk-type', flush === 'sync' ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'],
       // small files, so that the test covers rolling to new ones
       ...[

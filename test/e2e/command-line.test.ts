@@ -232,7 +232,7 @@ describe('ternmq namesrv and ternmq broker', () => {
   it('say that no NameServer has the broker, until one has', async (t) => {
     const dir = testFolder(t)
     const { broker: listen, http, namesrv: port } = await freePorts()
-    const at = ['--listen-port', String(listen), '--http-port', String(http)]
+    const at = ['--listen-port', String(listen), '--http-port', String(http), '--grpc-server-port', '0']
     const broker = new ServerProcess(t, [
       ...['broker', '-n', `127.0.0.1:${port}`, ...at, '--store-path-root-dir', join(dir, 'store')],
     ])

@@ -76,7 +76,7 @@ export class BrokerProcess {
       storePathRootDir: dir,
       httpPort: ports.http,
       ...(verb !== 'broker' && { namesrvPort: ports.namesrv }),
-      ...(verb !== 'namesrv' && { listenPort: ports.broker }),
+      ...(verb !== 'namesrv' && { listenPort: ports.broker, grpcServerPort: 0 }),
     }
     const given = Object.entries({ ...flags, ...settings }).flatMap(([name, value]) => [
       flagOf(name),
