@@ -173,13 +173,10 @@ export class SimulatedNetwork {
       const onAbort = (): void => settle(() => reject(connectEnded(place)))
       signal?.addEventListener('abort', onAbort)
       this.#travel(address, host, attempt, () => {
-        const acceptor = this.#refusing.has(host)
-          ? undefined
-          : this.#listeners.get(listenerName(host, to.port))
-        const tls = acceptor && security.client && handshake(security.client, acceptor.security.server)
-        if (!acceptor || (tls && 'refusal' in tls)) {
-          const reason = tls && 'refusal' in tls ? tls.refusal : 'ECONNREFUSED'
-          const refusal = new MqError('connectionLost', `could not connect to ${place}: ${reason}`)
+        const acceptor = this.#acceptorAt(host, to.port)
+        const outcome = acceptor ? handshake(security, acceptor.security) : { refusal: 'ECONNREFUSED' }
+        if ('refusal' in outcome) {
+          const refusal = new MqError('connectionLost', `could not connect to ${place}: ${outcome.refusal}`)
           this.#travel(host, address, attempt, () => settle(() => reject(refusal)))
           return
         }
@@ -190,8 +187,8 @@ export class SimulatedNetwork {
         )
         for (const end of ends) this.#connections.add(end)
         const [near, far] = ends
-        near.isVerified = tls?.isServerVerified ?? false
-        far.isVerified = tls?.isClientVerified ?? false
+        near.isVerified = outcome.isServerVerified
+        far.isVerified = outcome.isClientVerified
         this.#travel(
           host,
           address,
@@ -199,11 +196,14 @@ export class SimulatedNetwork {
           () => settle(() => resolve(near)),
           () => near.destroy(),
         )
-        const isOwn = acceptor.security === security
-        if (tls || isOwn || acceptor.security.server?.mode !== 'enforcing') acceptor.accept(far)
+        if (outcome.isServed) acceptor?.accept(far)
         else far.destroy()
       })
     })
+  }
+
+  #acceptorAt(host: string, port: number): Acceptor | undefined {
+    return this.#refusing.has(host) ? undefined : this.#listeners.get(listenerName(host, port))
   }
 
   /**

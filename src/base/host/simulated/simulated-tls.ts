@@ -1,17 +1,23 @@
 import { X509Certificate } from 'node:crypto'
 import { messageOf } from '../../errors.ts'
-import type { ClientTls, ServerTls, TlsCredentials } from '../../host.ts'
+import type { ClientTls, NetSecurity, ServerTls, TlsCredentials } from '../../host.ts'
 
-/** The outcome of a handshake. */
+/** The outcome of a handshake. A connection that is not served is opened and then closed. */
 export type Handshake =
   | { readonly refusal: string }
-  | { readonly isClientVerified: boolean; readonly isServerVerified: boolean }
+  | { readonly isServed: boolean; readonly isClientVerified: boolean; readonly isServerVerified: boolean }
 
 /**
  * Decides a TLS handshake in a `SimulatedNetwork`. Nothing is encrypted, as keys would make runs differ. A
  * certificate counts as verified if the first trusted one has signed it; names and dates are not checked.
  */
-export function handshake(client: ClientTls, server: ServerTls | undefined): Handshake {
+export function handshake(connecting: NetSecurity, listening: NetSecurity): Handshake {
+  if (connecting.client) return secured(connecting.client, listening.server)
+  const isServed = listening.server?.mode !== 'enforcing' || connecting === listening
+  return { isServed, isClientVerified: false, isServerVerified: false }
+}
+
+function secured(client: ClientTls, server: ServerTls | undefined): Handshake {
   if (!server) return { refusal: 'the server has no TLS' }
   try {
     const { clientAuth, credentials } = server
@@ -22,7 +28,7 @@ export function handshake(client: ClientTls, server: ServerTls | undefined): Han
       clientAuth === 'require' || (clientAuth === 'optional' && !!client.credentials.certificate)
     if (isAsked && !isSigned(client.credentials, credentials))
       return { refusal: 'the client has no trusted certificate' }
-    return { isClientVerified: isAsked, isServerVerified }
+    return { isServed: true, isClientVerified: isAsked, isServerVerified }
   } catch (error) {
     return { refusal: messageOf(error) }
   }
