@@ -9,9 +9,10 @@ export function reportStart(started: Started, log: Logger, output: LogOutput): v
     output.print(startupBanner(started))
     return
   }
-  const { broker, config, grpc, http, namesrv, registrationProblem, startMs } = started
+  const { broker, config, grpc, grpcEndpoints, http, namesrv, registrationProblem, startMs } = started
   const fields = {
     ...{ namesrv, broker, grpc, http, clients: clientsOf(namesrv, started) },
+    ...(grpcEndpoints && { grpcEndpoints }),
     ...(broker && config.enableDLegerCommitLog && { group: config.dLegerGroup, member: config.dLegerSelfId }),
     ...{ store: config.storePathRootDir, startMs },
   }

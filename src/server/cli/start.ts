@@ -8,6 +8,7 @@ import { realHost } from '../../base/host/real/real-host.ts'
 import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
 import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
+import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
@@ -19,7 +20,7 @@ import { siblingsOf, siblingVariables } from '../system/siblings.ts'
 import type { Supervisor } from '../system/supervisor.ts'
 import {
   BROKER_QUESTION,
-  BROKER_STARTED,
+  type BrokerStarted,
   type BrokerState,
   RECOVERING,
   STARTING,
@@ -212,13 +213,16 @@ async function announceStart(
   const { brokerEndpoint: broker, namesrvEndpoint: namesrv } = system
   const http = running.http?.endpoint
   const startMs = Math.round(process.uptime() * 1000)
-  const { endpoint: grpc, offReason: grpcOffReason } = system.grpcPort
-  const servers = { namesrv, broker, http, grpc, grpcOffReason, members }
+  const { advertised, endpoint: grpc, offReason } = system.grpcPort
+  const grpcAddress = advertised ? endpointText(advertised) : ''
+  const grpcEndpoints = running.supervisor?.grpcAddresses.join(';') ?? grpcAddress
+  const grpcOffReason = broker && offReason
+  const servers = { namesrv, broker, http, grpc, grpcEndpoints, grpcOffReason, members }
   const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
   if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, http }, 'listening')
   else reportStart(started, log, output)
-  if (process.connected) process.send?.(BROKER_STARTED)
+  if (process.connected) process.send?.({ grpcAddress } satisfies BrokerStarted)
 }
 
 /** Lets `ternmq mqshutdown` find this process. A server also runs without that, as in a read-only container. */

@@ -14,6 +14,8 @@ export interface Started {
   readonly http: Endpoint | undefined
   /** The port for 5.x clients. */
   readonly grpc?: Endpoint | undefined
+  /** What they connect to: `host:port` of each broker, joined by `;`. Empty if there is none. */
+  readonly grpcEndpoints?: string
   readonly grpcOffReason?: string | undefined
   /** The members of `--replicas`. Default: none. */
   readonly members?: readonly BrokerPlan[]
@@ -28,7 +30,7 @@ export function startupBanner({
   broker,
   config,
   registrationProblem,
-  grpc,
+  grpcEndpoints,
   grpcOffReason,
   http,
   members = [],
@@ -41,14 +43,12 @@ export function startupBanner({
   if (broker) {
     const safety = config.enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
     rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`])
-    rows.push([
-      'gRPC',
-      grpc ? `${dialText(grpc, config)} (endpoint of 5.x clients)` : `off: ${grpcOffReason}`,
-    ])
     if (config.enableDLegerCommitLog) rows.push(['Raft group', groupText(config)])
     rows.push(['store', storePathRootDir])
   }
   pushAll(rows, members.map(memberRow))
+  if (grpcEndpoints) rows.push(['gRPC', `${grpcEndpoints} (for 5.x clients)`])
+  else if (grpcOffReason) rows.push(['gRPC', `off: ${grpcOffReason}`])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
   const next = nextText({ config, registrationProblem, namesrv })
   const state = registrationProblem === undefined ? 'is ready' : 'is running, but not registered'

@@ -8,7 +8,7 @@ import { securedNet } from '../security/secured-net.ts'
 import { listenFor, type PortUse } from '../system/listening.ts'
 import { grpcTlsOf } from './grpc-tls.ts'
 
-const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
+export const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
 
 /** The port for 5.x clients. It stays open while the broker of the process is replaced. */
 export class GrpcPort {

@@ -1,6 +1,7 @@
 import { isOpenToOthers } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
+import { GRPC_PORT } from '../grpc/grpc-port.ts'
 import { ownAddressOf } from '../raft/member-mesh.ts'
 import type { GatewayPort } from '../system/gateway.ts'
 import { listenFor } from '../system/listening.ts'
@@ -59,6 +60,7 @@ function portsOf(config: Config, isNamesrv: boolean): GatewayPort[] {
   const { brokerRole, enableDLegerCommitLog, haListenPort, listenPort, namesrvPort } = config
   if (isNamesrv) return [{ what: 'the NameServer', setting: 'namesrvPort', port: namesrvPort }]
   const ports = brokerPorts(listenPort, listenPort)
+  if (config.grpcServerMode === 'required') ports.push({ ...GRPC_PORT, port: config.grpcServerPort })
   if (enableDLegerCommitLog) {
     const port = Number(ownAddressOf(config).split(':').at(-1))
     return [...ports, { what: 'the Raft group', setting: 'dLegerPeers', port }]

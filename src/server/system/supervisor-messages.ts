@@ -1,5 +1,8 @@
 /** First message from a broker to its supervisor, after its start. */
-export const BROKER_STARTED = 'ready'
+export interface BrokerStarted {
+  /** `host:port` for 5.x clients. Empty if gRPC is off. */
+  readonly grpcAddress: string
+}
 
 /** Question of the supervisor whether clients can use the broker. The answer is a `BrokerState`. */
 export const BROKER_QUESTION = 'usable?'

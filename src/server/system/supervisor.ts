@@ -8,7 +8,7 @@ import type { SettingName } from '../config/settings.ts'
 import type { BrokerPlan } from './broker-plans.ts'
 import {
   BROKER_QUESTION,
-  BROKER_STARTED,
+  type BrokerStarted,
   type BrokerState,
   RECOVERING,
   STARTING,
@@ -30,6 +30,8 @@ interface Supervised {
   child: ChildProcess | undefined
   /** Whether it has started. */
   isReady: boolean
+  /** See `BrokerStarted`. */
+  grpcAddress: string
 }
 
 /**
@@ -55,12 +57,17 @@ export class Supervisor {
     readonly clock: Clock
     readonly log: Logger
   }) {
-    this.#brokers = parts.plans.map((plan) => ({ plan, child: undefined, isReady: false }))
+    this.#brokers = parts.plans.map((plan) => ({ plan, child: undefined, isReady: false, grpcAddress: '' }))
     this.#line = parts.line
     this.#namesrvAddr = parts.namesrvAddr
     this.#variables = parts.variables ?? {}
     this.#clock = parts.clock
     this.#log = parts.log
+  }
+
+  /** Those of the brokers that serve gRPC, as `host:port`. */
+  get grpcAddresses(): string[] {
+    return this.#brokers.map(({ grpcAddress }) => grpcAddress).filter((address) => address !== '')
   }
 
   /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
@@ -130,8 +137,8 @@ export class Supervisor {
   #ask({ child, isReady }: Supervised): Promise<BrokerState> {
     if (!child) return Promise.resolve(unusable(STARTING))
     return new Promise((resolve) => {
-      const done = (state: BrokerState | typeof BROKER_STARTED): void => {
-        if (state === BROKER_STARTED) return
+      const done = (state: BrokerState | BrokerStarted): void => {
+        if ('grpcAddress' in state) return
         timer.cancel()
         child.off('message', done)
         child.off('exit', ended)
@@ -162,8 +169,9 @@ export class Supervisor {
     })
     broker.child = child
     return new Promise((resolve) => {
-      child.on('message', (message) => {
-        if (message !== BROKER_STARTED) return
+      child.on('message', (message: BrokerState | BrokerStarted) => {
+        if (!('grpcAddress' in message)) return
+        broker.grpcAddress = message.grpcAddress
         broker.isReady = true
         this.#log.info({ shard, member, pid: child.pid }, `${kindOf(plan)} started`)
         resolve(true)
