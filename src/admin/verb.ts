@@ -1,5 +1,5 @@
 import type { ErrorKind } from '../base/errors.ts'
-import type { Clock } from '../base/host.ts'
+import type { Clock, Endpoint } from '../base/host.ts'
 import type { WrittenFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
 import type { Cluster } from './cluster/cluster.ts'
@@ -103,6 +103,11 @@ export interface VerbContext {
   askSecret(question: string): Promise<string | undefined>
   /** Lets the key `q` interrupt the verb, until the returned function is called. */
   listenForQuit(): () => void
+  /**
+   * Opens a connection to an address, and closes it.
+   * @throws MqError connectionLost, timeout
+   */
+  reach(to: Endpoint): Promise<void>
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */

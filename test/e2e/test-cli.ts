@@ -5,7 +5,8 @@ import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
-import type { Clock } from '#ternmq/base/host.ts'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { type AdminRequest, connect } from '#ternmq/client/index.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
@@ -26,6 +27,8 @@ export class TestCli {
   /** The last question of a command. */
   question = ''
   isTerminal = false
+  /** False stands for a firewall before the ports that a command tests. */
+  isReaching = true
   /** Columns of the terminal. */
   width = 80
   clock: Clock = new RealClock()
@@ -40,6 +43,12 @@ export class TestCli {
   /** @param system not required for local commands */
   constructor(system?: Pick<TestSystem, 'namesrv'>) {
     this.#variables = system ? { NAMESRV_ADDR: system.namesrv } : {}
+  }
+
+  async #reach(to: Endpoint): Promise<void> {
+    if (!this.isReaching) throw new Error(`could not connect to ${to.host}:${to.port}`)
+    const connection = await new RealNet(new FaultLog()).connect(to, 10_000)
+    connection.destroy()
   }
 
   async run(...words: readonly string[]): Promise<CliRun> {
@@ -67,6 +76,7 @@ export class TestCli {
       },
       askSecret: async () => (this.isTerminal ? this.typed : undefined),
       listenForQuit: () => () => undefined,
+      reach: (to) => this.#reach(to),
       readParts: (path) => Readable.from([Buffer.from(this.files.get(path) ?? raise(path))]),
       readFile: (path) => Buffer.from(this.files.get(path) ?? raise(path)),
       readFileIfThere: (path) => {

@@ -1,4 +1,4 @@
-import type { Clock, Logger } from '../../base/host.ts'
+import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { StoreTool } from '../store-tool.ts'
 
@@ -54,4 +54,9 @@ export interface CliEnvironment extends Terminal {
   /** Loads what works in store directories. */
   storeTool(): Promise<StoreTool>
   connect(namesrv: string): Promise<Client>
+  /**
+   * Opens a connection to an address, and closes it.
+   * @throws MqError connectionLost, timeout
+   */
+  reach(to: Endpoint): Promise<void>
 }

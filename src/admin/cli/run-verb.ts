@@ -155,6 +155,7 @@ function contextOf(
     readParts: (path) => readNamedParts(path, environment),
     askSecret: (question) => askSecret(environment, question),
     listenForQuit: () => environment.listenForQuit(),
+    reach: (to) => environment.reach(to),
     print: (row, text) => printer.print(row, text),
     redraw: (output) => printer.redraw(output),
     notify,

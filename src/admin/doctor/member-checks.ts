@@ -48,14 +48,16 @@ async function checkIdle(
   const topics = [...subscriptionTable.keys()].filter((topic) => !isRetryTopic(topic))
   const isShared =
     messageModel === 'BROADCASTING' || consumeType === 'CONSUME_POP' || topics.some(of.isPopping)
-  if (isShared || members < 2) return
+  // 5.x clients pop: together they need one queue that the others leave to them
+  const pulling = new Set(connections.filter(({ protocol }) => !protocol).map(({ clientId }) => clientId)).size
+  if (isShared || members < 2 || pulling === 0) return
   let largest = { topic: '', queues: 0 }
   for (const topic of topics) {
     const queues = await queueCount(cluster, topic)
     if (queues > largest.queues) largest = { topic, queues }
   }
   const { queues, topic } = largest
-  if (queues === 0 || members <= queues) return
+  if (queues === 0 || members <= queues || pulling < queues) return
   report(
     `members of group ${of.group}`,
     `are ${members}, but topic ${topic} has ${counted(queues, 'queue')}. So ${counted(members - queues, 'member')} cannot get messages`,

@@ -3,9 +3,10 @@ import { SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
 import { type BrokerAddress, isMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { reportOf } from '../cluster/replication-report.ts'
-import { runtimeInfo } from '../cluster/runtime-info.ts'
+import { extendedInfo } from '../cluster/runtime-info.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
+import { checkGrpc, checkGrpcEverywhere, type InformedBroker } from '../doctor/grpc-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -77,8 +78,10 @@ async function checkCluster(
   /** Addresses of brokers that have been reported: registered ones, and others with the same name. */
   const known = new Set(all.map(({ address }) => address))
   const masters: BrokerAddress[] = []
+  const informed: InformedBroker[] = []
   for (const broker of all)
-    if ((await checkAddress(context, broker, known, report)) && isMaster(broker)) masters.push(broker)
+    if ((await checkAddress(context, broker, { known, informed }, report)) && isMaster(broker)) masters.push(broker)
+  checkGrpcEverywhere(informed, report)
   await checkReplication(cluster, { all, clock }, report)
   await checkNames(cluster, known, report)
   if (!isReadOnly) await checkRoundTrips(context, masters, report)
@@ -91,16 +94,17 @@ async function checkCluster(
  * @returns whether it responds
  */
 async function checkAddress(
-  { clock, cluster }: VerbContext,
+  context: VerbContext,
   broker: BrokerAddress,
-  known: Set<string>,
+  { informed, known }: { readonly informed: InformedBroker[]; readonly known: Set<string> },
   report: Report,
 ): Promise<boolean> {
+  const { clock, cluster } = context
   const { address, brokerId, brokerName } = broker
   const name = brokerId === 0 ? brokerName : `${brokerName} (id ${brokerId})`
   const beganMs = clock.monoMs()
   try {
-    const info = await runtimeInfo(cluster, address)
+    const info = await extendedInfo(cluster, address)
     const tookMs = (clock.monoMs() - beganMs).toFixed(1)
     report(`broker ${name}`, `${address} responds in ${tookMs} ms, ${info.get('brokerVersionDesc')}`)
     const out = info.get(SAME_NAME_INFO)
@@ -111,6 +115,8 @@ async function checkAddress(
     checkRegistrations(name, info, report)
     const isMember = (await reportOf(cluster, clock, broker)).status?.raft !== undefined
     checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
+    informed.push({ ...broker, info })
+    await checkGrpc(context, { ...broker, brokerName: name, info }, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

@@ -18,6 +18,7 @@ import {
 import { mapTogether } from '../cluster/many-requests.ts'
 import { topicMustExist } from '../cluster/missing-topic.ts'
 import { flag, required, text } from '../option.ts'
+import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -85,14 +86,12 @@ const clients = verb('group', 'clients', {
       [...subscriptionTable.values()].map(({ topic, subString }) => `${topic}(${subString})`),
     )
     // most clients are connected to all brokers
-    const rows = new Map<string, Row>()
-    for (const { clientId, clientAddr, language, version } of withClients.flatMap(
-      ({ connections }) => connections,
-    ))
-      if (!rows.has(clientId)) rows.set(clientId, { clientId, clientAddr, language, version })
-    return table(
+    const rows = new Map<string, ClientRow>()
+    for (const connection of withClients.flatMap(({ connections }) => connections))
+      if (!rows.has(connection.clientId)) rows.set(connection.clientId, { connection })
+    return clientTable(
       [...rows.values()],
-      ['clientId', 'clientAddr', 'language', 'version'],
+      CLIENT_COLUMNS,
       first &&
         `${first.messageModel}, ${first.consumeFromWhere}, subscribed to ${[...new Set(topics)].toSorted().join(', ')}`,
     )
@@ -106,9 +105,9 @@ function dividedGroup({ connections, contradictions = [] }: ConsumerConnection):
     const { effect, todo } = contradictionAdvice[kind]
     return `The members contradict each other: ${text}. ${effect}. To correct it, ${todo}.`
   })
-  return table(
-    connections.map((connection) => ({ ...connection, contradiction })),
-    ['clientId', 'clientAddr', 'language', 'version', 'subscribed', 'contradiction'],
+  return clientTable(
+    connections.map((connection) => ({ connection, cells: { subscribed: connection.subscribed, contradiction } })),
+    [...CLIENT_COLUMNS, 'subscribed', 'contradiction'],
     notes,
   )
 }
@@ -194,28 +193,23 @@ const producers = verb('group', 'producers', {
     { name: 'producerConnection', flags: { 'g,producerGroup': 'group', 't,topic': '' } },
   ],
   async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.readable(input)) {
+    const rows: ClientRow[] = []
+    for (const { address, brokerName: broker } of await cluster.readable(input)) {
       if (input.group === undefined) {
         const { body } = await cluster.broker(address, RequestCode.GET_ALL_PRODUCER_INFO)
         for (const [group, members] of decodeProducerTable(body))
-          for (const { clientId, remoteIP, language, version } of members)
-            rows.push({
-              broker: brokerName,
-              group,
-              clientId,
-              clientAddr: remoteIP.replace(/^\//, ''),
-              language,
-              version,
-            })
+          for (const member of members) {
+            const clientAddr = member.remoteIP.replace(/^\//, '')
+            rows.push({ connection: { ...member, clientAddr }, cells: { broker, group } })
+          }
         continue
       }
       const fields = { producerGroup: input.group }
       const { body } = await cluster.broker(address, RequestCode.GET_PRODUCER_CONNECTION_LIST, fields)
-      for (const { clientId, clientAddr, language, version } of decodeProducerConnection(body))
-        rows.push({ broker: brokerName, group: input.group, clientId, clientAddr, language, version })
+      for (const connection of decodeProducerConnection(body))
+        rows.push({ connection, cells: { broker, group: input.group } })
     }
-    return table(rows, ['broker', 'group', 'clientId', 'clientAddr', 'language', 'version'])
+    return clientTable(rows, ['broker', 'group', ...CLIENT_COLUMNS])
   },
 })
 

@@ -2,10 +2,11 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
+import { clientCountsText } from '../cluster/client-counts.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
-import { runtimeInfo } from '../cluster/runtime-info.ts'
+import { extendedInfo } from '../cluster/runtime-info.ts'
 import { topicEndsAt } from '../cluster/topic-ends.ts'
 import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
@@ -152,12 +153,13 @@ async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
 /** Also for a broker that is too busy to respond, so that the display continues. */
 async function ratesText(cluster: Cluster, address: string): Promise<string> {
   try {
-    const info = await runtimeInfo(cluster, address)
+    const info = await extendedInfo(cluster, address)
     const [inTps, outTps] = ['putTps', 'getTransferredTps'].map((name) =>
       Math.round(Number(info.get(name)?.split(' ')[0] ?? 0)),
     )
     const diskPercent = Math.round(Number(info.get('commitLogDiskRatio') ?? 0) * 100)
-    return `in ${inTps}/s, out ${outTps}/s, disk ${diskPercent} %`
+    const clients = clientCountsText(info)
+    return `in ${inTps}/s, out ${outTps}/s, disk ${diskPercent} %${clients && `, clients: ${clients}`}`
   } catch (error) {
     if (isSilence(error)) return error.message
     throw error

@@ -5,6 +5,7 @@ import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
+import type { ClientChannel } from './client-channel.ts'
 
 /**
  * Clients send a heartbeat every 30 s. After a reconnect, the old connection may still look open.
@@ -29,7 +30,12 @@ export interface Declaration extends Omit<ConsumerData, 'subscriptionDataSet' | 
 
 /** A member of a group, on one connection. */
 export interface DeclaredMember {
-  readonly client: { readonly clientId: string; readonly address: string; readonly isRelayed?: boolean }
+  readonly client: {
+    readonly clientId: string
+    readonly address: string
+    readonly isRelayed?: boolean
+    readonly channel: ClientChannel
+  }
   readonly declaration: Declaration
   readonly heartbeatMs: number
 }
@@ -76,12 +82,13 @@ export function subscriptionsText({ filters }: Declaration): string {
 /** Returns the differences between the members of a group: for each kind, that of two members. */
 export function contradictionsOf(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
   // pull consumers declare topics only after their first pull
-  const first = members.find(({ declaration }) => declaration.filters.size > 0) ?? members[0]
+  const declared = members.filter(({ declaration }) => declaration.filters.size > 0)
+  const first = declared.find((member) => !isPopper(member)) ?? declared[0] ?? members[0]
   if (!first) return []
   const found: Contradiction[] = []
   for (const [kind, compare] of comparisons)
     for (const other of members) {
-      const does = other === first ? undefined : compare(first.declaration, other.declaration)
+      const does = other === first || isHarmless(kind, first, other) ? undefined : compare(first.declaration, other.declaration)
       if (!does) continue
       found.push({ kind, text: `${nameOf(first)} ${does[0]}, but ${nameOf(other)} ${does[1]}` })
       break
@@ -89,11 +96,21 @@ export function contradictionsOf(members: readonly DeclaredMember[], nowMs: numb
   return [...found, ...sharedId(members, nowMs)]
 }
 
+function isPopper({ client }: DeclaredMember): boolean {
+  return client.channel.protocol === 'grpc'
+}
+
+/** Members that only pop have no start position, and own no queues that they could leave unread. */
+function isHarmless(kind: ContradictionKind, one: DeclaredMember, other: DeclaredMember): boolean {
+  if (kind === 'topics') return isPopper(one) && isPopper(other)
+  return (kind === 'type' || kind === 'start') && (isPopper(one) || isPopper(other))
+}
+
 function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradiction[] {
   const addresses = new Map<string, string>()
   for (const { client, heartbeatMs } of members) {
     // a client of a Raft group reaches the leader directly, and through each of the other members
-    if (client.isRelayed || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
+    if (client.isRelayed || client.channel.protocol === 'grpc' || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
     const other = addresses.get(client.clientId)
     if (other !== undefined) {
       const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`

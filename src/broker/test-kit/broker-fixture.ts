@@ -99,7 +99,7 @@ function testBrokerSettings(overrides: Partial<BrokerSettings> = {}): BrokerSett
 
 /** Channel of a client that ignores all requests of the broker. */
 export const silentChannel: ClientChannel = {
-  protocol: 'test',
+  protocol: 'remoting',
   groupChanged: () => undefined,
   checkTransaction: () => undefined,
   close: () => undefined,

@@ -15,8 +15,11 @@ export const SAME_NAME_INFO = 'sameNameAt'
  */
 export const UNREGISTERED_INFO = 'notRegisteredAt '
 
-/** Field of a request for the runtime info. If it is `true`, TernMQ adds one of the next two keys. */
-export const WITH_GRPC_INFO = 'withGrpc'
+/** Field of a request for the runtime info. If it is `true`, TernMQ adds the next keys, which mqadmin shall not print. */
+export const EXTENDED_INFO = 'extended'
+
+/** Prefix of keys in the runtime info of a TernMQ broker: `clients:grpc:GO` has the number of such clients. */
+export const CLIENTS_INFO = 'clients:'
 
 /** Key in the runtime info of a TernMQ broker: `host:port` for 5.x clients. Missing if gRPC is off. */
 export const GRPC_ADDRESS_INFO = 'grpcAddress'

@@ -1,4 +1,3 @@
-import type { LanguageName } from '../frame/language.ts'
 import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
@@ -6,8 +5,8 @@ import {
   type ClientConnection,
   clientConnectionJson,
   readClientConnection,
-  readLanguage,
 } from './client-connection.ts'
+import { type ClientKind, kindExtensionsJson, readClientKind } from './client-kind.ts'
 
 /** Encodes the producers of a group: the response to GET_PRODUCER_CONNECTION_LIST. */
 export function encodeProducerConnection(connections: readonly ClientConnection[]): Buffer {
@@ -20,12 +19,9 @@ export function decodeProducerConnection(body: Buffer): ClientConnection[] {
 }
 
 /** A producer in the response to GET_ALL_PRODUCER_INFO. */
-export interface ProducerInfo {
+export interface ProducerInfo extends ClientKind {
   readonly clientId: string
   readonly remoteIP: string
-  readonly language: LanguageName
-  /** Ordinal of the producer's release. */
-  readonly version: number
   /** Time of the last heartbeat, in ms since 1970. */
   readonly lastUpdateTimestamp: number
 }
@@ -46,15 +42,14 @@ export function decodeProducerTable(body: Buffer): Map<string, ProducerInfo[]> {
 
 function producerInfoJson(producer: ProducerInfo): FastJson {
   const { clientId, language, lastUpdateTimestamp, remoteIP, version } = producer
-  return { clientId, language, lastUpdateTimestamp, remoteIP, version }
+  return { clientId, language, lastUpdateTimestamp, remoteIP, version, ...kindExtensionsJson(producer) }
 }
 
 function readProducerInfo(fields: JsonFields): ProducerInfo {
   return {
     clientId: fields.text('clientId'),
     remoteIP: fields.text('remoteIP', ''),
-    language: readLanguage(fields),
-    version: fields.int32('version', 0),
+    ...readClientKind(fields),
     lastUpdateTimestamp: fields.integer('lastUpdateTimestamp', 0),
   }
 }

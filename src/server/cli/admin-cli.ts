@@ -20,6 +20,9 @@ import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 /** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
 const ECHO_MS = 500
 
+/** Time for a port to accept a connection. */
+const REACH_MS = 3000
+
 /** Commands print errors themselves, so the log of the client is off. */
 const SILENT: Logger = {
   debug: () => undefined,
@@ -69,6 +72,7 @@ function processEnvironment(): CliEnvironment {
     ask,
     askSecret,
     listenForQuit: () => listenForQuit(() => interrupt.abort()),
+    reach: async (to) => (await host.net.connect(to, REACH_MS, interrupt.signal)).end(),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {

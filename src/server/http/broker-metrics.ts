@@ -323,10 +323,11 @@ function* contradictions({ broker: { clients, host } }: Scrape): Samples {
   }
 }
 
-function clientLabels({ channel, language, version }: Client): Record<string, string> {
+function clientLabels({ channel, language, version, versionText }: Client): Record<string, string> {
   return {
     language: languageName(language).toLowerCase(),
-    version: versionName(version).toLowerCase(),
+    // RocketMQ's proxy writes 5.0.8 as v5_0_8
+    version: (versionText ? `v${versionText.replaceAll('.', '_')}` : versionName(version)).toLowerCase(),
     protocol_type: channel.protocol,
   }
 }

@@ -2,8 +2,9 @@ import { MqError } from '../../../base/errors.ts'
 import { QueueRange } from '../../../broker/admin/queue-range.ts'
 import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { clientCounts } from '../../../broker/clients/client-counts.ts'
 import { encodeBrokerStats } from '../../../protocol/body/broker-stats-data.ts'
-import { SAME_NAME_INFO, UNREGISTERED_INFO, WITH_GRPC_INFO } from '../../../protocol/body/cluster-info.ts'
+import { CLIENTS_INFO, SAME_NAME_INFO, UNREGISTERED_INFO, EXTENDED_INFO } from '../../../protocol/body/cluster-info.ts'
 import { encodeConsumeQueueRange } from '../../../protocol/body/consume-queue-data.ts'
 import { encodeKvTable } from '../../../protocol/body/kv-table.ts'
 import { encodeReplicationStatus, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
@@ -22,7 +23,7 @@ import type { NameClaim } from '../name-claim.ts'
  * Requests for the state, statistics and files of the broker
  * (docs/protocol/requests.md#offsets-and-messages and #administration).
  * @param groupBefore see `ReplicationStatus`
- * @param grpcFacts fields of the runtime info that only a request with `WITH_GRPC_INFO` gets
+ * @param grpcFacts fields of the runtime info that only a request with `EXTENDED_INFO` gets
  */
 export function brokerInfoHandlers(
   broker: Broker,
@@ -39,8 +40,10 @@ export function brokerInfoHandlers(
       // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
-      if (request.optionalText(WITH_GRPC_INFO) === 'true')
-        for (const [name, value] of Object.entries(grpcFacts)) info.set(name, value)
+      if (request.optionalText(EXTENDED_INFO) === 'true') {
+for (const [name, value] of Object.entries(grpcFacts)) info.set(name, value)
+for (const [kind, count] of clientCounts(broker.clients)) info.set(CLIENTS_INFO + kind, String(count))
+}
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)

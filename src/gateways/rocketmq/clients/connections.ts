@@ -3,6 +3,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
 import { subscriptionOf } from '../../../broker/pull/implicit-subscription.ts'
 import type { ClientConnection } from '../../../protocol/body/client-connection.ts'
+import { type ClientKind, languageFor } from '../../../protocol/body/client-kind.ts'
 import {
   type ConsumerConnection,
   consumerConnectionJson,
@@ -41,23 +42,22 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
       const { clock } = broker.host
       const words = { entries: "group's subscriptions", advice: 'ask for one topic at a time' }
       return {
-        body: await tableBody(consumerConnectionJson(consumersOf(group, clock.nowMs())), clock, words),
+        body: await tableBody(consumerConnectionJson(consumersOf(group, clock.nowMs(), request.version)), clock, words),
       }
     },
     [RequestCode.GET_PRODUCER_CONNECTION_LIST]: (request) => {
       const group = request.text('producerGroup')
       const producers = clients.producers(group)
       if (producers.length > 0)
-        return { body: encodeProducerConnection(producers.map(({ client }) => connectionOf(client))) }
+        return { body: encodeProducerConnection(producers.map(({ client }) => connectionOf(client, request.version))) }
       return { code: ResponseCode.SYSTEM_ERROR, remark: `the producer group[${group}] not exist` }
     },
-    [RequestCode.GET_ALL_PRODUCER_INFO]: () => {
+    [RequestCode.GET_ALL_PRODUCER_INFO]: ({ version }) => {
       const table = clients.producerGroupNames.map((group) => {
         const producers = clients.producers(group).map(({ client, heartbeatMs }) => ({
           clientId: client.clientId,
           remoteIP: `/${client.address}`,
-          version: client.version,
-          language: languageName(client.language),
+          ...kindOf(client, version),
           lastUpdateTimestamp: heartbeatMs,
         }))
         return [group, producers] as const
@@ -192,17 +192,26 @@ function notOnline(group: string, clientId: string | undefined): Response {
   }
 }
 
-function connectionOf({ address, clientId, language, version }: Client): ClientConnection {
-  return { clientId, clientAddr: address, language: languageName(language), version }
+function connectionOf(client: Client, toolVersion: number): ClientConnection {
+  return { clientId: client.clientId, clientAddr: client.address, ...kindOf(client, toolVersion) }
 }
 
-function consumersOf(group: ConsumerGroup, nowMs: number): ConsumerConnection {
+function kindOf({ channel: { protocol }, language, version, versionText }: Client, toolVersion: number): ClientKind {
+  return {
+    language: languageFor(toolVersion, languageName(language)),
+    version,
+    ...(protocol !== 'remoting' && { protocol }),
+    ...(versionText && { versionText }),
+  }
+}
+
+function consumersOf(group: ConsumerGroup, nowMs: number, toolVersion: number): ConsumerConnection {
   const { consumeFromWhere, consumeType, messageModel, subscriptions } = group
   const contradictions = group.contradictions(nowMs)
   const isDivided = contradictions.length > 0
   return {
     connections: group.clients.map((client) => ({
-      ...connectionOf(client),
+      ...connectionOf(client, toolVersion),
       ...(isDivided && { subscribed: group.subscribedBy(client.connectionId) }),
     })),
     subscriptionTable: subscriptions,

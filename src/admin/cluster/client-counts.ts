@@ -1,0 +1,26 @@
+import { CLIENTS_INFO } from '../../protocol/body/cluster-info.ts'
+
+/** The clients of a broker with the same protocol and language. */
+export interface ClientCount {
+  readonly protocol: string
+  readonly language: string
+  readonly count: number
+}
+
+/** Reads them from the result of `extendedInfo`, the most frequent first. RocketMQ reports none. */
+export function clientCountsOf(info: ReadonlyMap<string, string>): ClientCount[] {
+  return [...info]
+    .filter(([name]) => name.startsWith(CLIENTS_INFO))
+    .map(([name, count]) => {
+      const [protocol = '', language = ''] = name.slice(CLIENTS_INFO.length).split(':')
+      return { protocol, language, count: Number(count) }
+    })
+    .toSorted((one, other) => other.count - one.count)
+}
+
+/** `2 GO (grpc), 1 JAVA (remoting)`. Empty if there are none. */
+export function clientCountsText(info: ReadonlyMap<string, string>): string {
+  return clientCountsOf(info)
+    .map(({ count, language, protocol }) => `${count} ${language} (${protocol})`)
+    .join(', ')
+}

@@ -1,0 +1,21 @@
+import type { ClientConnection } from '../../protocol/body/client-connection.ts'
+import { type Lines, type Output, type Row, table } from '../verb.ts'
+
+export const CLIENT_COLUMNS = ['clientId', 'clientAddr', 'language', 'version', 'protocol']
+
+/** A client in a table. */
+export interface ClientRow {
+  readonly connection: ClientConnection
+  /** Those of further columns. */
+  readonly cells?: Row
+}
+
+/** People see the version of a 5.x client as its text. In JSON, `version` is always a number. */
+export function clientTable(clients: readonly ClientRow[], columns: readonly string[], note?: Lines): Output {
+  const jsonRows = clients.map(({ cells, connection }): Row => {
+    const { clientAddr, clientId, language, protocol = 'remoting', version, versionText } = connection
+    return { ...cells, clientId, clientAddr, language, version, protocol, ...(versionText && { versionText }) }
+  })
+  const rows = jsonRows.map((row, index) => ({ ...row, version: clients[index]?.connection.versionText ?? row.version }))
+  return { ...table(rows, columns, note), jsonRows }
+}

@@ -1,0 +1,40 @@
+import { ClientVersion } from '../frame/client-version.ts'
+import { isLanguageName, type LanguageName } from '../frame/language.ts'
+import type { FastJsonObject } from '../json/fastjson.ts'
+import type { JsonFields } from '../json/json-fields.ts'
+
+/** What program a client is. */
+export interface ClientKind {
+  readonly language: LanguageName
+  /** Ordinal of the client's release. */
+  readonly version: number
+  /** An extension of TernMQ, such as `grpc`. Omitted for RocketMQ's remoting protocol. */
+  readonly protocol?: string
+  /** An extension of TernMQ: the release of a client that has no ordinal, such as `5.0.8`. */
+  readonly versionText?: string
+}
+
+/**
+ * Returns the language of a client for a tool. Those in Java have an enum of the languages, and older ones
+ * fail without a value for it.
+ * @param toolVersion version in the request of the tool
+ */
+export function languageFor(toolVersion: number, language: LanguageName): LanguageName {
+  return language === 'NODE_JS' && toolVersion < ClientVersion.V5_3_3 ? 'OTHER' : language
+}
+
+/** The extensions of TernMQ. RocketMQ's tools skip fields that they do not know. */
+export function kindExtensionsJson({ protocol, versionText }: ClientKind): FastJsonObject {
+  return { ...(protocol && { protocol }), ...(versionText && { versionText }) }
+}
+
+/** An unknown language becomes OTHER, so that one unusual client does not make the whole list unreadable. */
+export function readClientKind(fields: JsonFields): ClientKind {
+  const [name, protocol, versionText] = ['language', 'protocol', 'versionText'].map((key) => fields.text(key, ''))
+  return {
+    language: name !== undefined && isLanguageName(name) ? name : 'OTHER',
+    version: fields.int32('version', 0),
+    ...(protocol && { protocol }),
+    ...(versionText && { versionText }),
+  }
+}
