@@ -33,7 +33,12 @@ const runs = {
     // a server writes its log directly to the descriptor, so its ports cannot be read from there
     const namesrvPort = await freePort(machine, '127.0.0.1', new Set())
     const grpcPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort]))
-    const ports = [`--namesrv-port=${namesrvPort}`, `--grpc-server-port=${grpcPort}`, '--listen-port=0', '--http-port=0']
+    const ports = [
+      `--namesrv-port=${namesrvPort}`,
+      `--grpc-server-port=${grpcPort}`,
+      '--listen-port=0',
+      '--http-port=0',
+    ]
     await runCli(['start', ...ports, '--store-path-root-dir', store])
     // in a process of its own: servers set flags of V8, and a cache is only valid for the same flags
     const args = [process.argv[1], 'commands', place, `127.0.0.1:${namesrvPort}`]

@@ -63,8 +63,13 @@ describe('protocol and language of clients', () => {
     assert.match((await cli.run('group', 'producers')).out, /orders +node-2 .* NODE_JS +1.0.4 +grpc\n/)
     const counts = '2 NODE_JS (grpc), 1 OTHER (remoting)'
     assert.deepEqual(await findings(/^clients of/), [`ok: ${counts}`])
-    assert.ok((await cli.run('top', '--interval-seconds', '1', '--times', '1')).out.includes(`clients: ${counts}`))
-    assert.match((await metricsPage(system.broker)).text, /^rocketmq_producer_connections\{.*language="node_js",version="v1_0_4",protocol_type="grpc".*\} 2$/m)
+    assert.ok(
+      (await cli.run('top', '--interval-seconds', '1', '--times', '1')).out.includes(`clients: ${counts}`),
+    )
+    assert.match(
+      (await metricsPage(system.broker)).text,
+      /^rocketmq_producer_connections\{.*language="node_js",version="v1_0_4",protocol_type="grpc".*\} 2$/m,
+    )
   })
 })
 
@@ -89,12 +94,17 @@ describe('doctor with 5.x clients', () => {
     assert.match((await findings(/^gRPC/)).join(), /^NO: could not connect/)
     const optional = await setUp(t, { grpcServerPort: '0', grpcServerMode: 'optional' })
     optional.cli.isReaching = false
-    assert.match((await optional.findings(/^gRPC/)).join(), /^ok: could not connect.* Only 5.x clients need it/)
+    assert.match(
+      (await optional.findings(/^gRPC/)).join(),
+      /^ok: could not connect.* Only 5.x clients need it/,
+    )
   })
 
   it('says why gRPC is off, which is a failure only if 5.x clients are connected', async (t) => {
     const { findings, system } = await setUp(t, { grpcServerPort: '0', grpcServerMode: 'disabled' })
-    assert.deepEqual(await findings(/^gRPC|5\.x/), ['ok: is off, so 5.x clients cannot connect: grpcServerMode is disabled'])
+    assert.deepEqual(await findings(/^gRPC|5\.x/), [
+      'ok: is off, so 5.x clients cannot connect: grpcServerMode is disabled',
+    ])
     join(system.broker, 1)
     assert.match((await findings(/5\.x/)).join(), /^NO: gRPC is missing at broker-a/)
   })

@@ -35,7 +35,8 @@ export async function checkGrpc(
   } catch (error) {
     const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
     const todo = 'open that port in the firewall, or publish it from the container'
-    if (parseJavaProperties(body.toString()).get('grpcServerMode') === 'required') report(what, messageOf(error), todo)
+    if (parseJavaProperties(body.toString()).get('grpcServerMode') === 'required')
+      report(what, messageOf(error), todo)
     else report(what, `${messageOf(error)}. Only 5.x clients need it. For them, ${todo}`)
   }
 }

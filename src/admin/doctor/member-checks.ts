@@ -49,7 +49,8 @@ async function checkIdle(
   const isShared =
     messageModel === 'BROADCASTING' || consumeType === 'CONSUME_POP' || topics.some(of.isPopping)
   // 5.x clients pop: together they need one queue that the others leave to them
-  const pulling = new Set(connections.filter(({ protocol }) => !protocol).map(({ clientId }) => clientId)).size
+  const pulling = new Set(connections.filter(({ protocol }) => !protocol).map(({ clientId }) => clientId))
+    .size
   if (isShared || members < 2 || pulling === 0) return
   let largest = { topic: '', queues: 0 }
   for (const topic of topics) {

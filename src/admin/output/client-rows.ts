@@ -14,8 +14,19 @@ export interface ClientRow {
 export function clientTable(clients: readonly ClientRow[], columns: readonly string[], note?: Lines): Output {
   const jsonRows = clients.map(({ cells, connection }): Row => {
     const { clientAddr, clientId, language, protocol = 'remoting', version, versionText } = connection
-    return { ...cells, clientId, clientAddr, language, version, protocol, ...(versionText && { versionText }) }
+    return {
+      ...cells,
+      clientId,
+      clientAddr,
+      language,
+      version,
+      protocol,
+      ...(versionText && { versionText }),
+    }
   })
-  const rows = jsonRows.map((row, index) => ({ ...row, version: clients[index]?.connection.versionText ?? row.version }))
+  const rows = jsonRows.map((row, index) => ({
+    ...row,
+    version: clients[index]?.connection.versionText ?? row.version,
+  }))
   return { ...table(rows, columns, note), jsonRows }
 }

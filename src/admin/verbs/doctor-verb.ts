@@ -80,7 +80,8 @@ async function checkCluster(
   const masters: BrokerAddress[] = []
   const informed: InformedBroker[] = []
   for (const broker of all)
-    if ((await checkAddress(context, broker, { known, informed }, report)) && isMaster(broker)) masters.push(broker)
+    if ((await checkAddress(context, broker, { known, informed }, report)) && isMaster(broker))
+      masters.push(broker)
   checkGrpcEverywhere(informed, report)
   await checkReplication(cluster, { all, clock }, report)
   await checkNames(cluster, known, report)

@@ -106,7 +106,10 @@ function dividedGroup({ connections, contradictions = [] }: ConsumerConnection):
     return `The members contradict each other: ${text}. ${effect}. To correct it, ${todo}.`
   })
   return clientTable(
-    connections.map((connection) => ({ connection, cells: { subscribed: connection.subscribed, contradiction } })),
+    connections.map((connection) => ({
+      connection,
+      cells: { subscribed: connection.subscribed, contradiction },
+    })),
     [...CLIENT_COLUMNS, 'subscribed', 'contradiction'],
     notes,
   )

@@ -88,7 +88,10 @@ export function contradictionsOf(members: readonly DeclaredMember[], nowMs: numb
   const found: Contradiction[] = []
   for (const [kind, compare] of comparisons)
     for (const other of members) {
-      const does = other === first || isHarmless(kind, first, other) ? undefined : compare(first.declaration, other.declaration)
+      const does =
+        other === first || isHarmless(kind, first, other)
+          ? undefined
+          : compare(first.declaration, other.declaration)
       if (!does) continue
       found.push({ kind, text: `${nameOf(first)} ${does[0]}, but ${nameOf(other)} ${does[1]}` })
       break
@@ -110,7 +113,8 @@ function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradict
   const addresses = new Map<string, string>()
   for (const { client, heartbeatMs } of members) {
     // a client of a Raft group reaches the leader directly, and through each of the other members
-    if (client.isRelayed || client.channel.protocol === 'grpc' || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
+    if (client.isRelayed || client.channel.protocol === 'grpc' || nowMs - heartbeatMs > HEARTBEAT_MS_MAX)
+      continue
     const other = addresses.get(client.clientId)
     if (other !== undefined) {
       const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`

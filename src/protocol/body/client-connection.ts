@@ -14,7 +14,14 @@ export interface ClientConnection extends ClientKind {
 /** Converts the connection to JSON, with the keys in fastjson's order. */
 export function clientConnectionJson(connection: ClientConnection): FastJson {
   const { clientAddr, clientId, language, subscribed, version } = connection
-  return { clientAddr, clientId, language, ...(subscribed && { subscribed }), version, ...kindExtensionsJson(connection) }
+  return {
+    clientAddr,
+    clientId,
+    language,
+    ...(subscribed && { subscribed }),
+    version,
+    ...kindExtensionsJson(connection),
+  }
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

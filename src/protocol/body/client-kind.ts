@@ -30,7 +30,9 @@ export function kindExtensionsJson({ protocol, versionText }: ClientKind): FastJ
 
 /** An unknown language becomes OTHER, so that one unusual client does not make the whole list unreadable. */
 export function readClientKind(fields: JsonFields): ClientKind {
-  const [name, protocol, versionText] = ['language', 'protocol', 'versionText'].map((key) => fields.text(key, ''))
+  const [name, protocol, versionText] = ['language', 'protocol', 'versionText'].map((key) =>
+    fields.text(key, ''),
+  )
   return {
     language: name !== undefined && isLanguageName(name) ? name : 'OTHER',
     version: fields.int32('version', 0),

@@ -4,7 +4,12 @@ import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { clientCounts } from '../../../broker/clients/client-counts.ts'
 import { encodeBrokerStats } from '../../../protocol/body/broker-stats-data.ts'
-import { CLIENTS_INFO, SAME_NAME_INFO, UNREGISTERED_INFO, EXTENDED_INFO } from '../../../protocol/body/cluster-info.ts'
+import {
+  CLIENTS_INFO,
+  EXTENDED_INFO,
+  SAME_NAME_INFO,
+  UNREGISTERED_INFO,
+} from '../../../protocol/body/cluster-info.ts'
 import { encodeConsumeQueueRange } from '../../../protocol/body/consume-queue-data.ts'
 import { encodeKvTable } from '../../../protocol/body/kv-table.ts'
 import { encodeReplicationStatus, type ReplicationStatus } from '../../../protocol/body/replication-status.ts'
@@ -41,9 +46,9 @@ export function brokerInfoHandlers(
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
       if (request.optionalText(EXTENDED_INFO) === 'true') {
-for (const [name, value] of Object.entries(grpcFacts)) info.set(name, value)
-for (const [kind, count] of clientCounts(broker.clients)) info.set(CLIENTS_INFO + kind, String(count))
-}
+        for (const [name, value] of Object.entries(grpcFacts)) info.set(name, value)
+        for (const [kind, count] of clientCounts(broker.clients)) info.set(CLIENTS_INFO + kind, String(count))
+      }
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)

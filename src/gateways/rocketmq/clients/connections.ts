@@ -42,14 +42,22 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
       const { clock } = broker.host
       const words = { entries: "group's subscriptions", advice: 'ask for one topic at a time' }
       return {
-        body: await tableBody(consumerConnectionJson(consumersOf(group, clock.nowMs(), request.version)), clock, words),
+        body: await tableBody(
+          consumerConnectionJson(consumersOf(group, clock.nowMs(), request.version)),
+          clock,
+          words,
+        ),
       }
     },
     [RequestCode.GET_PRODUCER_CONNECTION_LIST]: (request) => {
       const group = request.text('producerGroup')
       const producers = clients.producers(group)
       if (producers.length > 0)
-        return { body: encodeProducerConnection(producers.map(({ client }) => connectionOf(client, request.version))) }
+        return {
+          body: encodeProducerConnection(
+            producers.map(({ client }) => connectionOf(client, request.version)),
+          ),
+        }
       return { code: ResponseCode.SYSTEM_ERROR, remark: `the producer group[${group}] not exist` }
     },
     [RequestCode.GET_ALL_PRODUCER_INFO]: ({ version }) => {
@@ -196,7 +204,10 @@ function connectionOf(client: Client, toolVersion: number): ClientConnection {
   return { clientId: client.clientId, clientAddr: client.address, ...kindOf(client, toolVersion) }
 }
 
-function kindOf({ channel: { protocol }, language, version, versionText }: Client, toolVersion: number): ClientKind {
+function kindOf(
+  { channel: { protocol }, language, version, versionText }: Client,
+  toolVersion: number,
+): ClientKind {
   return {
     language: languageFor(toolVersion, languageName(language)),
     version,
