@@ -3,10 +3,8 @@ import type { Endpoint } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
-import type { Roster } from '../../replication/raft/log/roster.ts'
 import type { Advertised } from '../config/addresses.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
-import type { SharedParts } from '../system/gateway.ts'
 
 /** A member with the address of its gRPC port. */
 interface Listed {
@@ -20,25 +18,22 @@ interface Listed {
  * The gRPC address of a member in the list of its group. Clients accept several addresses only if these are IP
  * addresses. But a machine may know its own name only as a loopback address.
  */
-export function listedAddressOf({ host, ip }: Advertised, { advertised }: GrpcPort): Endpoint | undefined {
+export function listedAddressOf(
+  { host, ip }: Advertised,
+  { advertised }: Pick<GrpcPort, 'advertised'>,
+): Endpoint | undefined {
   return advertised && { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
 }
 
 /**
- * The gRPC ports of a group, as its leader sees them. Members that are down stay in the list, because clients
- * open new connections when it changes.
- * @param own the address of the leader
+ * The gRPC ports of a group, as its leader sees them. Clients open new connections when the list changes. So a
+ * member whose process has ended stays in it, and one that has fallen silent does not: clients would wait for it.
+ * @param own the leader
+ * @param peers the other members that have a seat
  */
-export function groupPortsOf(
-  { config, grpcPort }: Pick<SharedParts, 'config' | 'grpcPort'>,
-  own: Advertised,
-  { seats }: Roster,
-  peers: ReadonlyMap<string, Peer>,
-): GrpcPorts | undefined {
-  const members: Listed[] = [
-    { name: config.values.dLegerSelfId, address: listedAddressOf(own, grpcPort), isRunning: true },
-    ...seats.flatMap(({ name }) => peers.get(name) ?? []).map(listedOf),
-  ]
+export function groupPortsOf(own: Omit<Listed, 'isRunning'>, peers: readonly Peer[]): GrpcPorts | undefined {
+  const others = peers.filter(({ hasFallenSilent }) => !hasFallenSilent).map(listedOf)
+  const members: Listed[] = [{ ...own, isRunning: true }, ...others]
   const running = members.find(({ address, isRunning }) => address && isRunning)?.address
   if (!running) return undefined
   const family = isIP(running.host)

@@ -349,8 +349,13 @@ export class RunningMember {
     this.#port.leads(gate)
     if (this.#hasGrpc) {
       const { broker, gateway: rocketmq } = member
+      const { config, grpcPort } = this.#parts
+      const own = { name: config.values.dLegerSelfId, address: listedAddressOf(this.#advertised, grpcPort) }
       const ports = (): GrpcPorts | undefined =>
-        groupPortsOf(this.#parts, this.#advertised, node.roster, this.#mesh.peers)
+        groupPortsOf(
+          own,
+          node.roster.seats.flatMap(({ name }) => this.#mesh.peers.get(name) ?? []),
+        )
       this.#grpc.leads(grpcGatewayOf({ ...this.#parts, broker, rocketmq, gate, ports }))
     }
     this.#changed()

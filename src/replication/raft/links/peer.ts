@@ -31,6 +31,8 @@ export class Peer {
   pauseTicks = 0
   /** How many attempts in a row it has ended without a reason. */
   hangUps = 0
+  /** Whether it has stopped sending without closing a connection: it hangs, or its machine or network is down. */
+  hasFallenSilent = false
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
   #first: FrameLink | undefined
@@ -74,6 +76,7 @@ export class Peer {
   take(report: MemberReport): void {
     this.report = report
     this.lastReport = report
+    this.hasFallenSilent = false
   }
 
   /** @returns false if the frame is dropped */
@@ -100,7 +103,9 @@ export class Peer {
     for (const [link, silentTicks] of this.#links) {
       this.#links.set(link, link.isHeard ? 0 : silentTicks + 1)
       link.isHeard = false
-      if (silentTicks >= SILENT_TICKS_MAX) link.destroy(new MqError('timeout', 'it has been silent for 3 s'))
+      if (silentTicks < SILENT_TICKS_MAX) continue
+      this.hasFallenSilent = !this.isHeard
+      link.destroy(new MqError('timeout', 'it has been silent for 3 s'))
     }
   }
 
