@@ -251,7 +251,12 @@ export class Broker {
     this.closingQueues = new ClosingQueues({ ...core, queries: this.queries })
     this.messages = new MessageQuery(store)
     this.files = new StoreAdmin(core)
-    this.pops = new PopService({ ...copying, random: random.fork('pop'), queries: this.queries })
+    this.pops = new PopService({
+      ...copying,
+      random: random.fork('pop'),
+      queries: this.queries,
+      retry: this.retry,
+    })
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes(core)

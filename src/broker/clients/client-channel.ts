@@ -1,5 +1,16 @@
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 
+/** What tools can ask a client of another protocol. Both reject with MqError timeout, connectionLost, refused. */
+export interface PoppingClient {
+  /** Returns the stacks of its threads. */
+  stackTrace(): Promise<string>
+  /**
+   * Lets its listener consume a message, without an effect on its group.
+   * @returns whether the listener has succeeded
+   */
+  verify(message: MessageExt): Promise<boolean>
+}
+
 /**
  * Sends requests and notifications from the broker to a client. Each heartbeat provides one,
  * implemented by the gateway in the protocol of the client.
@@ -7,6 +18,8 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 export interface ClientChannel {
   /** Name of the protocol in metrics. `remoting` is RocketMQ's. */
   readonly protocol: string
+  /** Set if the client pops, and never divides queues with the other members of its group. */
+  readonly popper?: PoppingClient
   /**
    * Notifies the client that members have joined or left its consumer group, so that it must
    * rebalance.

@@ -27,6 +27,9 @@ export interface Client {
   readonly channel: ClientChannel
 }
 
+/** Sorts after other ids. The first member gets the queue of the group's retry topic, which pops do not read. */
+const POPPER_MARK = '~'
+
 interface Member {
   client: Client
   declaration: Declaration
@@ -43,6 +46,7 @@ export class ConsumerGroup {
   readonly #subscriptions = new Map<string, SubscriptionData>()
   readonly #hasRelays: boolean
   #clientIds: readonly string[] | undefined
+  #hasDividers: boolean | undefined
 
   /** @param hasRelays see `ClientRegistry.hasRelays` */
   constructor(data: ConsumerData, hasRelays = false) {
@@ -66,10 +70,21 @@ export class ConsumerGroup {
     return Array.from(this.#members.values(), ({ client }) => client)
   }
 
-  /** Each id once. The array is the same until the members change. */
+  /** The ids by which members divide the queues, each once. The array is the same until the members change. */
   get clientIds(): readonly string[] {
-    this.#clientIds ??= [...new Set(this.clients.map(({ clientId }) => clientId))]
+    this.#clientIds ??= [...new Set(this.clients.map((client) => this.listedIdOf(client)))]
     return this.#clientIds
+  }
+
+  /** Whether some members divide the queues among themselves. Others only pop: see `ClientChannel.popper`. */
+  get hasDividers(): boolean {
+    this.#hasDividers ??= this.connections.some(({ channel }) => !channel.popper)
+    return this.#hasDividers
+  }
+
+  /** Returns the id of a member in `clientIds`. */
+  listedIdOf({ channel, clientId }: Client): string {
+    return channel.popper && this.hasDividers ? POPPER_MARK + clientId : clientId
   }
 
   get clients(): Client[] {
@@ -124,7 +139,7 @@ export class ConsumerGroup {
     this.messageModel = declaration.messageModel
     this.consumeFromWhere = declaration.consumeFromWhere
     const isNew = this.member(client.connectionId)?.clientId !== client.clientId
-    if (isNew) this.#clientIds = undefined
+    if (isNew) this.#membersChanged()
     this.#members.set(client.connectionId, { client, declaration, heartbeatMs: nowMs })
     return isNew
   }
@@ -142,7 +157,7 @@ export class ConsumerGroup {
 
   /** @returns whether it was a member */
   remove(connectionId: number): boolean {
-    this.#clientIds = undefined
+    this.#membersChanged()
     return this.#members.delete(connectionId)
   }
 
@@ -171,5 +186,10 @@ export class ConsumerGroup {
       if (!topics.has(topic)) hasChanged = this.#subscriptions.delete(topic)
     })
     return hasChanged
+  }
+
+  #membersChanged(): void {
+    this.#clientIds = undefined
+    this.#hasDividers = undefined
   }
 }

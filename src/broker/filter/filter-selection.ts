@@ -4,7 +4,7 @@ import { ExpressionType, type SubscriptionData } from '../../protocol/model/subs
 import { tagCodesOf } from '../../protocol/model/tag-expression.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { ConsumerFilters } from './consumer-filters.ts'
-import { RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
+import { ExactTagFilter, RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
 import { compileSql } from './sql/compiled-sql.ts'
 
 /** Settings for SQL92 filters. */
@@ -49,12 +49,19 @@ export class FilterSelection {
 
   /**
    * Returns the filter for a request that contains its expression.
+   * @param isTagExact whether tags with the same hash are told apart. That requires reading the messages
    * @throws MqError subscriptionParseFailed, filterNotSupported
    */
-  ofRequest(expressionType: string, expression: string | undefined): MessageFilter | undefined {
+  ofRequest(
+    expressionType: string,
+    expression: string | undefined,
+    isTagExact = false,
+  ): MessageFilter | undefined {
     if (isTagType(expressionType)) {
-      const codes = tagCodesOf(expression)
-      return codes.size > 0 ? new TagFilter(codes) : undefined
+      const tags = isTagExact ? new Set<string>() : undefined
+      const codes = tagCodesOf(expression, tags)
+      if (codes.size === 0) return undefined
+      return tags ? new ExactTagFilter(codes, tags) : new TagFilter(codes)
     }
     if (expression === undefined || expression === '')
       throw new MqError(

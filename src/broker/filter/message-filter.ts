@@ -30,6 +30,22 @@ export class TagFilter implements MessageFilter {
   }
 }
 
+/** Matches messages with one of these tags. */
+export class ExactTagFilter extends TagFilter implements RecordFilter {
+  steps = RECORD_STEPS
+  readonly #tags: ReadonlySet<string>
+
+  constructor(codes: ReadonlySet<number>, tags: ReadonlySet<string>) {
+    super(codes)
+    this.#tags = tags
+  }
+
+  matchesRecord(source: Buffer, at: number, end: number): boolean {
+    this.steps = recordSteps(end - at)
+    return isReadable(source, at, end) && this.#tags.has(properties.optionalText(PropertyName.TAGS) ?? '')
+  }
+}
+
 /** Matches messages whose properties make an SQL92 expression true. */
 export class SqlMessageFilter implements RecordFilter {
   readonly sql: CompiledSql

@@ -298,7 +298,7 @@ export class GroupMembers {
     const { brokerName } = settings
     const length = topics.get(topic)?.readQueueNums ?? 0
     const queues = Array.from({ length }, (_, queueId) => ({ topic, brokerName, queueId }))
-    const clientIds = clients.consumerGroup(group)?.clients.map((each) => each.clientId) ?? []
+    const clientIds = clients.consumerGroup(group)?.clientIds ?? []
     const assigned = allocateAveragely({ clientId, queues, clientIds })
     const own = new Set(assigned)
     return { assigned, others: queues.filter((queue) => !own.has(queue)) }

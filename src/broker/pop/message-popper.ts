@@ -69,8 +69,8 @@ export class MessagePopper {
   begin(request: PopRequest): Pop {
     const topic = this.check(request)
     const { clock, filters, offsets } = this.#parts
-    const hasExpression = request.expression !== undefined && request.expression !== ''
-    const filter = hasExpression ? filters.ofRequest(request.expressionType, request.expression) : undefined
+    const { expression, expressionType, isTagExact } = request
+    const filter = expression ? filters.ofRequest(expressionType, expression, isTagExact) : undefined
     rememberSubscription(offsets.of(request.group, topic.name), request, clock)
     return { request, topic, filter }
   }

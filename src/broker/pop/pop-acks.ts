@@ -135,6 +135,30 @@ export class PopAcks {
     else done(handle)
   }
 
+  /** Wall clock time at which a message is delivered again. Undefined if its handle is outdated. */
+  visibleMs(message: HeldMessage): number | undefined {
+    const { popTimeMs, queueOffset, reviveQueueId } = message
+    if (reviveQueueId !== ORDER_REVIVE_QUEUE_ID) return this.#holder(message)?.dueMs
+    return this.#parts.order.visibleMs(message, queueOffset, popTimeMs)
+  }
+
+  /**
+   * Sets when a message is delivered again. Unlike with `changeInvisible`, its handle stays valid, also after a
+   * restart.
+   * @throws MqError notWritable, busy
+   */
+  renew(message: HeldMessage, visibleMs: number): void {
+    const { popTimeMs, queueOffset, reviveQueueId } = message
+    if (reviveQueueId === ORDER_REVIVE_QUEUE_ID) {
+      this.#changeOrdered(message, visibleMs)
+      return
+    }
+    const point = this.#holder(message)
+    // negative if the clock was set back since the pop
+    const invisibleMs = visibleMs - popTimeMs
+    if (point) this.#change(point, queueOffset, { popTimeMs, invisibleMs, reviveQueueId }, () => undefined)
+  }
+
   #ack(message: HeldMessage, done: AckDone): void {
     this.#count(message)
     if (message.reviveQueueId === ORDER_REVIVE_QUEUE_ID) {

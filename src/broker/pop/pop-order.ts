@@ -71,6 +71,13 @@ export class PopOrder implements MetadataTable {
     return highestOf(open.map((offset) => visibleMsOf(info, offset)))
   }
 
+  /** Wall clock time at which a message is visible again. Undefined unless this pop still holds it. */
+  visibleMs(queue: GroupQueue, queueOffset: number, popTimeMs: number): number | undefined {
+    const info = this.#find(queue)
+    const index = info?.popTimeMs === popTimeMs ? info.queueOffsets.indexOf(queueOffset) : -1
+    return info && index >= 0 && !isAcked(info, index) ? visibleMsOf(info, queueOffset) : undefined
+  }
+
   /**
    * Registers the messages that a pop took.
    * @returns number of earlier deliveries by queue offset, for messages that had any

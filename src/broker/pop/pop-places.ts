@@ -42,7 +42,9 @@ export class PopPlaces {
     const { random, settings } = this.#parts
     const chance = random.u32() % 100
     const isByPriority = !request.isOrdered && chance < this.#priorityFactor(request.group, topic)
-    const places = this.#placesIn(pop, isByPriority ? 0 : chance, true)
+    const all = this.#placesIn(pop, isByPriority ? 0 : chance, true)
+    const { queueIds } = request
+    const places = queueIds ? all.filter(({ queueId }) => queueIds.has(queueId)) : all
     if (request.isOrdered) return places
     const { popFromRetryProbability, popFromRetryProbabilityForPriority, priorityOrderAsc } = settings.pop
     if (isByPriority && priorityOrderAsc) places.reverse()

@@ -22,6 +22,10 @@ export interface PopRequest {
   readonly attemptId: string | undefined
   readonly expressionType: string
   readonly expression: string | undefined
+  /** Whether tags are compared, for a client that does not do that itself. Default: only their hashes are. */
+  readonly isTagExact?: boolean
+  /** The queues of the topic that a pop from any queue may read. Default: all. */
+  readonly queueIds?: ReadonlySet<number> | undefined
 }
 
 /** A pop that has passed all checks. Kept while it waits for messages. */

@@ -12,6 +12,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -24,6 +25,7 @@ import { Redelivery } from './check-points/redelivery.ts'
 import { ReviveLog } from './check-points/revive-log.ts'
 import { MessagePopper } from './message-popper.ts'
 import { PopAcks } from './pop-acks.ts'
+import { PopDeadLetters } from './pop-dead-letters.ts'
 import { type GroupQueue, PopOrder } from './pop-order.ts'
 import type { Pop, PopResult } from './pop-request.ts'
 import { UnreadQueues } from './unread-queues.ts'
@@ -56,6 +58,7 @@ interface Parts {
   readonly filterBudget: FilterBudget
   readonly queries: OffsetQueries
   readonly copier: MessageCopier
+  readonly retry: MessageRetry
   readonly counters: BrokerCounters
   /** See `Turn.addWork`. */
   readonly addWork: (callback: () => void) => void
@@ -72,6 +75,7 @@ export class PopService {
   readonly order = new PopOrder()
   readonly popper: MessagePopper
   readonly acks: PopAcks
+  readonly deadLetters: PopDeadLetters
   readonly #parts: Parts
   readonly #freeListeners: ((queue: GroupQueue) => void)[] = []
   readonly #inFlight = new InFlight()
@@ -101,6 +105,7 @@ export class PopService {
       onFree: (queue) => this.#free(queue),
       onChanged: (queue) => this.#changed(queue),
     })
+    this.deadLetters = new PopDeadLetters({ ...parts, acks: this.acks })
     this.#foreign = new ForeignCheckPoints({ ...parts, ...shared, onImported: () => this.#arm() })
     this.#redelivery = new Redelivery({ ...parts, ...shared, onPostponed: () => this.#arm() })
   }

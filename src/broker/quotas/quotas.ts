@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { copiedString } from '../../base/own-memory.ts'
 import { parseQuotaRules, type QuotaDirection, type QuotaKind, type QuotaRule } from './quota-rules.ts'
 import { TokenBucket } from './token-bucket.ts'
@@ -67,6 +68,16 @@ export class Quotas {
     return waitMs
   }
 
+  /**
+   * Charges a send, if the quotas of `subject` allow it now.
+   * @throws MqError busy
+   */
+  admitSend(subject: QuotaSubject, sent: { messages: number; bytes: number; nowMs: number }): void {
+    const waitMs = this.waitMs('send', subject, sent.nowMs)
+    if (waitMs > 0) throw new MqError('busy', `${quotaExceeded(subject)}; retry in ${waitMs} ms`)
+    this.charge('send', subject, sent)
+  }
+
   /** Charges messages to the quotas of `subject`. */
   charge(
     direction: QuotaDirection,
@@ -110,6 +121,12 @@ export class Quotas {
       this.#buckets.delete(key)
     }
   }
+}
+
+/** Returns the text of a refusal. RocketMQ's clients look for its first word. */
+export function quotaExceeded({ client, group, topic }: QuotaSubject): string {
+  const names = [client && `client ${client}`, group && `group ${group}`, topic && `topic ${topic}`]
+  return `[FLOW_CONTROL]quota exceeded for ${names.filter(Boolean).join(', ').slice(0, 300)}`
 }
 
 function keyOf(direction: QuotaDirection, kind: QuotaKind, name: string): string {

@@ -142,9 +142,8 @@ export class MessageRetry {
     const retry = decision.isDead ? undefined : this.#retryChanges(message, retryTopic, group, decision)
     // a message without room for the properties of a retry must not be sent back for ever (R14)
     const isDead = !retry || !this.#copier.fits(this.#scanned(bytes, given.physicalOffset), retry)
-    await this.#copy(
-      bytes,
-      given.physicalOffset,
+    await this.storeCopy(
+      this.#scanned(bytes, given.physicalOffset),
       isDead ? this.#deadLetterChanges(message, given.group, decision) : retry,
     )
     const topic = message.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
@@ -236,9 +235,13 @@ export class MessageRetry {
     return this.#record
   }
 
-  async #copy(bytes: Buffer, physicalOffset: number, changes: CopyChanges): Promise<void> {
+  /**
+   * Stores a copy of a message that its consumer gives up afterwards.
+   * @throws MqError notWritable, busy, messageIllegal
+   */
+  async storeCopy(record: RecordScan, changes: CopyChanges): Promise<void> {
     const outcome = await appendOutcome((waiter) => {
-      this.#copier.copy(this.#scanned(bytes, physicalOffset), { ...changes, waitsForDisk: true }, waiter, 0)
+      this.#copier.copy(record, { ...changes, waitsForDisk: true }, waiter, 0)
     })
     if (outcome === 'notWritable')
       throw new MqError('notWritable', this.#store.refusal ?? 'the log is not writable')

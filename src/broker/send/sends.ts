@@ -22,6 +22,12 @@ export interface WholeMessage {
   readonly properties?: ReadonlyMap<string, string> | undefined
 }
 
+/** A message that is not part of a batch. */
+export interface SingleMessage extends WholeMessage, SendTarget {
+  /** By the clock of the client. Default: now. */
+  readonly bornTimestampMs?: number | undefined
+}
+
 /** Where messages are sent, and the client that sends them. */
 export interface SendTarget {
   readonly topic: string
@@ -66,8 +72,9 @@ export class Sends {
    * @throws MqError topicNotExist, noPermission, invalidParameter, messageIllegal, badBody,
    *   notWritable, busy
    */
-  send(message: WholeMessage & SendTarget, waiter: AppendWaiter | undefined, token = 0): void {
+  send(message: SingleMessage, waiter: AppendWaiter | undefined, token = 0): void {
     const incoming = this.#begin(message)
+    incoming.bornTimestampMs = message.bornTimestampMs ?? incoming.bornTimestampMs
     incoming.body = message.body
     incoming.bodyEnd = message.body.length
     this.sendFilled(incoming, propertiesOf(message), waiter, token)
@@ -169,14 +176,5 @@ export class Sends {
  *   the log
  */
 function propertiesOf({ properties = new Map() }: WholeMessage): Buffer {
-  for (const [name, value] of properties) {
-    if (SEPARATORS.some((separator) => name.includes(separator) || value.includes(separator)))
-      throw new MqError(
-        'messageIllegal',
-        `property ${JSON.stringify(name)} contains the character U+0001 or U+0002`,
-      )
-  }
   return Buffer.from(propertiesText(properties))
 }
-
-const SEPARATORS = ['\u0001', '\u0002']

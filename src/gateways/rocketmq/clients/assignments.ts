@@ -40,8 +40,7 @@ export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): Han
           request,
           assigningQueues(query, {
             queues,
-            clientIds:
-              clients.consumerGroup(query.consumerGroup)?.clients.map(({ clientId }) => clientId) ?? [],
+            clientIds: clients.consumerGroup(query.consumerGroup)?.clientIds ?? [],
             setting,
             isBalanced: settings.pop.serverLoadBalancerEnable,
           }),

@@ -21,6 +21,7 @@ import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { tableBody } from '../admin/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
+import { consumeResultOf, runningInfoOf } from './popping-clients.ts'
 
 /** Sends requests from the broker to its clients. */
 export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
@@ -99,7 +100,10 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       const [group, clientId] = [request.text('consumerGroup'), request.text('clientId')]
       const client = onlineClient(broker, group, clientId)
       if (!client) return notOnline(group, clientId)
-      return forward(calls, client, { code: request.code, extFields: request.fields })
+      const { popper } = client.channel
+      if (!popper) return forward(calls, client, { code: request.code, extFields: request.fields })
+      const stacks = request.optionalText('jstackEnable') === 'true' ? popper.stackTrace() : undefined
+      return asked(client, runningInfoOf(broker, onlineGroup(broker, group), client, stacks))
     },
     [RequestCode.CONSUME_MESSAGE_DIRECTLY]: (request) => {
       const [groupName, clientId] = [request.text('consumerGroup'), request.optionalText('clientId')]
@@ -109,6 +113,8 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       const body = messages.at(offset)
       if (!body)
         return { code: ResponseCode.SYSTEM_ERROR, remark: `no message begins at offset ${offset} of the log` }
+      const { popper } = client.channel
+      if (popper) return asked(client, consumeResultOf(broker, popper, body))
       const topic = broker.topics.get(request.optionalText('topic') ?? '')
       const group = broker.groups.get(groupName)
       const extFields = {
@@ -122,11 +128,11 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
     [RequestCode.INVOKE_BROKER_TO_GET_CONSUMER_STATUS]: async (request) => {
       const [topic, group] = [request.text('topic'), request.text('group')]
       const clientId = request.optionalText('clientAddr') || undefined
-      const asked = onlineGroup(broker, group).clients.filter(
-        (client) => clientId === undefined || client.clientId === clientId,
+      const chosen = onlineGroup(broker, group).clients.filter(
+        (client) => !client.channel.popper && (clientId === undefined || client.clientId === clientId),
       )
       const table = await Promise.all(
-        asked.map((client) => statusOf(broker, calls, client, { topic, group })),
+        chosen.map((client) => statusOf(broker, calls, client, { topic, group })),
       )
       return { body: encodeConsumerStatusTable(new Map(table.filter((entry) => entry !== undefined))) }
     },
@@ -134,13 +140,18 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
 }
 
 /** Forwards a request to a client and returns its response. */
-async function forward(
+function forward(
   calls: ClientCalls,
   client: Client,
   command: Parameters<ClientCalls['invoke']>[1],
 ): Promise<Response> {
+  return asked(client, calls.invoke(client.connectionId, command, FORWARD_TIMEOUT_MS).then(responseOf))
+}
+
+/** Returns the response of a client, or why there is none. */
+async function asked(client: Client, response: Promise<Response>): Promise<Response> {
   try {
-    return responseOf(await calls.invoke(client.connectionId, command, FORWARD_TIMEOUT_MS))
+    return await response
   } catch (error) {
     const isLate = error instanceof MqError && error.kind === 'timeout'
     const code = isLate ? ResponseCode.CONSUME_MSG_TIMEOUT : ResponseCode.SYSTEM_ERROR
@@ -184,9 +195,8 @@ function onlineGroup({ clients }: Broker, name: string): ConsumerGroup {
  * @param clientId undefined: any client of the group
  */
 function onlineClient({ clients }: Broker, group: string, clientId: string | undefined): Client | undefined {
-  return clients
-    .consumerGroup(group)
-    ?.clients.find((each) => clientId === undefined || each.clientId === clientId)
+  const known = clients.consumerGroup(group)
+  return known?.clients.find((each) => [undefined, each.clientId, known.listedIdOf(each)].includes(clientId))
 }
 
 /**

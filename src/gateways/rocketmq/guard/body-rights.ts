@@ -1,5 +1,6 @@
 // The permissions for requests whose bodies name topics and groups. They read a body as its handler does.
 
+import { consumingAccess, groupAccess, topicAccess } from '../../../auth/accesses.ts'
 import type { Access } from '../../../auth/policy.ts'
 import { pushAll } from '../../../base/lists.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../../base/steps.ts'
@@ -15,7 +16,6 @@ import {
   readingSubscriptionGroupList,
 } from '../../../protocol/model/subscription-group-config.ts'
 import { readingTopicConfigList } from '../../../protocol/model/topic-config.ts'
-import { consumingAccess, groupAccess, topicAccess } from './accesses.ts'
 
 export function* heartbeat(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []

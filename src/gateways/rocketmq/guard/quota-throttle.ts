@@ -1,6 +1,5 @@
-import { MqError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/host.ts'
-import type { QuotaSubject, Quotas } from '../../../broker/quotas/quotas.ts'
+import { type QuotaSubject, type Quotas, quotaExceeded } from '../../../broker/quotas/quotas.ts'
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -72,13 +71,8 @@ export class QuotaThrottle implements Throttle {
       group: header.optionalText(isShort ? 'a' : 'producerGroup'),
       topic: header.optionalText(isShort ? 'b' : 'topic'),
     }
-    const nowMs = this.#clock.monoMs()
-    const waitMs = this.#quotas.waitMs('send', subject, nowMs)
-    if (waitMs > 0) {
-      throw new MqError('busy', `[FLOW_CONTROL]quota exceeded for ${namesOf(subject)}; retry in ${waitMs} ms`)
-    }
     const messages = isBatch(header) ? entriesOf(header.buffer, bodyAt, bodyEnd) : 1
-    this.#quotas.charge('send', subject, { messages, bytes: bodyEnd - bodyAt, nowMs })
+    this.#quotas.admitSend(subject, { messages, bytes: bodyEnd - bodyAt, nowMs: this.#clock.monoMs() })
   }
 
   #hold(request: HeldRequest, subject: QuotaSubject, waitMs: number): void {
@@ -106,7 +100,7 @@ export class QuotaThrottle implements Throttle {
       }
     } else if (nowMs + waitMs - heldSinceMs <= HELD_MS_MAX) this.#hold(request, subject, waitMs)
     else {
-      const remark = `[FLOW_CONTROL]quota exceeded for ${namesOf(subject)}`
+      const remark = quotaExceeded(subject)
       connection.respond(this.#scan.opaque, { code: ResponseCode.SYSTEM_BUSY, remark })
     }
   }
@@ -139,11 +133,4 @@ function entriesOf(body: Buffer, bodyAt: number, bodyEnd: number): number {
   )
     count++
   return Math.max(count, 1)
-}
-
-function namesOf({ client, group, topic }: QuotaSubject): string {
-  return [client && `client ${client}`, group && `group ${group}`, topic && `topic ${topic}`]
-    .filter((text) => text !== undefined && text !== '')
-    .join(', ')
-    .slice(0, 300)
 }

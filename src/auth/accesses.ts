@@ -1,5 +1,5 @@
-import type { Access, Action } from '../../../auth/policy.ts'
-import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../../../protocol/model/names.ts'
+import { isRetryTopic, RETRY_TOPIC_PREFIX } from '../protocol/model/names.ts'
+import type { Access, Action } from './policy.ts'
 
 /** Permissions for a retry topic are those of its group. */
 export function topicAccess(topic: string, anyOf: readonly Action[]): Access {

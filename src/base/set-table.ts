@@ -1,0 +1,24 @@
+/** Sets of items by key. It keeps no empty set. */
+export class SetTable<Key, Item> {
+  readonly #sets = new Map<Key, Set<Item>>()
+
+  /** Returns a copy, so that items may be deleted in a loop over it. */
+  of(key: Key): Item[] {
+    return [...(this.#sets.get(key) ?? [])]
+  }
+
+  countOf(key: Key): number {
+    return this.#sets.get(key)?.size ?? 0
+  }
+
+  add(key: Key, item: Item): void {
+    const known = this.#sets.get(key)
+    if (known) known.add(item)
+    else this.#sets.set(key, new Set<Item>().add(item))
+  }
+
+  delete(key: Key, item: Item): void {
+    const known = this.#sets.get(key)
+    if (known?.delete(item) && known.size === 0) this.#sets.delete(key)
+  }
+}

@@ -1,0 +1,56 @@
+import { MqError } from '../../base/errors.ts'
+import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
+import { poppedTopicOf } from '../../protocol/model/names.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import type { MessageRetry } from '../retry/message-retry.ts'
+import type { BrokerStats } from '../stats/broker-stats.ts'
+import { redeliveryCopyOf } from './check-points/redelivery-copy.ts'
+import type { HeldMessage, PopAcks } from './pop-acks.ts'
+
+interface Parts {
+  readonly settings: BrokerSettings
+  readonly store: MessageStore
+  readonly offsets: ConsumerOffsets
+  readonly stats: BrokerStats
+  readonly retry: MessageRetry
+  readonly acks: PopAcks
+}
+
+/** Moves popped messages to the dead letters of their group, without further retries. */
+export class PopDeadLetters {
+  readonly #parts: Parts
+  readonly #record = new RecordScan()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Stores the dead letter, and then acknowledges the message. Does nothing if its handle is outdated.
+   * @throws MqError noMessage, notWritable, busy
+   */
+  async move(message: HeldMessage): Promise<void> {
+    const { acks, offsets, retry, settings, stats, store } = this.#parts
+    if (acks.visibleMs(message) === undefined) return
+    const { group, topic } = message
+    const record = this.#recordOf(message)
+    const { host: ip, port } = settings.storeHost
+    const rules = { retryMaxTimes: Number.NEGATIVE_INFINITY, isRetryTopicV2: false, storeHost: { ip, port } }
+    const { changes } = redeliveryCopyOf(record, message, rules)
+    await retry.storeCopy(record, { ...changes, topic: retry.deadLetterTopic(group).queues })
+    stats.deadLettered(offsets.of(group, poppedTopicOf(group, topic)))
+    if (!(await new Promise<boolean>((resolve) => acks.ack(message, resolve))))
+      throw new MqError('notWritable', store.refusal ?? 'the log is not writable')
+  }
+
+  #recordOf({ queueId, queueOffset, topic }: HeldMessage): RecordScan {
+    const { store } = this.#parts
+    const queue = store.queues.existing(topic, queueId)
+    const bytes = queue && store.recordOf(queue, queueOffset)
+    if (bytes && this.#record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) === 'message')
+      return this.#record
+    throw new MqError('noMessage', `topic ${topic} no longer has message ${queueOffset} of queue ${queueId}`)
+  }
+}
