@@ -68,8 +68,13 @@ export class ConnectionServer<Served extends PeerConnection> {
   async listen(at: Endpoint): Promise<Endpoint> {
     const listener = await this.#options.net.listen(at, (connection) => this.accept(connection), 'clients')
     this.#listeners.push(listener)
-    this.#sweepTimer ??= this.#options.clock.after(SWEEP_INTERVAL_MS, this.#sweep)
+    this.watch()
     return listener.endpoint
+  }
+
+  /** Begins to close idle and slow connections. `listen` does that too. */
+  watch(): void {
+    this.#sweepTimer ??= this.#options.clock.after(SWEEP_INTERVAL_MS, this.#sweep)
   }
 
   /**
@@ -79,6 +84,11 @@ export class ConnectionServer<Served extends PeerConnection> {
   async close(): Promise<void> {
     this.#sweepTimer?.cancel()
     await this.stopAccepting()
+    await this.finishAll()
+  }
+
+  /** Closes the present connections as `close` does, but accepts new ones. */
+  async finishAll(): Promise<void> {
     const open = [...this.connections.values()]
     await new Promise<void>((resolve) => {
       const timer = this.#options.clock.after(RESPONSES_MS_MAX, resolve)

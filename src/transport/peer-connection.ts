@@ -207,6 +207,23 @@ export abstract class PeerConnection implements WaitingPeer {
     if (bytes < 0 && this.#isPaused) this.wake()
   }
 
+  /** Memory that is counted for this connection. */
+  get heldBytes(): number {
+    return this.#account?.heldBytes ?? 0
+  }
+
+  /** Counts other memory that the peer has caused, or with a negative number, its end. */
+  countMemory(bytes: number): void {
+    this.#account?.count(bytes)
+  }
+
+  /** Calls `handleNext` now or soon, for a request that has become complete without new data. */
+  protected handleMore(): void {
+    if (this.#isWorking || this.#isInLine || this.#isOver()) return
+    if (this.#isPaused) this.wake()
+    else this.#work(this.#time?.leftMs ?? Number.POSITIVE_INFINITY, this.#parts.clock.monoMs())
+  }
+
   /** Called when a request that was reported with `began` has its response. */
   ended(): void {
     this.#inFlight--

@@ -1,0 +1,261 @@
+import {
+  constants,
+  type IncomingHttpHeaders,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import type { ResponseRoom } from '../../base/peer.ts'
+import { InputMemory } from '../memory-account.ts'
+import { PeerConnection } from '../peer-connection.ts'
+import type { PeerLink } from '../peer-link.ts'
+import { HeldInput } from './held-input.ts'
+import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
+import { SessionSocket } from './session-socket.ts'
+
+export type Http2Stream = ServerHttp2Stream
+export type Http2Headers = IncomingHttpHeaders
+
+/** A client holds further requests back. It must be more than the long polls of one client. */
+export const STREAMS_MAX = 1024
+
+/** What a client may send on one stream before it is read. */
+export const STREAM_WINDOW_BYTES = 128 * 1024
+
+const CONNECTION_WINDOW_BYTES = 1024 * 1024
+
+const SESSION_OPTIONS = {
+  settings: {
+    maxConcurrentStreams: STREAMS_MAX,
+    initialWindowSize: STREAM_WINDOW_BYTES,
+    maxHeaderListSize: 16 * 1024,
+  },
+  // in MB. The budget of all connections applies instead
+  maxSessionMemory: 4096,
+}
+
+/** The session reads so much in one step. Headers of this size can open about 500 streams. */
+const STEP_BYTES = 8 * 1024
+
+/** More input cannot arrive within the windows while the session does not read. */
+const HELD_BYTES_MAX = 4 * CONNECTION_WINDOW_BYTES
+
+/** Highest id of a stream. */
+const STREAM_ID_MAX = 2 ** 31 - 1
+
+/** A request that needs memory before the rest of it is read. */
+export interface LargeRequest {
+  readonly bytes: number
+  admitted(): void
+}
+
+/**
+ * A connection with HTTP/2. `node:http2` reads and writes the frames, within the memory and the time that all
+ * connections share. Subclasses serve the streams.
+ */
+export abstract class Http2Connection extends PeerConnection {
+  /** See `WaitingPeer.room`. Unlike `room`, it knows the responses that wait for HTTP/2's flow control. */
+  readonly streamRoom: ResponseRoom
+  /** Logs each text only now and then. */
+  readonly log: Logger
+  readonly #link: PeerLink
+  readonly #held = new HeldInput(this.input)
+  #socket: SessionSocket | undefined
+  #session: ServerHttp2Session | undefined
+  /** Requests that are complete, and responses that have waited for room. */
+  readonly #ready: (() => void)[] = []
+  /** They are read one after the other. */
+  readonly #large: LargeRequest[] = []
+  #isLargeAdmitted = false
+  #unreadBytes = 0
+  /** Monotonic time at which the client has last read a whole response, or had none to read. */
+  #readMs = 0
+  #isRunning = false
+  #onClosed: (() => void)[] = []
+
+  constructor(link: PeerLink) {
+    super(link)
+    this.#link = link
+    this.log = link.log
+    const isTight = (): boolean => this.#isTight()
+    this.streamRoom = {
+      get isTight() {
+        return isTight()
+      },
+      defers: (_, retry) => !this.#isRunning && this.#ready.push(retry) > 0,
+    }
+  }
+
+  /** Called with each new stream. */
+  protected abstract opened(stream: Http2Stream, headers: Http2Headers): void
+
+  /** Tells a client of another protocol what to do. */
+  protected abstract get advice(): string
+
+  /** Ends the streams that would stay open for long, because the client must connect again. */
+  protected abstract endLongStreams(): void
+
+  /** Runs the work for a request when there is time, and when the client has read enough of its responses. */
+  whenReady(work: () => void): void {
+    this.#ready.push(work)
+    this.handleMore()
+  }
+
+  /** Asks for the memory of a request. `leaveLarge` must follow. */
+  admitLarge(request: LargeRequest): void {
+    this.#large.push(request)
+    this.handleMore()
+  }
+
+  /** Called when a large request is complete, or its stream is closed. */
+  leaveLarge(request: LargeRequest): void {
+    const index = this.#large.indexOf(request)
+    if (index < 0) return
+    this.#large.splice(index, 1)
+    if (index > 0) return
+    this.#isLargeAdmitted = false
+    if (this.input instanceof InputMemory) this.input.handled()
+    this.handleMore()
+  }
+
+  /** Counts the bytes of a response, or with a negative number, that they are sent or dropped. */
+  countUnread(bytes: number): void {
+    if (bytes < 0 || this.#unreadBytes === 0) this.#readMs = this.lastActiveMs
+    this.#unreadBytes += bytes
+    this.countMemory(bytes)
+    if (bytes < 0 && this.#ready.length > 0) this.handleMore()
+  }
+
+  /** Whether all responses are sent, other than those of long polls. */
+  get isIdle(): boolean {
+    return this.inFlightCount + this.#ready.length + this.#unreadBytes + this.output.bytes === 0
+  }
+
+  override get requestBeganMs(): number | undefined {
+    return this.#unreadBytes > 0 ? this.#readMs : super.requestBeganMs
+  }
+
+  /**
+   * Asks the client to connect again, and closes when its streams have ended. Streams that are under way are
+   * still served: the last one is named only after a round trip (RFC 9113, section 6.8).
+   */
+  override finish(): Promise<void> {
+    if (this.isClosed) return Promise.resolve()
+    const session = this.#session
+    const closed = new Promise<void>((resolve) => void this.#onClosed.push(resolve))
+    if (!session || session.destroyed) this.end()
+    else if (this.#onClosed.length === 1) {
+      const close = (): void => {
+        this.endLongStreams()
+        session.close()
+      }
+      session.goaway(constants.NGHTTP2_NO_ERROR, STREAM_ID_MAX)
+      session.ping(close)
+    }
+    return closed
+  }
+
+  protected override get restBytes(): number {
+    return this.#held.bytes + (this.#isLargeAdmitted ? (this.#large[0]?.bytes ?? 0) : 0)
+  }
+
+  protected override waitsForPeer(): boolean {
+    return this.#unreadBytes > 0 || super.waitsForPeer()
+  }
+
+  protected override received(chunk: Buffer): void {
+    if (!this.#session && !mayBeHttp2(chunk)) this.#refuse(chunk)
+    else if (this.#socket?.destroyed !== true) {
+      this.#session ??= this.#begin()
+      this.#held.add(chunk)
+    }
+  }
+
+  protected override handleNext(): boolean {
+    if (this.#admitNext() || this.#runNext()) return true
+    const held = this.#held
+    if (held.bytes > 0 && this.#socket?.isReading) {
+      this.countSlowRequest()
+      this.#socket.feed(held.take(STEP_BYTES))
+      return true
+    }
+    held.keep()
+    if (held.bytes > HELD_BYTES_MAX) throw new MqError('badFrame', "it ignores HTTP/2's flow control")
+    return false
+  }
+
+  protected override keepRest(): void {
+    this.#held.keep()
+  }
+
+  protected override dropRest(): void {
+    this.#held.clear()
+  }
+
+  protected override closed(): void {
+    this.#ready.length = 0
+    this.#socket?.destroy()
+    for (const callback of this.#onClosed) callback()
+  }
+
+  #begin(): ServerHttp2Session {
+    this.#socket = new SessionSocket({
+      write: (chunks, done) => this.#write(chunks, done),
+      resumed: () => this.#held.bytes > 0 && this.handleMore(),
+      ended: () => this.end(),
+    })
+    const session = performServerHandshake(this.#socket, SESSION_OPTIONS)
+    session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
+    session.on('stream', (stream, headers) => this.opened(stream, headers))
+    session.on('error', (error) => {
+      const fields = { peer: this.address, error: messageOf(error) }
+      this.log.warn(fields, 'closed a connection that broke the rules of HTTP/2')
+    })
+    session.on('close', () => this.end())
+    return session
+  }
+
+  #write(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
+    if (!this.isClosed) {
+      for (const { chunk } of chunks) this.output.append(chunk)
+      this.markDirty()
+    }
+    if (!this.isClosed && this.isBackedUp()) this.whenWritten(done)
+    else done()
+  }
+
+  #refuse(first: Buffer): void {
+    const response = refusalOfHttp1(first, this.advice)
+    if (response) this.output.append(response)
+    this.log.warn({ peer: this.address }, `closed a connection that does not use HTTP/2. ${this.advice}`)
+    this.end()
+  }
+
+  #admitNext(): boolean {
+    const [first] = this.#large
+    if (!first || this.#isLargeAdmitted) return false
+    if (this.input instanceof InputMemory && !this.input.admits(first.bytes)) return false
+    this.#isLargeAdmitted = true
+    first.admitted()
+    return true
+  }
+
+  #runNext(): boolean {
+    const work = this.#isTight() ? undefined : this.#ready.shift()
+    if (!work) return false
+    this.#isRunning = true
+    try {
+      work()
+    } finally {
+      this.#isRunning = false
+    }
+    return true
+  }
+
+  #isTight(): boolean {
+    const { budget, limits } = this.#link
+    return this.#unreadBytes > (budget?.memory.isScarce ? STREAM_WINDOW_BYTES : limits.unreadBytesMax)
+  }
+}
