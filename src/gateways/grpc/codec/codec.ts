@@ -1,0 +1,39 @@
+import { WireReader } from './wire-reader.ts'
+import { WireWriter } from './wire-writer.ts'
+
+/** A message to write. Fields with default values may be omitted. */
+export type Draft<Value> = Value extends Buffer | string | number | boolean | undefined
+  ? Value
+  : Value extends ReadonlyMap<string, string>
+    ? ReadonlyMap<string, string>
+    : Value extends readonly (infer Item)[]
+      ? readonly Draft<Item>[]
+      : { readonly [Name in keyof Value]?: Draft<Value[Name]> | undefined }
+
+/** Reads and writes one type of message. `npm run protobuf` generates these. */
+export interface Codec<Value> {
+  readonly read: (reader: WireReader) => Value
+  readonly write: (writer: WireWriter, value: Draft<Value>) => void
+}
+
+/** Default of fields with bytes. */
+export const NO_BYTES: Buffer = Buffer.alloc(0)
+
+/** Shared by all who write. It is empty between their calls. */
+export const writer = new WireWriter()
+
+/** @throws MqError badBody */
+export function decode<Value>({ read }: Pick<Codec<Value>, 'read'>, bytes: Buffer): Value {
+  return read(new WireReader(bytes))
+}
+
+export function encode<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Draft<Value>): Buffer {
+  write(writer, value)
+  return writer.take()
+}
+
+/** Same as `encode`, with gRPC's prefix. */
+export function encodeFramed<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Draft<Value>): Buffer {
+  writer.framed(write, value)
+  return writer.take()
+}
