@@ -1,42 +1,98 @@
 import type { Connection } from '../../base/host.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { ConnectionServer } from '../../transport/connection-server.ts'
+import { ClientSessions } from './clients/client-sessions.ts'
+import { Dispatcher } from './dispatcher.ts'
+import { type ConnectionOwner, GrpcConnection } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
+import { Guard } from './guard.ts'
+import { ReceiptCalls } from './receive/receipt-calls.ts'
+import { ReceiptRenewal } from './receive/receipt-renewal.ts'
+import { ReceiveCalls } from './receive/receive.ts'
+import { Routes } from './routes.ts'
+import { SendCalls } from './send/send.ts'
 
 /** Serves the 5.x clients of a broker. Its owner listens, and passes the connections in. */
 export class GrpcGateway {
-  readonly #connections = new Set<Connection>()
+  readonly #server: ConnectionServer<GrpcConnection>
+  readonly #dispatcher: Dispatcher
+  readonly #renewal: ReceiptRenewal
+  #isOver = false
 
-  constructor(_broker: Broker, _parts: GrpcParts) {}
+  constructor(broker: Broker, given: GrpcParts) {
+    const { authority, budget, cluster, settings, turn } = given
+    const log = new SparseLog(broker.host.log, broker.host.clock)
+    const routes = new Routes(broker, cluster)
+    const renewal = new ReceiptRenewal(broker, settings)
+    const parts = { ...given, broker, log, routes, renewal, guard: authority && new Guard(authority, log) }
+    const receives = new ReceiveCalls(parts)
+    const sessions = new ClientSessions({ ...parts, onGroupChanged: (group) => receives.groupChanged(group) })
+    const sends = new SendCalls({ ...parts, sessions })
+    const dispatcher = new Dispatcher({
+      ...parts,
+      receives,
+      sessions,
+      sends,
+      receipts: new ReceiptCalls(broker, renewal),
+    })
+    const owner: ConnectionOwner = {
+      guard: parts.guard,
+      opened: (connection, stream, headers) => dispatcher.opened(connection, stream, headers),
+      endLongStreams: (connection) => {
+        sessions.dismiss(connection)
+        receives.interrupt(connection)
+      },
+    }
+    this.#dispatcher = dispatcher
+    this.#renewal = renewal
+    this.#server = new ConnectionServer({
+      ...{ ...broker.host, turn, budget },
+      serve: (link) => new GrpcConnection(link, owner),
+      onClosed: (connection) => sessions.connectionClosed(connection),
+    })
+    this.#server.watch()
+  }
 
   /** Number of open connections. */
   get connectionCount(): number {
-    return this.#connections.size
+    return this.#server.connections.size
   }
 
   /** Whether all calls have their responses, other than long polls and Telemetry. */
   get isIdle(): boolean {
-    return true
+    return [...this.#server.connections.values()].every(({ isIdle }) => isIdle)
   }
 
   /** Serves a connection that has not been started, if the budget admits it. */
   accept(connection: Connection): void {
-    connection.destroy()
+    if (this.#isOver) connection.destroy()
+    else this.#server.accept(connection)
   }
 
   /** Handles a call that another broker has checked. Its errors are part of the response. */
-  async handleForwarded(call: ForwardedCall): Promise<Buffer> {
-    return call.body
+  handleForwarded(call: ForwardedCall): Promise<Buffer> {
+    return this.#dispatcher.forwarded(call)
   }
 
   /**
    * Asks the present clients to connect again, ends their long polls, and closes each connection when its
    * calls have their responses. New connections are still served.
    */
-  async drain(): Promise<void> {}
+  drain(): Promise<void> {
+    return this.#server.finishAll()
+  }
 
   /** Closes all connections at once. No call gets a response any more. */
-  abandon(): void {}
+  abandon(): void {
+    for (const connection of this.#server.connections.values()) connection.destroy()
+    void this.close()
+  }
 
   /** Same as `drain`, but for good. */
-  async close(): Promise<void> {}
+  close(): Promise<void> {
+    this.#isOver = true
+    this.#renewal.stop()
+    return this.#server.close()
+  }
 }

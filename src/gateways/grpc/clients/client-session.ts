@@ -1,0 +1,170 @@
+import { keptBytes } from '../../../base/own-memory.ts'
+import type { Steps } from '../../../base/steps.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { ClientChannel } from '../../../broker/clients/client-channel.ts'
+import { clientOf } from '../../../broker/clients/foreign-client.ts'
+import { retryTopicOf } from '../../../protocol/model/names.ts'
+import type { SubscriptionData } from '../../../protocol/model/subscription-data.ts'
+import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
+import type { Caller } from '../call.ts'
+import { decode, encode } from '../codec/codec.ts'
+import { ClientType, Language, Settings } from '../codec/generated/definition.ts'
+import type { GrpcSettings } from '../grpc-parts.ts'
+import { groupOf, topicOf } from '../names.ts'
+import { subscriptionOf } from '../receive/filters.ts'
+import { OK } from '../status.ts'
+import { ClientCommands } from './client-commands.ts'
+import { completedSettings } from './client-settings.ts'
+import type { TelemetryStream } from './telemetry-stream.ts'
+
+/** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
+const LANGUAGES: Readonly<Record<string, string>> = { GOLANG: 'GO', DOT_NET: 'DOTNET', HTTP: 'NODE_JS' }
+
+/** What all sessions share. */
+export interface SessionParts {
+  readonly broker: Broker
+  readonly settings: GrpcSettings
+  readonly onGroupChanged: (group: string) => void
+}
+
+interface Consumer {
+  readonly group: string
+  readonly isPush: boolean
+  /** Undefined until the client has sent its settings. */
+  readonly subscriptions: readonly SubscriptionData[] | undefined
+}
+
+/** What the broker knows of one client. To the broker's groups, it is one connection. */
+export class ClientSession {
+  readonly id: number
+  readonly caller: Caller
+  /** The session ends with it. That of its newest stream, or else that of its first heartbeat. */
+  connection: Http2Connection
+  /** Its Telemetry streams, oldest first. It has several if it knows this broker by several names. */
+  readonly streams = new Set<TelemetryStream>()
+  readonly commands: ClientCommands
+  readonly #parts: SessionParts
+  readonly #channel: ClientChannel
+  #language: string
+  #consumer: Consumer | undefined
+  /** It is a producer for each of them, in a group with the name of the topic. */
+  readonly #topics = new Set<string>()
+  /** As the client has got them last. */
+  #sent: Buffer | undefined
+
+  /** @param given.onExpired called when its heartbeats have stopped */
+  constructor(
+    parts: SessionParts,
+    given: { id: number; caller: Caller; connection: Http2Connection; onExpired: () => void },
+  ) {
+    this.#parts = parts
+    this.id = given.id
+    this.caller = given.caller
+    this.connection = given.connection
+    this.#language = given.caller.language
+    const commands = new ClientCommands(parts.broker, () => this.#stream)
+    this.commands = commands
+    this.#channel = {
+      protocol: 'grpc',
+      popper: commands,
+      groupChanged: parts.onGroupChanged,
+      checkTransaction: (message) => commands.checkTransaction(message),
+      close: given.onExpired,
+    }
+  }
+
+  /** Approximate memory of its settings. */
+  get bytes(): number {
+    return 4 * (this.#sent?.length ?? 0)
+  }
+
+  /**
+   * Takes the settings of the client. `registering` and `sendSettings` must follow.
+   * @throws Refusal; MqError subscriptionParseFailed
+   */
+  take({ clientType, publishing, subscription, userAgent }: Settings): void {
+    const { clients, host } = this.#parts.broker
+    const version = BigInt(host.clock.nowMs())
+    const consumer = subscription && {
+      group: groupOf(subscription.group),
+      isPush: clientType === ClientType.PUSH_CONSUMER,
+      subscriptions: subscription.subscriptions.map(({ expression, topic }) =>
+        subscriptionOf(topicOf(topic), expression, version),
+      ),
+    }
+    for (const topic of (publishing?.topics ?? []).map(topicOf)) this.#topics.add(topic)
+    if (this.#consumer && this.#consumer.group !== consumer?.group)
+      clients.unregisterConsumer(this.#consumer.group, this.id)
+    this.#consumer = consumer
+    const [name] =
+      Object.entries(Language).find(([, number]) => number > 0 && number === userAgent?.language) ?? []
+    this.#language = name ?? this.#language
+  }
+
+  /** Called with the group of a heartbeat, which may come long before the settings. */
+  consumes(group: string, isPush: boolean): void {
+    this.#consumer ??= { group, isPush, subscriptions: undefined }
+  }
+
+  /** @returns whether the topic is new */
+  produces(topic: string): boolean {
+    return this.#topics.size < this.#topics.add(topic).size
+  }
+
+  /** Adds the client to its groups, or keeps it there. */
+  *registering(): Steps {
+    const { members, settings } = this.#parts.broker
+    // heartbeats create groups, which only a master may do
+    if (settings.isSlave) return
+    const { address, clientId, version: versionText } = this.caller
+    const language = LANGUAGES[this.#language] ?? this.#language
+    const client = clientOf({
+      peer: { id: this.id, address },
+      clientId,
+      language,
+      versionText,
+      channel: this.#channel,
+    })
+    const consumer = this.#consumer
+    yield* members.takingHeartbeat(client, {
+      clientID: clientId,
+      // a producer that cannot get checks must not use them up
+      producerGroups: this.#stream ? [...this.#topics] : [],
+      heartbeatFingerprint: 0,
+      withoutSub: consumer?.subscriptions === undefined,
+      consumers: consumer ? [consumerDataOf(consumer)] : [],
+    })
+  }
+
+  /** Responds to the settings of the client. */
+  sendSettings(stream: TelemetryStream, given: Settings): void {
+    const settings = completedSettings(given, this.#parts.broker, this.#parts.settings)
+    this.#sent = keptBytes(encode(Settings, settings))
+    stream.send({ status: OK, settings })
+  }
+
+  /** Sends the settings again if the group or the broker has changed. */
+  sendChangedSettings(): void {
+    const stream = this.#stream
+    if (!stream || !this.#sent) return
+    const given = decode(Settings, this.#sent)
+    const now = encode(Settings, completedSettings(given, this.#parts.broker, this.#parts.settings))
+    if (!now.equals(this.#sent)) this.sendSettings(stream, given)
+  }
+
+  get #stream(): TelemetryStream | undefined {
+    return [...this.streams].at(-1)
+  }
+}
+
+function consumerDataOf({ group, isPush, subscriptions = [] }: Consumer) {
+  return {
+    groupName: group,
+    consumeType: isPush ? 'CONSUME_PASSIVELY' : 'CONSUME_ACTIVELY',
+    messageModel: 'CLUSTERING',
+    consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
+    unitMode: false,
+    // a heartbeat replaces the topics of the group, and remoting members pull its retry topic
+    subscriptionDataSet: [...subscriptions, subscriptionOf(retryTopicOf(group), undefined, 0n)],
+  } as const
+}

@@ -1,0 +1,80 @@
+import type { Http2Connection, Http2Stream } from '../../../transport/http2/http2-connection.ts'
+import type { Caller } from '../call.ts'
+import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
+import { Code, type Status } from '../codec/generated/definition.ts'
+import { TelemetryCommand } from '../codec/generated/service.ts'
+import { GrpcStream } from '../grpc-stream.ts'
+import { GrpcStatus } from '../status.ts'
+
+/** The largest commands are thread dumps. */
+const COMMAND_BYTES_MAX = 4 * 1024 * 1024
+
+/** Maximum number of commands that wait to be handled. */
+const WAITING_MAX = 256
+
+/** What a stream needs of its gateway. */
+export interface TelemetryOwner {
+  /** Must not throw. */
+  received(stream: TelemetryStream, command: Buffer): void
+  closed(stream: TelemetryStream): void
+}
+
+/** The call Telemetry: a client keeps it open, and both sides send commands on it. */
+export class TelemetryStream extends GrpcStream {
+  readonly caller: Caller
+  readonly #owner: TelemetryOwner
+  #waitingCount = 0
+
+  constructor(connection: Http2Connection, stream: Http2Stream, caller: Caller, owner: TelemetryOwner) {
+    super(connection, stream)
+    this.caller = caller
+    this.#owner = owner
+  }
+
+  send(command: Draft<TelemetryCommand>): void {
+    this.write(encodeFramed(TelemetryCommand, command))
+  }
+
+  /** Ends the stream without an error. A client that still runs opens another one. */
+  finish(): void {
+    this.end(NO_BYTES)
+    this.#owner.closed(this)
+  }
+
+  /** Ends the stream with an error, in both forms: some clients notice only one of them. */
+  refuse(status: Status): void {
+    this.send({ status })
+    this.fail(grpcStatusOf(status), status.message)
+    this.#owner.closed(this)
+  }
+
+  protected override accepts(bytes: number): boolean {
+    if (bytes <= COMMAND_BYTES_MAX && this.#waitingCount < WAITING_MAX) return true
+    const limits = `at most ${COMMAND_BYTES_MAX} bytes, and at most ${WAITING_MAX} may wait`
+    this.fail(GrpcStatus.RESOURCE_EXHAUSTED, `a command may have ${limits}`)
+    return false
+  }
+
+  protected override received(message: Buffer): void {
+    this.#waitingCount++
+    this.connection.whenReady(() => {
+      this.#waitingCount--
+      this.hold(-message.length)
+      if (!this.isClosed) this.#owner.received(this, message)
+    })
+  }
+
+  protected override inputEnded(): void {
+    this.connection.whenReady(() => this.finish())
+  }
+
+  protected override closed(): void {
+    this.#owner.closed(this)
+  }
+}
+
+function grpcStatusOf({ code }: Status): number {
+  if (code === Code.UNAUTHORIZED) return GrpcStatus.UNAUTHENTICATED
+  if (code === Code.FORBIDDEN) return GrpcStatus.PERMISSION_DENIED
+  return code < Code.INTERNAL_ERROR ? GrpcStatus.INVALID_ARGUMENT : GrpcStatus.INTERNAL
+}

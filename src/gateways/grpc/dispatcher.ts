@@ -1,0 +1,219 @@
+import { MqError } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import type { Http2Headers, Http2Stream } from '../../transport/http2/http2-connection.ts'
+import type { Call, Caller } from './call.ts'
+import { type TelemetryOwner, TelemetryStream } from './clients/telemetry-stream.ts'
+import { type Codec, decode } from './codec/codec.ts'
+import { Code, type Status } from './codec/generated/definition.ts'
+import { methods, SERVICE, TelemetryCommand } from './codec/generated/service.ts'
+import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
+import { type GrpcConnection, textOf } from './grpc-connection.ts'
+import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
+import { refuseStream } from './grpc-stream.ts'
+import type { Guard } from './guard.ts'
+import {
+  clientHandlers,
+  type Handler,
+  type HandlerParts,
+  type Handlers,
+  type MethodName,
+  messageHandlers,
+  settingsAccesses,
+} from './methods.ts'
+import { topicOf } from './names.ts'
+import { GrpcStatus, quoted, Refusal, statusOf } from './status.ts'
+import { type Service, StreamCall } from './stream-call.ts'
+
+/** Room for everything but the bodies of messages. */
+const REQUEST_BYTES_MAX = 256 * 1024
+
+/** A connection with more memory than this gets no more calls while that of all connections is almost used up. */
+const FEW_CALLS_BYTES = 128 * 1024
+
+const TELEMETRY = `/${SERVICE}/Telemetry`
+
+/** Stands for a client that is refused. */
+const NOBODY = { clientId: '', key: '', language: '', version: '', principal: undefined }
+
+interface Parts extends HandlerParts, Pick<GrpcParts, 'budget' | 'cluster' | 'gate'> {
+  readonly guard: Guard | undefined
+  readonly log: Logger
+}
+
+/** Reads a request and handles it. Must not throw. */
+type Serve<Kind extends Call> = (call: Kind, body: Buffer) => void
+
+/** Finds the handler of each call, checks its user, and turns errors into responses. */
+export class Dispatcher implements TelemetryOwner {
+  readonly #parts: Parts
+  /** By path. */
+  readonly #services = new Map<string, Service>()
+  /** By method. */
+  readonly #forwardable: ReadonlyMap<string, Serve<Call>>
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#forwardable = this.#servesOf(messageHandlers(parts))
+    for (const [name, serve] of [...this.#forwardable, ...this.#servesOf(clientHandlers(parts))]) {
+      const isSend = name === 'SendMessage'
+      this.#services.set(`/${SERVICE}/${name}`, {
+        // the result of a send follows the commit of its message anyway
+        gate: isSend ? undefined : parts.gate,
+        checkSize: (bytes) => checkSize(bytes, isSend ? parts.broker.settings.maxMessageSize : 0),
+        serve,
+        statusOf: this.#statusOf,
+      })
+    }
+  }
+
+  /** Begins a call of a client. */
+  opened(connection: GrpcConnection, stream: Http2Stream, headers: Http2Headers): void {
+    const path = textOf(headers[':path'])
+    const service = this.#services.get(path)
+    if (stream.closed || stream.destroyed) refuseStream(stream, GrpcStatus.INTERNAL, 'the call is cancelled')
+    else if (headers[':method'] !== 'POST' || !textOf(headers['content-type']).startsWith('application/grpc'))
+      refuseStream(
+        stream,
+        GrpcStatus.INTERNAL,
+        'a call must be a POST with the content-type application/grpc',
+        415,
+      )
+    else if (!service && path !== TELEMETRY)
+      refuseStream(stream, GrpcStatus.UNIMPLEMENTED, `the method ${quoted(path.slice(1))} is not implemented`)
+    else if (this.#parts.budget.memory.isNearlyFull && connection.heldBytes > FEW_CALLS_BYTES)
+      refuseStream(
+        stream,
+        GrpcStatus.RESOURCE_EXHAUSTED,
+        'connectionMemoryBytes is used up: make fewer calls at once, or raise it',
+      )
+    else this.#begin(connection, stream, headers, service)
+  }
+
+  /** Handles a call that another broker has passed on. */
+  forwarded(forwarded: ForwardedCall): Promise<Buffer> {
+    return new Promise((resolve) => {
+      const call = new ArrivedCall(forwarded, this.#statusOf, resolve)
+      const serve = this.#forwardable.get(forwarded.method)
+      if (serve) serve(call, forwarded.body)
+      else
+        call.refuse(new MqError('notSupported', `the method ${quoted(forwarded.method)} cannot be passed on`))
+    })
+  }
+
+  received(stream: TelemetryStream, body: Buffer): void {
+    this.#command(stream, body).catch((error) => stream.refuse(this.#statusOf(error)))
+  }
+
+  closed(stream: TelemetryStream): void {
+    this.#parts.sessions.closed(stream)
+  }
+
+  /** @param service undefined for Telemetry */
+  #begin(
+    connection: GrpcConnection,
+    stream: Http2Stream,
+    headers: Http2Headers,
+    service: Service | undefined,
+  ): void {
+    let caller: Caller
+    let refusal: unknown
+    try {
+      caller = connection.callerOf(headers)
+    } catch (error) {
+      caller = { ...NOBODY, id: connection.id, address: connection.address, host: connection.remote.host }
+      refusal = error
+    }
+    if (!service) this.#beginTelemetry(new TelemetryStream(connection, stream, caller, this), refusal)
+    else {
+      const call = new StreamCall(connection, stream, {
+        caller,
+        service,
+        timeout: textOf(headers['grpc-timeout']),
+      })
+      if (refusal) call.refuseUnread(refusal)
+    }
+  }
+
+  #beginTelemetry(stream: TelemetryStream, refusal: unknown): void {
+    try {
+      if (refusal) throw refusal
+      this.#parts.sessions.opened(stream)
+    } catch (error) {
+      stream.refuse(this.#statusOf(error))
+    }
+  }
+
+  async #command(stream: TelemetryStream, body: Buffer): Promise<void> {
+    const { guard, sessions } = this.#parts
+    const command = decode(TelemetryCommand, body)
+    if (guard && !guard.isCurrent(stream.caller.principal)) {
+      // the next stream has a new signature
+      stream.finish()
+      return
+    }
+    if (command.settings) {
+      checkSize(body.length, 0)
+      guard?.require(stream.caller, settingsAccesses(command.settings))
+    }
+    await sessions.received(stream, command, body)
+  }
+
+  #servesOf<Kind extends Call>(handlers: Handlers<Kind>): Map<string, Serve<Kind>> {
+    const entries = Object.entries(handlers) as [MethodName, Handler<unknown, Kind>][]
+    return new Map(entries.map(([name, handler]) => [name, this.#serveOf(name, handler)]))
+  }
+
+  #serveOf<Kind extends Call>(method: MethodName, handler: Handler<unknown, Kind>): Serve<Kind> {
+    const codec: Pick<Codec<unknown>, 'read'> = methods[method].request
+    return (call, body) => {
+      try {
+        const handling = this.#handle(handler, decode(codec, body), call, { method, body })
+        handling?.catch((error) => call.refuse(error))
+      } catch (error) {
+        call.refuse(error)
+      }
+    }
+  }
+
+  #handle<Kind extends Call>(
+    handler: Handler<unknown, Kind>,
+    request: unknown,
+    call: Kind,
+    raw: RawRequest,
+  ): Promise<void> | void {
+    const { broker, cluster, guard } = this.#parts
+    const { brokerName: ownName, isSlave } = broker.settings
+    if (call.forwardedQueueId !== undefined) {
+      if (isSlave) throw new MqError('notMaster', `the call has reached a slave of ${ownName}: try again`)
+      return handler.handle(request, call, raw)
+    }
+    guard?.require(call.caller, handler.accesses(request))
+    const owner = handler.ownerOf?.(request)
+    const brokerName = owner?.brokerName ?? ownName
+    if (!owner || (brokerName === ownName && !isSlave)) return handler.handle(request, call, raw)
+    return forward(cluster, { brokerName, topic: topicOf(owner.topic) }, call, raw)
+  }
+
+  readonly #statusOf = (error: unknown): Status => {
+    const status = statusOf(error)
+    if (status.code === Code.INTERNAL_ERROR) this.#parts.log.error({ err: error }, 'a gRPC call has failed')
+    return status
+  }
+}
+
+/**
+ * @param bodyBytesMax for the bodies of its messages
+ * @throws Refusal
+ */
+function checkSize(bytes: number, bodyBytesMax: number): void {
+  if (bytes <= bodyBytesMax + REQUEST_BYTES_MAX) return
+  if (bodyBytesMax === 0)
+    throw new Refusal(
+      Code.PAYLOAD_TOO_LARGE,
+      `the request may have at most ${REQUEST_BYTES_MAX} bytes, got ${bytes}`,
+    )
+  throw new Refusal(
+    Code.MESSAGE_BODY_TOO_LARGE,
+    `the request has ${bytes} bytes, more than maxMessageSize ${bodyBytesMax}`,
+  )
+}

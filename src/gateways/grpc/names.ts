@@ -1,0 +1,31 @@
+import { messageOf } from '../../base/errors.ts'
+import { checkGroup, checkTopic, hasSystemPrefix, isSystemTopic } from '../../protocol/model/names.ts'
+import { Code, type Resource } from './codec/generated/definition.ts'
+import { Refusal } from './status.ts'
+
+/**
+ * Returns the name of a topic. Its namespace is ignored, as by RocketMQ's proxy.
+ * @throws Refusal
+ */
+export function topicOf(resource: Resource | undefined): string {
+  const name = checked(resource, checkTopic, Code.ILLEGAL_TOPIC)
+  if (!isSystemTopic(name)) return name
+  throw new Refusal(Code.ILLEGAL_TOPIC, `${name} is a system topic, which gRPC clients cannot use`)
+}
+
+/** @throws Refusal */
+export function groupOf(resource: Resource | undefined): string {
+  const name = checked(resource, checkGroup, Code.ILLEGAL_CONSUMER_GROUP)
+  if (!hasSystemPrefix(name)) return name
+  throw new Refusal(Code.ILLEGAL_CONSUMER_GROUP, `${name} is a system group, which gRPC clients cannot use`)
+}
+
+function checked(resource: Resource | undefined, check: (name: string) => void, code: number): string {
+  const name = resource?.name ?? ''
+  try {
+    check(name)
+  } catch (error) {
+    throw new Refusal(code, messageOf(error))
+  }
+  return name
+}

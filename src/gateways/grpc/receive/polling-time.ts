@@ -1,0 +1,47 @@
+import { Code, type Duration } from '../codec/generated/definition.ts'
+import { msOf } from '../codec/times.ts'
+import { Refusal } from '../status.ts'
+
+/** As in RocketMQ's proxy. */
+export const POLLING_MS_MAX = 20_000
+
+/** RocketMQ's proxy refuses each receive with an earlier deadline. */
+const DEADLINE_MS_MIN = 5000
+
+/** The response is sent so long before the deadline, or after half of the time if that is later. */
+const MARGIN_MS = 1500
+
+const MS_BY_UNIT: Readonly<Record<string, number>> = {
+  H: 3_600_000,
+  M: 60_000,
+  S: 1000,
+  m: 1,
+  u: 1e-3,
+  n: 1e-6,
+}
+
+/** Converts the header `grpc-timeout`. Infinity if there is none. */
+export function timeoutMsOf(header: string | undefined): number {
+  const [, amount, unit = ''] = /^(\d{1,8})([HMSmun])$/.exec(header ?? '') ?? []
+  return amount === undefined ? Number.POSITIVE_INFINITY : Number(amount) * (MS_BY_UNIT[unit] ?? 0)
+}
+
+/**
+ * Returns how long a receive waits for messages. Some clients state only their deadline, and some leave no time
+ * between both.
+ * @throws Refusal
+ */
+export function pollingMsOf(requested: Duration | undefined, timeoutMs: number): number {
+  const wantedMs = requested ? msOf(requested) : 0
+  if (wantedMs < 0)
+    throw new Refusal(
+      Code.ILLEGAL_POLLING_TIME,
+      `long_polling_timeout must not be negative, got ${wantedMs} ms`,
+    )
+  if (timeoutMs < DEADLINE_MS_MIN && wantedMs > timeoutMs + MARGIN_MS)
+    throw new Refusal(
+      Code.ILLEGAL_POLLING_TIME,
+      `long_polling_timeout is ${wantedMs} ms, but the deadline of the call is in ${Math.round(timeoutMs)} ms. Allow at least ${DEADLINE_MS_MIN} ms`,
+    )
+  return Math.min(wantedMs || POLLING_MS_MAX, POLLING_MS_MAX, Math.max(timeoutMs - MARGIN_MS, timeoutMs / 2))
+}

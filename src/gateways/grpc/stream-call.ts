@@ -1,0 +1,120 @@
+import type { Http2Connection, Http2Stream } from '../../transport/http2/http2-connection.ts'
+import type { Call, Caller } from './call.ts'
+import { type Codec, type Draft, encodeFramed } from './codec/codec.ts'
+import type { Status } from './codec/generated/definition.ts'
+import { HeartbeatResponse } from './codec/generated/service.ts'
+import { GrpcStream } from './grpc-stream.ts'
+import { GrpcStatus } from './status.ts'
+
+/** Each response has its status in the same field. This one has no other. */
+export const StatusOnly = HeartbeatResponse
+
+/** How the calls of one method are served. */
+export interface Service {
+  /** Holds responses back. See `GrpcParts.gate`. */
+  readonly gate: ((callback: () => void) => void) | undefined
+  /** @throws Refusal if a request of this size is too large */
+  checkSize(bytes: number): void
+  /** Must not throw. */
+  serve(call: StreamCall, request: Buffer): void
+  /** Returns the status for an error, and logs it if it is a bug. */
+  statusOf(error: unknown): Status
+}
+
+/** A call of a client with one request. */
+export class StreamCall extends GrpcStream implements Call {
+  readonly caller: Caller
+  readonly forwardedQueueId = undefined
+  /** The header `grpc-timeout`. */
+  readonly timeout: string | undefined
+  /** See `GrpcStream.closed`. */
+  onClosed: ((isComplete: boolean) => void) | undefined
+  readonly #service: Service
+  #hasRequest = false
+  #isInFlight = false
+
+  constructor(
+    connection: Http2Connection,
+    stream: Http2Stream,
+    { caller, service, timeout }: { caller: Caller; service: Service; timeout: string | undefined },
+  ) {
+    super(connection, stream)
+    this.caller = caller
+    this.timeout = timeout
+    this.#service = service
+  }
+
+  respond<Value>(codec: Pick<Codec<Value>, 'write'>, response: Draft<Value>): void {
+    const bytes = encodeFramed(codec, response)
+    if (this.#service.gate) this.whenCommitted(() => this.end(bytes))
+    else {
+      this.end(bytes)
+      this.waits()
+    }
+  }
+
+  refuse(error: unknown): void {
+    this.respond(StatusOnly, { status: this.#service.statusOf(error) })
+  }
+
+  /** Refuses the call before its request is read. */
+  refuseUnread(error: unknown): void {
+    this.#hasRequest = true
+    this.stopReading()
+    this.refuse(error)
+  }
+
+  /** Calls back when the response may be sent. */
+  whenCommitted(send: () => void): void {
+    const { gate } = this.#service
+    this.works()
+    const committed = (): void => {
+      send()
+      this.waits()
+    }
+    if (gate) gate(committed)
+    else committed()
+  }
+
+  /** Counts the call as in flight. */
+  works(): void {
+    if (!this.#isInFlight) this.connection.began()
+    this.#isInFlight = true
+  }
+
+  /** The reverse of `works`: the call is over, or waits for messages. */
+  waits(): void {
+    if (!this.#isInFlight) return
+    this.#isInFlight = false
+    this.connection.ended()
+  }
+
+  protected override accepts(bytes: number): boolean {
+    try {
+      this.#service.checkSize(bytes)
+      return true
+    } catch (error) {
+      this.refuseUnread(error)
+      return false
+    }
+  }
+
+  protected override received(message: Buffer): void {
+    this.#hasRequest = true
+    this.stopReading()
+    this.connection.whenReady(() => {
+      if (this.isClosed) return
+      this.works()
+      this.#service.serve(this, message)
+    })
+  }
+
+  protected override inputEnded(): void {
+    if (!this.#hasRequest)
+      this.fail(GrpcStatus.INTERNAL, 'the call has ended before its request was complete')
+  }
+
+  protected override closed(isComplete: boolean): void {
+    this.onClosed?.(isComplete)
+  }
+}
