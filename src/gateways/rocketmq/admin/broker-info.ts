@@ -45,10 +45,7 @@ export function brokerInfoHandlers(
       // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
-      if (request.optionalText(EXTENDED_INFO) === 'true') {
-        for (const [name, value] of Object.entries(grpcFacts)) info.set(name, value)
-        for (const [kind, count] of clientCounts(broker.clients)) info.set(CLIENTS_INFO + kind, String(count))
-      }
+      if (request.optionalText(EXTENDED_INFO) === 'true') extend(info, broker, grpcFacts)
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)
@@ -61,6 +58,11 @@ export function brokerInfoHandlers(
       return { code: ResponseCode.SYSTEM_ERROR, remark: `The stats <${name}> <${key}> not exist` }
     },
   }
+}
+
+function extend(info: Map<string, string>, { clients }: Broker, facts: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(facts)) info.set(name, value)
+  for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
 }
 
 /** Requests for queues and files of the store. */
