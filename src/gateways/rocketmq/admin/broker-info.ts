@@ -60,7 +60,11 @@ export function brokerInfoHandlers(
   }
 }
 
-function extend(info: Map<string, string>, { clients }: Broker, facts: Readonly<Record<string, string>>): void {
+function extend(
+  info: Map<string, string>,
+  { clients }: Broker,
+  facts: Readonly<Record<string, string>>,
+): void {
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
   for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
 }
