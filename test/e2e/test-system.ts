@@ -8,7 +8,7 @@ import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
-import type { Clock, Disk, Host } from '#ternmq/base/host.ts'
+import type { Clock, Disk, Endpoint, Host } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { type Client, type ConnectOptions, connect } from '#ternmq/client/index.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
@@ -48,6 +48,7 @@ export interface TestSystemOptions {
 export interface TestSlave {
   readonly broker: Broker
   readonly port: number
+  readonly grpcAddress: Endpoint | undefined
   stop(): Promise<void>
 }
 
@@ -185,11 +186,16 @@ export class TestSystem {
       return stopping
     }
     this.#stops.push(stop)
-    return { broker: system.broker as Broker, port: this.#slavePort, stop }
+    return { broker: system.broker as Broker, port: this.#slavePort, grpcAddress: system.grpcPort.advertised, stop }
   }
 
   get brokerAddress(): { host: string; port: number } {
     return { host: '127.0.0.1', port: this.#brokerPort }
+  }
+
+  /** Undefined without the setting grpcServerPort. */
+  get grpcAddress(): Endpoint | undefined {
+    return this.#brokerSystem?.grpcPort.advertised
   }
 
   /** The core of the running broker. */
