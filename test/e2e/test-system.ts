@@ -186,7 +186,12 @@ export class TestSystem {
       return stopping
     }
     this.#stops.push(stop)
-    return { broker: system.broker as Broker, port: this.#slavePort, grpcAddress: system.grpcPort.advertised, stop }
+    return {
+      broker: system.broker as Broker,
+      port: this.#slavePort,
+      grpcAddress: system.grpcPort.advertised,
+      stop,
+    }
   }
 
   get brokerAddress(): { host: string; port: number } {

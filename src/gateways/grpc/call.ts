@@ -1,10 +1,13 @@
 import type { Principal } from '../../auth/authority.ts'
+import type { Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { Codec, Draft } from './codec/codec.ts'
 
 /** The client of a call, from its connection and its headers. */
 export interface Caller extends Peer {
   readonly host: string
+  /** The address that it has connected to. Undefined if another broker has passed the call on. */
+  readonly local?: Endpoint
   readonly clientId: string
   /** Identifies the client among all. Its calls can use several connections. */
   readonly key: string

@@ -51,7 +51,7 @@ export class GrpcConnection extends Http2Connection {
     const peer = { id: this.id, address: this.address, host: this.remote.host }
     const principal = guard?.authenticate({ authorization, dateTime }, peer)
     const caller = {
-      ...{ ...peer, clientId, principal },
+      ...{ ...peer, local: this.local, clientId, principal },
       // one user cannot act as the client of another
       key: principal ? `${principal.name}\n${clientId}` : clientId,
       language: textOf(headers['x-mq-language']).slice(0, LABEL_LENGTH_MAX),

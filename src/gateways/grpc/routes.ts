@@ -3,7 +3,8 @@ import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import type { Call } from './call.ts'
+import type { Call, Caller } from './call.ts'
+import { addressesFor } from './client-addresses.ts'
 import type { Draft } from './codec/codec.ts'
 import {
   AddressScheme,
@@ -56,7 +57,7 @@ export class Routes {
     const messageQueues = (await this.require(topicOf(request.topic))).flatMap((route) => {
       const shared = {
         topic: request.topic,
-        broker: brokerOf(route),
+        broker: brokerOf(route, call.caller),
         acceptMessageTypes: acceptedTypesOf(route.messageType),
       }
       const length = Math.max(route.readQueueNums, route.writeQueueNums, 1)
@@ -81,7 +82,11 @@ export class Routes {
       )
     const isFifo = this.#broker.groups.get(group)?.consumeMessageOrderly ?? false
     const assignments = readable.flatMap((route) => {
-      const shared = { topic: request.topic, broker: brokerOf(route), permission: permissionOf(route, 0) }
+      const shared = {
+        topic: request.topic,
+        broker: brokerOf(route, call.caller),
+        permission: permissionOf(route, 0),
+      }
       const ids = isFifo
         ? Array.from({ length: Math.min(route.readQueueNums, FIFO_LOOPS_MAX) }, (_, id) => id)
         : [ANY_QUEUE]
@@ -91,12 +96,12 @@ export class Routes {
   }
 }
 
-function brokerOf({ addresses, brokerName }: BrokerRoute): Draft<MessageQueue['broker']> {
-  return { name: brokerName, endpoints: endpointsOf(addresses) }
+function brokerOf(route: BrokerRoute, caller: Caller): Draft<MessageQueue['broker']> {
+  return { name: route.brokerName, endpoints: endpointsOf(addressesFor(route, caller)) }
 }
 
 function endpointsOf(addresses: readonly Endpoint[]): Draft<Endpoints> {
-  const host = addresses[0]?.host ?? ''
+  const host = addresses.at(-1)?.host ?? ''
   if (isIpV6(host)) return { scheme: AddressScheme.IPv6, addresses }
   return { scheme: /^[\d.]+$/.test(host) ? AddressScheme.IPv4 : AddressScheme.DOMAIN_NAME, addresses }
 }
