@@ -17,7 +17,8 @@ interface Finding {
   readonly finding: string
 }
 
-const channel = { protocol: 'grpc', groupChanged() {}, checkTransaction() {}, close() {} }
+const popper = { stackTrace: async () => '', verify: async () => true }
+const channel = { protocol: 'grpc', popper, groupChanged() {}, checkTransaction() {}, close() {} }
 
 /** Registers a 5.x client as the gateway does: as a producer of `orders`, and as a member of `g`. */
 function join(broker: Broker | undefined, number: number, given: Partial<ConsumerData> = {}): void {

@@ -100,7 +100,7 @@ export function contradictionsOf(members: readonly DeclaredMember[], nowMs: numb
 }
 
 function isPopper({ client }: DeclaredMember): boolean {
-  return client.channel.protocol === 'grpc'
+  return client.channel.popper !== undefined
 }
 
 /** Members that only pop have no start position, and own no queues that they could leave unread. */
@@ -113,8 +113,7 @@ function sharedId(members: readonly DeclaredMember[], nowMs: number): Contradict
   const addresses = new Map<string, string>()
   for (const { client, heartbeatMs } of members) {
     // a client of a Raft group reaches the leader directly, and through each of the other members
-    if (client.isRelayed || client.channel.protocol === 'grpc' || nowMs - heartbeatMs > HEARTBEAT_MS_MAX)
-      continue
+    if (client.isRelayed || client.channel.popper || nowMs - heartbeatMs > HEARTBEAT_MS_MAX) continue
     const other = addresses.get(client.clientId)
     if (other !== undefined) {
       const text = `the members at ${other} and ${client.address} have the same client id, ${shown(client.clientId)}`
