@@ -17,11 +17,13 @@ import type { PopService } from './pop-service.ts'
 const SEARCH_MS_MIN = 500
 
 /**
- * Receives the result of one pop and writes it in the protocol of its gateway. Exactly one of the
- * methods is called, once. They must not throw.
+ * Receives the result of one pop and writes it in the protocol of its gateway. Exactly one of `popped`,
+ * `missed` and `failed` is called, once. They must not throw.
  */
 export interface PopWaiter {
   readonly peer: WaitingPeer
+  /** Called with the size of the messages as soon as they are taken. `popped` or `failed` follows. */
+  took?(bytes: number): void
   /** Called when the revive log has recorded that the client holds these messages. */
   popped(result: PopResult): void
   /**
@@ -132,7 +134,10 @@ export class PopRequests {
       void this.#walk(waiting, result)
       return true
     }
-    if (result.count > 0) return true
+    if (result.count > 0) {
+      waiting.waiter.took?.(result.bytes)
+      return true
+    }
     peer.ended()
     if (result.isLoading) void this.#load(waiting)
     else if (result.isCutShort) this.#searchOn(waiting)

@@ -1,5 +1,4 @@
 import {
-  constants,
   type IncomingHttpHeaders,
   performServerHandshake,
   type ServerHttp2Session,
@@ -42,8 +41,11 @@ const STEP_BYTES = 8 * 1024
 /** More input cannot arrive within the windows while the session does not read. */
 const HELD_BYTES_MAX = 4 * CONNECTION_WINDOW_BYTES
 
-/** Highest id of a stream. */
-const STREAM_ID_MAX = 2 ** 31 - 1
+/**
+ * The frame GOAWAY, without an error and with the highest id of a stream. After one of its own, the session
+ * would ignore the streams that are under way.
+ */
+const SHUTDOWN_NOTICE = Buffer.from('000008070000000000' + '7fffffff' + '00000000', 'hex')
 
 /** A request that needs memory before the rest of it is read. */
 export interface LargeRequest {
@@ -151,7 +153,8 @@ export abstract class Http2Connection extends PeerConnection {
         this.endLongStreams()
         session.close()
       }
-      session.goaway(constants.NGHTTP2_NO_ERROR, STREAM_ID_MAX)
+      // the session writes whole frames only
+      this.#write([{ chunk: SHUTDOWN_NOTICE }], () => undefined)
       session.ping(close)
     }
     return closed

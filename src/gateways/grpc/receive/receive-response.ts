@@ -52,6 +52,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   readonly #isRenewed: boolean
   /** Number of steps of its pop that are under way. */
   #stepCount = 0
+  #takenBytes = 0
   #isEnded = false
 
   /** @param given.id unique among connections */
@@ -65,7 +66,10 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     this.id = given.id
     this.request = given.request
     this.#isRenewed = given.isRenewed
-    call.onClosed = () => this.#leave()
+    call.onClosed = () => {
+      this.#leave()
+      this.#dropTaken()
+    }
   }
 
   get peer(): WaitingPeer {
@@ -103,11 +107,24 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     if (this.#stepCount === 0) this.#respond(NO_MESSAGE)
   }
 
+  /** Other receives of the connection must know it in this turn, or all would take messages. */
+  took(bytes: number): void {
+    if (this.#isEnded) return
+    this.#takenBytes = bytes
+    this.call.connection.countUnread(bytes)
+  }
+
   missed(_result: PopResult, isFull: boolean): void {
     this.#respond(isFull ? TOO_MANY : NO_MESSAGE)
   }
 
+  /** If the broker stops while the receive waits, that is no error for the client. */
   failed(error: MqError): void {
+    this.#respond(error.kind === 'busy' ? NO_MESSAGE : statusOf(error))
+  }
+
+  /** Called if the broker does not accept the pop. */
+  refused(error: MqError): void {
     this.#respond(statusOf(error))
   }
 
@@ -131,6 +148,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     }
     if (this.#isRenewed) renewal.add(call.caller.key, request.attemptId, receipts)
     call.onClosed = (isComplete) => {
+      this.#dropTaken()
       if (isComplete || connection.isClosed) return
       // the client has cancelled the call
       renewal.release(receipts.messages)
@@ -217,6 +235,13 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     const deliveryTimestamp = timeOf(this.#parts.broker.host.clock.nowMs())
     writer.framed(ReceiveMessageResponse.write, { deliveryTimestamp })
     this.call.end(writer.take())
+    this.#dropTaken()
+  }
+
+  #dropTaken(): void {
+    const bytes = this.#takenBytes
+    this.#takenBytes = 0
+    if (bytes > 0) this.call.connection.countUnread(-bytes)
   }
 
   #leave(): void {

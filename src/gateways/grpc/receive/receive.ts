@@ -145,7 +145,7 @@ export class ReceiveCalls {
       broker.popRequests.pop(request, Math.max(untilMs - broker.host.clock.monoMs(), 0), response)
     } catch (error) {
       if (!(error instanceof MqError)) throw error
-      response.failed(error)
+      response.refused(error)
     }
   }
 

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ClientType, Code, Language } from '../codec/generated/definition.ts'
+import { msOf } from '../codec/times.ts'
+import { GrpcStatus } from '../status.ts'
+import { assertStatus, TestGrpc } from '../test-kit/test-grpc.ts'
+
+const group = { name: 'g' }
+const heartbeat = { group, clientType: ClientType.PUSH_CONSUMER }
+
+const membersOf = (grpc: TestGrpc) => grpc.test.broker.clients.consumerGroup('g')?.clients ?? []
+
+describe('the settings of a client', () => {
+  it('get the limits of the broker for a producer', async (t) => {
+    const grpc = await TestGrpc.open(t, { settings: { maxMessageSize: 1000 } })
+    const [{ settings, status } = {}] = (await grpc.telemetry('orders')).responses
+    assertStatus(status, 'OK')
+    assert.deepEqual(
+      [settings?.publishing?.maxBodySize, settings?.publishing?.validateMessageType],
+      [1000, true],
+    )
+    assert.equal(settings?.backoffPolicy?.maxAttempts, 3)
+  })
+
+  it("get the group's order and backoff for a consumer, and again when these change", async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const { responses } = await grpc.telemetry('orders', 'g')
+    const changeTo = async (given: Parameters<TestGrpc['group']>[1]) => {
+      grpc.group('g', given)
+      await grpc.ask('Heartbeat', heartbeat)
+      return responses.at(-1)?.settings
+    }
+    await changeTo({})
+    assert.equal(responses.length, 1)
+    assert.equal(responses[0]?.settings?.backoffPolicy?.customizedBackoff?.next.length, 18)
+    const groupRetryPolicy = { type: 'CUSTOMIZED', customizedRetryPolicy: { next: [500, 2000] } } as const
+    const custom = await changeTo({ consumeMessageOrderly: true, retryMaxTimes: 2, groupRetryPolicy })
+    assert.deepEqual([custom?.subscription?.fifo, custom?.backoffPolicy?.maxAttempts], [true, 3])
+    assert.deepEqual(custom?.backoffPolicy?.customizedBackoff?.next.map(msOf), [500, 2000])
+    const growing = await changeTo({
+      groupRetryPolicy: { type: 'EXPONENTIAL', exponentialRetryPolicy: { multiplier: 3 } },
+    })
+    assert.equal(growing?.backoffPolicy?.exponentialBackoff?.multiplier, 3)
+    const invalid = await changeTo({
+      groupRetryPolicy: { type: 'CUSTOMIZED', customizedRetryPolicy: { next: 'soon' } },
+    })
+    assert.equal(invalid?.backoffPolicy?.customizedBackoff?.next.length, 18)
+  })
+
+  it('are refused with a status and with an error of gRPC', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const call = await grpc.settled((await grpc.telemetry('ä %', 'g')).ended)
+    assertStatus(call.responses[0]?.status, 'ILLEGAL_TOPIC')
+    assert.deepEqual(
+      [call.grpcStatus, call.grpcMessage],
+      [GrpcStatus.INVALID_ARGUMENT, call.responses[0]?.status?.message],
+    )
+    assert.deepEqual(membersOf(grpc), [])
+  })
+})
+
+describe('a consumer', () => {
+  it('is a member with its protocol and language, once for all its connections', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const settings = {
+      clientType: ClientType.SIMPLE_CONSUMER,
+      subscription: { group },
+      userAgent: { language: Language.GOLANG },
+    }
+    const first = grpc.client.open('Telemetry').send({ settings })
+    const other = await grpc.connect()
+    await grpc.settled(other.ask('Heartbeat', heartbeat))
+    await grpc.until(() => first.responses.length > 0)
+    other.destroy()
+    await grpc.pass(100)
+    const shown = membersOf(grpc).map(({ channel, clientId, language, versionText }) => [
+      clientId,
+      channel.protocol,
+      language,
+      versionText,
+    ])
+    assert.deepEqual(shown, [['test-client', 'grpc', 9, '5.2.2']])
+  })
+
+  const endings: Record<string, (grpc: TestGrpc) => unknown> = {
+    'it shuts down': (grpc) => grpc.ask('NotifyClientTermination', { group }),
+    'its connection closes': (grpc) => grpc.client.destroy(),
+    'it is silent': (grpc) => grpc.pass(135_000),
+  }
+  for (const [name, end] of Object.entries(endings))
+    for (const hasSettings of [true, false])
+      it(`leaves when ${name} (with settings: ${hasSettings})`, async (t) => {
+        const grpc = await TestGrpc.open(t)
+        await (hasSettings ? grpc.telemetry('orders', 'g') : grpc.ask('Heartbeat', heartbeat))
+        assert.equal(membersOf(grpc).length, 1)
+        await end(grpc)
+        await grpc.pass(100)
+        assert.deepEqual(membersOf(grpc), [])
+      })
+
+  it('returns its stacks, consumes a message on request, or says that it cannot', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    grpc.topic('orders')
+    await grpc.test.send({ topic: 'orders', body: 'sample' })
+    const [sample] = await grpc.test.messages('orders')
+    const telemetry = await grpc.telemetry('orders', 'g')
+    const popper = membersOf(grpc)[0]?.channel.popper
+    assert.ok(popper && sample)
+    const results = Promise.allSettled([
+      popper.stackTrace(),
+      popper.verify(sample),
+      popper.verify(sample),
+      popper.stackTrace(),
+    ])
+    await grpc.until(() => telemetry.responses.length === 5)
+    const [, stacks, failing, unsupported] = telemetry.responses
+    assert.equal(failing?.verifyMessageCommand?.message?.body.toString(), 'sample')
+    telemetry.send({
+      status: { code: Code.OK },
+      threadStackTrace: { ...stacks?.printThreadStackTraceCommand, threadStackTrace: 'main' },
+    })
+    telemetry.send({
+      status: { code: Code.FAILED_TO_CONSUME_MESSAGE },
+      verifyMessageResult: failing.verifyMessageCommand,
+    })
+    telemetry.send({
+      status: { code: Code.NOT_IMPLEMENTED },
+      verifyMessageCommand: unsupported?.verifyMessageCommand,
+    })
+    await grpc.pass(10_000)
+    const outcomes = (await results).map((result) =>
+      result.status === 'fulfilled' ? result.value : result.reason.kind,
+    )
+    assert.deepEqual(outcomes, ['main', false, 'refused', 'timeout'])
+  })
+})
