@@ -1,5 +1,5 @@
-// Checks the tools and builds the test programs. The clients are downloaded through Maven, Go and
-// npm. Build results are not committed.
+// Checks the tools and builds the test programs. The clients are downloaded through Maven, Go, npm,
+// pip and Cargo. Build results are not committed.
 import { execFile } from 'node:child_process'
 import { mkdir, readdir, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -25,12 +25,12 @@ export async function checkTools() {
   await version('go', ['version'])
 }
 
-async function version(tool, args) {
+async function version(tool, args, needs = `JDK ${JAVA_MAJOR_MIN}, Maven and Go`) {
   try {
     const { stdout, stderr } = await promisify(execFile)(tool, args)
     return (stdout + stderr).split('\n')[0]
   } catch (cause) {
-    throw new Error(`${tool} is missing: the interop suite needs JDK ${JAVA_MAJOR_MIN}, Maven and Go`, {
+    throw new Error(`${tool} is missing: the interop suite needs ${needs}`, {
       cause,
     })
   }
@@ -38,7 +38,7 @@ async function version(tool, args) {
 
 /** Builds all test programs. Skips those whose sources have not changed. */
 export async function buildAll(logDir) {
-  const installed = installAliOns(logDir)
+  const installed = installPackages(logDir, aliOnsDir)
   await buildJava(logDir)
   await buildGo(logDir)
   await installed
@@ -56,18 +56,54 @@ export async function buildGo(logDir, dir = goDir, program = goProgram) {
   })
 }
 
-/** @param logDir folder for npm's output */
-async function installAliOns(logDir) {
-  const installed = await stat(join(aliOnsDir, 'node_modules/.package-lock.json')).catch(() => undefined)
-  if (installed && installed.mtimeMs > (await stat(join(aliOnsDir, 'package-lock.json'))).mtimeMs) return
+/** Installs the npm packages of a folder. */
+export async function installPackages(logDir, dir) {
+  if (await isNewer(join(dir, 'node_modules/.package-lock.json'), join(dir, 'package-lock.json'))) return
   await runToEnd({
     name: 'npm ci',
     command: 'npm',
     args: ['ci', '--ignore-scripts', '--no-audit', '--no-fund'],
-    cwd: aliOnsDir,
+    cwd: dir,
     logFile: join(logDir, 'npm-ci.log'),
     limitMs: BUILD_MS_MAX,
   })
+}
+
+/** Installs `requirements.txt` of a folder into a virtual environment in its `target`. */
+export async function installVenv(logDir, dir) {
+  const stamp = join(dir, 'target/installed')
+  if (await isNewer(stamp, join(dir, 'requirements.txt'))) return
+  await version('python3', ['-c', 'import venv, ensurepip'], 'Python 3 with venv (Debian: python3-venv)')
+  const step = { cwd: dir, logFile: join(logDir, 'pip.log'), limitMs: BUILD_MS_MAX }
+  await runToEnd({
+    ...step,
+    name: 'python3 -m venv',
+    command: 'python3',
+    args: ['-m', 'venv', '--clear', 'target'],
+  })
+  await runToEnd({
+    ...{ ...step, name: 'pip install', command: join(dir, 'target/bin/python') },
+    args: ['-m', 'pip', 'install', '--no-compile', '--no-deps', '-r', 'requirements.txt'],
+  })
+  await writeFile(stamp, '')
+}
+
+/** Builds the Rust package of a folder. */
+export async function buildRust(logDir, dir) {
+  await version('cargo', ['-V'], 'Rust for this client')
+  await runToEnd({
+    name: 'cargo build',
+    command: 'cargo',
+    args: ['build', '--locked', '--target-dir', 'target'],
+    cwd: dir,
+    logFile: join(logDir, 'cargo-build.log'),
+    limitMs: BUILD_MS_MAX,
+  })
+}
+
+async function isNewer(made, source) {
+  const found = await stat(made).catch(() => undefined)
+  return found !== undefined && found.mtimeMs > (await stat(source)).mtimeMs
 }
 
 /** Builds the Maven modules, including the class path of the real RocketMQ. */

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { goProgram } from './build.mjs'
 import { goNames, javaNames, mqadminNames, nodeNames, pythonNames } from './check-names.mjs'
 import { examples, popExamples } from './examples.mjs'
+import { grpcClientSuites } from './grpc-clients.mjs'
 import { grpcJavaSuites } from './grpc-java.mjs'
 import { haproxySuite } from './haproxy.mjs'
 import { javaProgram, signedBy } from './java-program.mjs'
@@ -155,6 +156,7 @@ export const suites = [
   { name: 'examples', ...examples },
   { name: 'examples-pop', ...popExamples },
   ...grpcJavaSuites,
+  ...grpcClientSuites,
   {
     name: 'mqadmin',
     mostlyWaits: true,
