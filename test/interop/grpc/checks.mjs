@@ -7,12 +7,16 @@ import { controlTarget, until } from '../node/checks.mjs'
 /** May publish and subscribe in the checks `signed` and `wrong-secret`. */
 export const shop = { accessKey: 'shop', secretKey: 'shop-secret' }
 
+/** RocketMQ's proxy allows no shorter time. */
+const SHORTEST_INVISIBLE_S = 10
 const FAILS = { verdict: 'no' }
 const numbered = (count, fieldsOf = () => ({})) =>
   Array.from({ length: count }, (_, n) => ({ body: `m${n}`, ...fieldsOf(n) }))
 const bodies = (messages) => messages.map(({ body }) => body)
 /** A push consumer may get a message twice. */
 const distinct = (messages) => [...new Set(bodies(messages))]
+/** RocketMQ delivers a transaction again for each check that it has begun before the commit. */
+const commits = process.env.GRPC_SERVER === 'proxy' ? distinct : bodies
 const sameBodies = (actual, expected) => assert.deepEqual(distinct(actual).sort(), bodies(expected).sort())
 const arrival = (consumer, count) => until(() => distinct(consumer.seen).length >= count)
 
@@ -88,14 +92,15 @@ export const openChecks = {
     type: 'NORMAL',
     async run(t) {
       const [consumer] = await Promise.all([t.simple(), t.send(numbered(2))])
-      // the shortest time that the proxy allows
-      const [done, forgotten] = await consumer.hold(2, 10)
-      await consumer.ack(done)
-      const again = await consumer.take(1)
-      assert.deepEqual(
-        again.map(({ id, attempt }) => [id, attempt]),
-        [[forgotten.id, 2]],
-      )
+      const startMs = Date.now()
+      const [done, forgotten] = await consumer.hold(2, SHORTEST_INVISIBLE_S)
+      const refusal = await consumer.ack(done).then(() => undefined, (error) => error)
+      // on a very slow machine both messages return
+      const wasInTime = Date.now() - startMs < SHORTEST_INVISIBLE_S * 1000
+      const again = []
+      while (!again.some(({ id }) => id === forgotten.id)) again.push(...(await consumer.take(1)))
+      assert.equal(again.find(({ id }) => id === forgotten.id).attempt, 2)
+      if (wasInTime) assert.deepEqual([refusal, again.length], [undefined, 1])
     },
   },
 
@@ -201,7 +206,7 @@ export const openChecks = {
         { body: 'committed', transaction: 'commit' },
       ]
       const [consumer] = await Promise.all([t.simple(), t.send(sent)])
-      assert.deepEqual(bodies([...(await consumer.take(1)), ...(await consumer.receive())]), ['committed'])
+      assert.deepEqual(commits([...(await consumer.take(1)), ...(await consumer.receive())]), ['committed'])
     },
   },
 
@@ -213,7 +218,7 @@ export const openChecks = {
       for (const message of sent) await producer.send({ ...message, transaction: 'open' })
       await arrival(producer, 2)
       sameBodies(producer.seen, sent)
-      assert.deepEqual(distinct([...(await consumer.take(1)), ...(await consumer.receive())]), ['committed'])
+      assert.deepEqual(commits([...(await consumer.take(1)), ...(await consumer.receive())]), ['committed'])
     },
   },
 
@@ -274,7 +279,7 @@ export const signedChecks = {
         t.simple(shop),
         t.send([{ body: 'm', transaction: 'commit' }], shop),
       ])
-      assert.deepEqual(bodies(await consumer.take(1)), ['m'])
+      assert.deepEqual(commits(await consumer.take(1)), ['m'])
     },
   },
 

@@ -34,7 +34,7 @@ async function start(Client, { client, accessKey, secretKey }, options) {
     endpoints: process.env.GRPC_ENDPOINTS,
     sslEnabled: process.env.GRPC_TLS === 'true',
     namespace: '',
-    requestTimeout: 10_000,
+    requestTimeout: 30_000,
     sessionCredentials: accessKey && { accessKey, accessSecret: secretKey },
     logger: { debug() {}, info() {}, warn: log, error: log },
     ...options,

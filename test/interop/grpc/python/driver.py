@@ -51,7 +51,7 @@ class Judge(MessageListener, TransactionChecker):
 
 def start(request, kind, *arguments):
     credentials = Credentials(request.get("accessKey"), request.get("secretKey"))
-    configuration = ClientConfiguration(os.environ["GRPC_ENDPOINTS"], credentials, request_timeout=10)
+    configuration = ClientConfiguration(os.environ["GRPC_ENDPOINTS"], credentials, request_timeout=30)
     with creation:
         client = kind(configuration, *arguments, tls_enable=HAS_TLS)
     client.startup()

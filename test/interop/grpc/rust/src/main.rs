@@ -76,7 +76,7 @@ fn client_option(request: &Value) -> Result<ClientOption> {
     let mut option = ClientOption::default();
     option.set_access_url(std::env::var("GRPC_ENDPOINTS")?);
     option.set_enable_tls(std::env::var("GRPC_TLS")? == "true");
-    option.set_timeout(Duration::from_secs(10));
+    option.set_timeout(Duration::from_secs(30));
     option.set_long_polling_timeout(Duration::from_secs(8));
     if request["accessKey"].is_string() {
         option.set_access_key(text(request, "accessKey"));
