@@ -94,7 +94,10 @@ export const openChecks = {
       const [consumer] = await Promise.all([t.simple(), t.send(numbered(2))])
       const startMs = Date.now()
       const [done, forgotten] = await consumer.hold(2, SHORTEST_INVISIBLE_S)
-      const refusal = await consumer.ack(done).then(() => undefined, (error) => error)
+      const refusal = await consumer.ack(done).then(
+        () => undefined,
+        (error) => error,
+      )
       // on a very slow machine both messages return
       const wasInTime = Date.now() - startMs < SHORTEST_INVISIBLE_S * 1000
       const again = []
@@ -242,23 +245,27 @@ export const openChecks = {
       ])
       const confirmed = []
       let sendCount = 0
+      const trySend = async () => {
+        const body = `m${sendCount++}`
+        await producer.send({ body }).then(
+          () => confirmed.push(body),
+          () => pause(200),
+        )
+      }
       const sendMore = (count) => {
         const wanted = confirmed.length + count
-        return until(async () => {
-          const body = `m${sendCount++}`
-          await producer.send({ body }).then(
-            () => confirmed.push(body),
-            () => pause(200),
-          )
-          return confirmed.length >= wanted
-        })
+        return until(() => trySend().then(() => confirmed.length >= wanted))
       }
-      const hasAll = (messages) => confirmed.every((body) => bodies(messages).includes(body))
+      const hasAll = (messages) =>
+        confirmed.every((body) => messages.some((message) => message.body === body))
       await sendMore(1)
       const received = await simple.take(1)
       if (push) await arrival(push, 1)
-      await sendMore(10)
-      await Promise.all([controlTarget('kill'), sendMore(20)])
+      let isBack = false
+      const sendMeanwhile = async () => {
+        while (!isBack) await Promise.all([trySend(), pause(20)])
+      }
+      await Promise.all([controlTarget('kill').finally(() => (isBack = true)), sendMeanwhile()])
       await sendMore(10)
       await until(async () => {
         // its connection may still wait for the next attempt
