@@ -123,7 +123,7 @@ func create(r request) (client, error) {
 		return rmq.NewProducer(config, rmq.WithTopics(r.Topic), rmq.WithTransactionChecker(checker))
 	case "simple":
 		return rmq.NewSimpleConsumer(config,
-			rmq.WithSimpleSubscriptionExpressions(subscription), rmq.WithSimpleAwaitDuration(5*time.Second))
+			rmq.WithSimpleSubscriptionExpressions(subscription), rmq.WithSimpleAwaitDuration(time.Second))
 	}
 	listener := &rmq.FuncMessageListener{Consume: judge(r, rmq.SUCCESS, rmq.FAILURE)}
 	return rmq.NewPushConsumer(config,
