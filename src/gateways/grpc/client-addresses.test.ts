@@ -15,6 +15,7 @@ describe('addressesFor', () => {
   it('gives all members to clients that can choose among them', () => {
     assert.equal(hostsFor('JAVA', '5.2.2'), '10.0.0.1,10.0.0.2,10.0.0.3')
     assert.equal(hostsFor('HTTP', '1.0.8'), 'ipv4:10.0.0.1,10.0.0.2,10.0.0.3')
+    assert.equal(hostsFor('HTTP', '1.0.8', '10.0.0.3'), 'ipv4:10.0.0.3,10.0.0.1,10.0.0.2')
   })
 
   it('gives the others the member at their access point, or else one that runs', () => {

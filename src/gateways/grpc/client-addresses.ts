@@ -17,12 +17,13 @@ export function addressesFor(
   { language, local, version }: Pick<Caller, 'language' | 'local' | 'version'>,
 ): readonly Endpoint[] {
   const { addresses } = route
-  const [first, ...rest] = addresses
-  if (!first || rest.length === 0 || !WITHOUT_FAILOVER.has(language)) return addresses
-  // grpc-js reads a list only after this prefix
-  if (NODE_JS.has(language) && JOINING_VERSIONS.test(version) && !first.host.includes(':'))
-    return [{ ...first, host: `ipv4:${first.host}` }, ...rest]
+  const [first] = addresses
+  if (!first || addresses.length === 1 || !WITHOUT_FAILOVER.has(language)) return addresses
   // a client that loses the member at its access point gets no other route anyway
   const own = addresses.find(({ host, port }) => host === local?.host && port === local.port)
-  return [own ?? route.running ?? first]
+  if (!NODE_JS.has(language) || !JOINING_VERSIONS.test(version) || first.host.includes(':'))
+    return [own ?? route.running ?? first]
+  // grpc-js reads a list only after this prefix. Producers keep their first route, so they need all members
+  const head = own ?? first
+  return [{ ...head, host: `ipv4:${head.host}` }, ...addresses.filter((each) => each !== head)]
 }
