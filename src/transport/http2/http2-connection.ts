@@ -35,8 +35,8 @@ const SESSION_OPTIONS = {
   maxSessionMemory: 4096,
 }
 
-/** The session reads so much in one step. Headers of this size can open about 500 streams. */
-const STEP_BYTES = 8 * 1024
+/** The session reads so much in one step. If it responds to a step, it reads no more in that turn. */
+const STEP_BYTES = 64 * 1024
 
 /** More input cannot arrive within the windows while the session does not read. */
 const HELD_BYTES_MAX = 4 * CONNECTION_WINDOW_BYTES
