@@ -123,7 +123,8 @@ export class ConnectionServer<Served extends PeerConnection> {
       this.connections.delete(id)
       if (closed) this.#budget.time.run(() => this.#options.onClosed?.(closed))
     }
-    const served = this.#options.serve({ ...this.#parts, id, connection, onClosed })
+    const { budget, clock, limits, log, pool, turn } = this.#parts
+    const served = this.#options.serve({ budget, clock, limits, log, pool, turn, id, connection, onClosed })
     if (!served.isClosed) this.connections.set(id, served)
   }
 

@@ -12,9 +12,11 @@ export interface ForeignClient extends Pick<Client, 'channel' | 'clientId'> {
 }
 
 /** Describes it in the terms of RocketMQ's tools. These refuse some requests for clients of old versions. */
-export function clientOf({ language, peer, ...own }: ForeignClient): Client {
+export function clientOf({ channel, clientId, language, peer, versionText }: ForeignClient): Client {
   return {
-    ...own,
+    clientId,
+    channel,
+    versionText,
     connectionId: peer.id,
     address: peer.address,
     language: languageNumber(language),

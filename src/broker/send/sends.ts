@@ -61,6 +61,8 @@ interface Parts {
 export class Sends {
   readonly #parts: Parts
   readonly #message = new IncomingMessage()
+  /** Address of the client whose `bornHost` the message has. */
+  #lastAddress: string | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -164,7 +166,8 @@ export class Sends {
     message.topic = topic
     message.queueId = sender.queueIdOf(topic, mappings.get(name)?.forSend(queueId).newest.queueId ?? queueId)
     message.bornTimestampMs = clock.nowMs()
-    message.bornHost = hostBytes(remoteOf(peer))
+    if (peer.address !== this.#lastAddress) message.bornHost = hostBytes(remoteOf(peer))
+    this.#lastAddress = peer.address
     message.flag = 0
     message.bodyAt = 0
     return message

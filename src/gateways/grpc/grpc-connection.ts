@@ -48,10 +48,16 @@ export class GrpcConnection extends Http2Connection {
     if (isSame && (guard?.isCurrent(last.caller.principal) ?? true)) return last.caller
     if (clientId === '') throw new Refusal(Code.CLIENT_ID_REQUIRED, 'the header x-mq-client-id is missing')
     checkClientId(clientId)
-    const peer = { id: this.id, address: this.address, host: this.remote.host }
-    const principal = guard?.authenticate({ authorization, dateTime }, peer)
+    const { address, id, local } = this
+    const { host } = this.remote
+    const principal = guard?.authenticate({ authorization, dateTime }, { address, host })
     const caller = {
-      ...{ ...peer, local: this.local, clientId, principal },
+      id,
+      address,
+      host,
+      local,
+      clientId,
+      principal,
       // one user cannot act as the client of another
       key: principal ? `${principal.name}\n${clientId}` : clientId,
       language: textOf(headers['x-mq-language']).slice(0, LABEL_LENGTH_MAX),

@@ -45,6 +45,7 @@ export abstract class GrpcStream {
     this.hold(STREAM_BYTES)
     stream.on('data', (chunk: Buffer) => this.#read(chunk))
     stream.on('end', () => this.inputEnded())
+    stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers))
     stream.on('error', (error) => this.#failed(error))
     stream.on('close', () => this.#closed())
   }
@@ -72,15 +73,13 @@ export abstract class GrpcStream {
   write(bytes: Buffer, onSent?: () => void): void {
     if (this.isClosed) return
     const stream = this.#stream
-    if (!this.#hasHeaders) {
-      this.#hasHeaders = true
-      stream.respond(HEADERS, WITH_TRAILERS)
-      stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers))
-    }
-    this.#countUnread(bytes.length)
+    const { length } = bytes
+    if (!this.#hasHeaders) stream.respond(HEADERS, WITH_TRAILERS)
+    this.#hasHeaders = true
+    this.#countUnread(length)
     stream.write(bytes, (error) => {
       if (error || stream.destroyed) return
-      this.#countUnread(-bytes.length)
+      this.#countUnread(-length)
       onSent?.()
     })
   }

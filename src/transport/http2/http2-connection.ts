@@ -57,9 +57,7 @@ export interface LargeRequest {
  * A connection with HTTP/2. `node:http2` reads and writes the frames, within the memory and the time that all
  * connections share. Subclasses serve the streams.
  */
-export abstract class Http2Connection extends PeerConnection {
-  /** See `WaitingPeer.room`. Unlike `room`, it knows the responses that wait for HTTP/2's flow control. */
-  readonly streamRoom: ResponseRoom
+export abstract class Http2Connection extends PeerConnection implements ResponseRoom {
   /** Logs each text only now and then. */
   readonly log: Logger
   readonly #link: PeerLink
@@ -81,13 +79,6 @@ export abstract class Http2Connection extends PeerConnection {
     super(link)
     this.#link = link
     this.log = link.log
-    const isTight = (): boolean => this.#isTight()
-    this.streamRoom = {
-      get isTight() {
-        return isTight()
-      },
-      defers: (_, retry) => !this.#isRunning && this.#ready.push(retry) > 0,
-    }
   }
 
   /** Called with each new stream. */
@@ -103,6 +94,17 @@ export abstract class Http2Connection extends PeerConnection {
   whenReady(work: () => void): void {
     this.#ready.push(work)
     this.handleMore()
+  }
+
+  /** Whether the client must read first. Unlike `room`, this knows what waits for HTTP/2's flow control. */
+  get isTight(): boolean {
+    const { budget, limits } = this.#link
+    return this.#unreadBytes > (budget?.memory.isScarce ? STREAM_WINDOW_BYTES : limits.unreadBytesMax)
+  }
+
+  defers(_bytes: number, retry: () => void): boolean {
+    if (!this.#isRunning) this.#ready.push(retry)
+    return !this.#isRunning
   }
 
   /** Asks for the memory of a request. `leaveLarge` must follow. */
@@ -154,7 +156,7 @@ export abstract class Http2Connection extends PeerConnection {
         session.close()
       }
       // the session writes whole frames only
-      this.#write([{ chunk: SHUTDOWN_NOTICE }], () => undefined)
+      this.#write(SHUTDOWN_NOTICE, () => undefined)
       session.ping(close)
     }
     return closed
@@ -205,7 +207,7 @@ export abstract class Http2Connection extends PeerConnection {
 
   #begin(): ServerHttp2Session {
     this.#socket = new SessionSocket({
-      write: (chunks, done) => this.#write(chunks, done),
+      write: (bytes, done) => this.#write(bytes, done),
       resumed: () => this.#held.bytes > 0 && this.handleMore(),
       ended: () => this.end(),
     })
@@ -220,9 +222,9 @@ export abstract class Http2Connection extends PeerConnection {
     return session
   }
 
-  #write(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void {
+  #write(bytes: Buffer, done: () => void): void {
     if (!this.isClosed) {
-      for (const { chunk } of chunks) this.output.append(chunk)
+      this.output.append(bytes)
       this.markDirty()
     }
     if (!this.isClosed && this.isBackedUp()) this.whenWritten(done)
@@ -246,7 +248,7 @@ export abstract class Http2Connection extends PeerConnection {
   }
 
   #runNext(): boolean {
-    const work = this.#isTight() ? undefined : this.#ready.shift()
+    const work = this.isTight ? undefined : this.#ready.shift()
     if (!work) return false
     this.#isRunning = true
     try {
@@ -255,10 +257,5 @@ export abstract class Http2Connection extends PeerConnection {
       this.#isRunning = false
     }
     return true
-  }
-
-  #isTight(): boolean {
-    const { budget, limits } = this.#link
-    return this.#unreadBytes > (budget?.memory.isScarce ? STREAM_WINDOW_BYTES : limits.unreadBytesMax)
   }
 }

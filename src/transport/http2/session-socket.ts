@@ -3,14 +3,14 @@ import { Duplex } from 'node:stream'
 /** The connection of a session. */
 export interface SocketOwner {
   /** Sends the bytes. Calls `done` when the session may write more. */
-  write(chunks: readonly { readonly chunk: Buffer }[], done: () => void): void
+  write(bytes: Buffer, done: () => void): void
   /** Called when the session reads again. */
   resumed(): void
   /** Called when the session has written its last bytes. */
   ended(): void
 }
 
-/** Stands for a socket, because `node:http2` accepts only streams of Node.js. It buffers no input. */
+/** Stands for a socket, because `node:http2` accepts only streams of Node.js. It buffers nothing. */
 export class SessionSocket extends Duplex {
   readonly #owner: SocketOwner
 
@@ -32,8 +32,10 @@ export class SessionSocket extends Duplex {
 
   override _read(): void {}
 
-  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
-    this.#owner.write(chunks, done)
+  /** A session writes each frame by itself, and waits for all. It needs no buffer here, which would be slow. */
+  override write(bytes: Buffer, done?: unknown): boolean {
+    this.#owner.write(bytes, done as () => void)
+    return true
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {

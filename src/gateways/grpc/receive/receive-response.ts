@@ -85,7 +85,7 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
   }
 
   get room(): ResponseRoom {
-    return this.call.connection.streamRoom
+    return this.call.connection
   }
 
   began(): void {
