@@ -15,6 +15,11 @@ const guarded = {
   program: javaProgram(signedBy(credentials)),
 }
 
+/** These also run with several brokers, which only TernMQ starts with one command. */
+const clusterChecks = ['normal', 'transaction', 'recall', 'fifo', 'push-retry', 'invisible']
+const shardChecks = [...clusterChecks, 'all-shards']
+const raftChecks = [...clusterChecks, 'leaders-killed']
+
 /** Entries of `suites`. */
 export const grpcJavaSuites = [
   grpcSuite({
@@ -28,6 +33,26 @@ export const grpcJavaSuites = [
     ternmqOnly: ['new-topic', 'thread-dump', 'verify-message', 'group-status'],
   }),
   grpcSuite({ name: 'grpc-java-acl', names: () => grpcJavaNames('Acl'), ...guarded, isOptional: true }),
+  grpcSuite({
+    name: 'grpc-shards',
+    names: () => shardChecks,
+    program: javaProgram(['-Dinterop.brokerCount=2']),
+    settings: { shards: 2 },
+    transports: ['plain'],
+    ternmqOnly: shardChecks,
+    isOptional: true,
+  }),
+  grpcSuite({
+    name: 'grpc-raft',
+    names: () => raftChecks,
+    program: javaProgram(),
+    settings: { replicas: 3 },
+    gatewaySettings,
+    transports: ['tls'],
+    createsCertificate: true,
+    ternmqOnly: raftChecks,
+    isOptional: true,
+  }),
   grpcSuite({
     name: 'proxy',
     names: () => ['normal', 'invisible', 'push-retry', 'fifo', 'delay', 'recall', 'transaction'],

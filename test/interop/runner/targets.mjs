@@ -120,7 +120,7 @@ export class Target {
     hasLineGateway,
     runs,
   }) {
-    const place = { ports: await freePorts(), brokerName: BROKER_NAME, hasLineGateway, runs }
+    const place = { ports: await freePorts(brokerCountOf(settings)), brokerName: BROKER_NAME, hasLineGateway, runs }
     const target = new Target({ kind, dir, storeDir, settings, signer, ...place })
     await target.#start()
     return target
@@ -243,7 +243,8 @@ export class Target {
       join(projectDir, 'dist/program/main.js'),
       ...verbs[this.#runs],
       ...(this.#runs === 'namesrv' ? [] : ['--listen-port', this.#ports.broker]),
-      ...['--http-port', this.#ports.http],
+      // shards and replicas would take the ports after it
+      ...['--http-port', brokerCountOf(this.#settings) === 1 ? this.#ports.http : 0],
       ...['--store-path-root-dir', this.#storeDir],
     ]
     if (Object.keys(this.#settings).length > 0) {
@@ -318,6 +319,10 @@ export class Target {
     const broker = java('broker', 'org.apache.rocketmq.broker.BrokerStartup', '768m')
     return { both: [namesrv, broker], broker: [broker], namesrv: [namesrv] }[this.#runs]
   }
+}
+
+function brokerCountOf({ shards = 1, replicas = 1 }) {
+  return shards * replicas
 }
 
 function properties(table) {

@@ -25,6 +25,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.stream.LongStream;
 
 /** gRPC clients for a topic and a group. They are closed at the end of their check. */
@@ -95,10 +96,15 @@ record GrpcClients(Context context, String topic, String group, String accessKey
                 () -> "expected a refusal with '" + expected + "', got '" + reasons + "'");
     }
 
-    /** Addresses of the masters. */
+    /** Waits until all masters have registered. @return their addresses */
     static List<String> brokers() throws Exception {
+        Expect.eventually("masters", Integer.getInteger("interop.brokerCount", 1), () -> masters().size());
+        return masters();
+    }
+
+    private static List<String> masters() throws Exception {
         var brokers = Admins.admin().examineBrokerClusterInfo().getBrokerAddrTable().values();
-        return brokers.stream().map(each -> each.getBrokerAddrs().get(0L)).toList();
+        return brokers.stream().map(each -> each.getBrokerAddrs().get(0L)).filter(Objects::nonNull).toList();
     }
 
     GrpcClients as(String user, String secret) {

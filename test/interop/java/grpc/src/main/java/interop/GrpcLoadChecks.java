@@ -42,6 +42,7 @@ final class GrpcLoadChecks {
         }
         for (var sender : senders) sender.join();
         seen.awaitAll(acknowledged);
+        System.out.println(acknowledged.size() + " acknowledged, " + seen.list().size() + " deliveries");
     }
 
     private static void awaitMore(Queue<String> acknowledged) throws InterruptedException {

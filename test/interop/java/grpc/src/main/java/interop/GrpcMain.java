@@ -13,7 +13,8 @@ public final class GrpcMain {
                         GrpcMixedChecks.all(),
                         GrpcRequestChecks.all(),
                         GrpcAclChecks.all(),
-                        GrpcLoadChecks.all());
+                        GrpcLoadChecks.all(),
+                        GrpcClusterChecks.all());
         var chosen = families.flatMap(List::stream).filter(check -> List.of(names).contains(check.name()));
         Runner.run(chosen.toList());
         // closing the last clients would wait for their long polls

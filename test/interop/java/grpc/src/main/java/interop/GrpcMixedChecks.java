@@ -10,7 +10,6 @@ import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.common.message.MessageRequestMode;
 
-import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -152,16 +151,9 @@ final class GrpcMixedChecks {
         var clients = GrpcClients.of(context, "NORMAL");
         clients.push(message -> ConsumeResult.SUCCESS);
         var id = clientId(clients);
-        var process =
-                new ProcessBuilder(
-                                System.getProperty("interop.node"),
-                                System.getProperty("interop.ternmq"),
-                                "group", "status", clients.group(), "--stack", "-n", System.getenv("NAMESRV_ADDR"))
-                        .redirectErrorStream(true)
-                        .start();
-        var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        var output = GrpcCommandLine.run("group", "status", clients.group(), "--stack");
         Expect.that(
-                process.waitFor() == 0 && output.contains(id) && output.contains("java.lang.Thread"),
+                output.contains(id) && output.contains("java.lang.Thread"),
                 () -> "no client id or no stack traces: " + output.substring(0, Math.min(output.length(), 500)));
     }
 
