@@ -63,7 +63,9 @@ final class GrpcAclChecks {
     private static void unknownGroup(Context context) throws Exception {
         var clients = GrpcClients.named(context, "t", "g");
         clients.createTopic("NORMAL");
-        refusedWith("response-code=40403", () -> clients.simpleConsumer().receive(1, GrpcClients.INVISIBLE));
+        // RocketMQ's proxy ends the telemetry stream, and the client does not say why
+        var reason = GrpcClients.HAS_PROXY ? "the service has FAILED" : "response-code=40403";
+        refusedWith(reason, () -> clients.simpleConsumer().receive(1, GrpcClients.INVISIBLE));
     }
 
     private static void send(GrpcClients clients) throws Exception {
