@@ -14,6 +14,7 @@ export class Recorder {
   #server = createServer()
   #sessions = []
   #calls = []
+  #kept
 
   /** @param port of the gRPC server on loopback */
   static async start(port) {
@@ -27,11 +28,17 @@ export class Recorder {
     return this.#server.address().port
   }
 
+  /** Keeps the calls as they are now. Later ones would show what a restart does to the proxy. */
+  stopKeeping() {
+    this.#kept ??= this.#calls.map((call) => ({ ...call, sent: [...call.sent], received: [...call.received] }))
+  }
+
   async close(file) {
+    this.stopKeeping()
     for (const session of this.#sessions) session.destroy()
     this.#server.close()
     const byKind = new Map()
-    for (const call of this.#calls.filter(isWorthKeeping)) {
+    for (const call of this.#kept.filter(isWorthKeeping)) {
       const [requests, responses] = [messagesIn(call.sent), messagesIn(call.received)]
       const kind = kindOf(call, requests, responses)
       if (!byKind.has(kind)) byKind.set(kind, `${JSON.stringify(lineOf(call, requests, responses))}\n`)

@@ -64,7 +64,8 @@ export function grpcSuite({ name, names, isOptional, mostlyWaits, ternmqOnly = [
         NAMESRV_ADDR: target.namesrv,
       }
       try {
-        await runPrograms({ ...suite, name, dir, target, transports, env, checks: chosen, report })
+        const shared = new SharedTarget(target, transports.length, () => recorder?.stopKeeping())
+        await runPrograms({ ...suite, name, dir, target, shared, transports, env, checks: chosen, report })
       } finally {
         await recorder?.close(join(projectDir, 'test/vectors/grpc', `${name}.jsonl`))
       }
@@ -131,8 +132,7 @@ async function prepare({ dir, target, transports, signer, topics = {}, ...suite 
   await suite.prepare?.(ternmq)
 }
 
-async function runPrograms({ name, dir, target, transports, program, env, checks, report }) {
-  const shared = new SharedTarget(target, transports.length)
+async function runPrograms({ name, dir, target, shared, transports, program, env, checks, report }) {
   const runOver = async (transport) => {
     const cwd = join(dir, transport)
     await mkdir(cwd)
@@ -152,11 +152,13 @@ async function runPrograms({ name, dir, target, transports, program, env, checks
 class SharedTarget {
   #target
   #programCount
+  #beforeFault
   #waiting = []
 
-  constructor(target, programCount) {
+  constructor(target, programCount, beforeFault) {
     this.#target = target
     this.#programCount = programCount
+    this.#beforeFault = beforeFault
   }
 
   restart() {
@@ -181,6 +183,7 @@ class SharedTarget {
 
   #actIfAllWait() {
     if (this.#waiting.length === 0 || this.#waiting.length < this.#programCount) return
+    this.#beforeFault()
     const done = this.#waiting[0].act()
     for (const { resolve } of this.#waiting.splice(0)) resolve(done)
   }

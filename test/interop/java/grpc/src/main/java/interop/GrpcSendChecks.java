@@ -75,7 +75,9 @@ final class GrpcSendChecks {
         var body = new byte[BODY_BYTES_MAX];
         new Random(1).nextBytes(body);
         producer.send(clients.message("m").setBody(body).build());
-        var received = receive(clients.simpleConsumer(), 1).get(0).getBody();
+        // on a slow machine the client repeats the send
+        int count = (int) Admins.stored(clients.topic());
+        var received = receive(clients.simpleConsumer(), Math.max(count, 1)).get(0).getBody();
         Expect.that(ByteBuffer.wrap(body).equals(received), () -> "the body differs: " + received);
         var tooLarge = clients.message("m").setBody(new byte[BODY_BYTES_MAX + 1]).build();
         refusedWith("max size=" + BODY_BYTES_MAX, () -> producer.send(tooLarge));
