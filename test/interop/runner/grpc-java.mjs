@@ -27,12 +27,17 @@ export const grpcJavaSuites = [
     names: () => grpcJavaNames('Consume', 'Send', 'Mixed', 'Request', 'Load'),
     program: javaProgram(),
     createsCertificate: true,
-    isOptional: true,
     gatewaySettings,
-    // RocketMQ's proxy creates no topics. In cluster mode it does not tell the broker about its consumers
-    ternmqOnly: ['new-topic', 'thread-dump', 'verify-message', 'group-status'],
+    // RocketMQ's proxy creates no topics
+    ternmqOnly: ['new-topic'],
   }),
-  grpcSuite({ name: 'grpc-java-acl', names: () => grpcJavaNames('Acl'), ...guarded, isOptional: true }),
+  grpcSuite({
+    name: 'grpc-java-acl',
+    names: () => grpcJavaNames('Acl', 'Tool'),
+    ...guarded,
+    // in cluster mode, RocketMQ's proxy does not tell the broker about its consumers
+    ternmqOnly: grpcJavaNames('Tool'),
+  }),
   grpcSuite({
     name: 'grpc-shards',
     names: () => shardChecks,
@@ -40,7 +45,6 @@ export const grpcJavaSuites = [
     settings: { shards: 2 },
     transports: ['plain'],
     ternmqOnly: shardChecks,
-    isOptional: true,
   }),
   grpcSuite({
     name: 'grpc-raft',
@@ -51,7 +55,6 @@ export const grpcJavaSuites = [
     transports: ['tls'],
     createsCertificate: true,
     ternmqOnly: raftChecks,
-    isOptional: true,
   }),
   grpcSuite({
     name: 'proxy',

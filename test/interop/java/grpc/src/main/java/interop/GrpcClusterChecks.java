@@ -50,20 +50,13 @@ final class GrpcClusterChecks {
                 "roles of the members",
                 List.of("FOLLOWER", "FOLLOWER", "LEADER"),
                 () -> {
-                    var members = members();
+                    var output = GrpcCommandLine.run("broker", "replication", "--json");
+                    var members = JSON.parseArray(output, JSONObject.class);
                     for (var member : members)
                         if (member.getString("role").equals("LEADER")) leader.set(member.getLong("processId"));
                     return members.stream().map(member -> member.getString("role")).sorted().toList();
                 });
         Expect.that(ProcessHandle.of(leader.get()).orElseThrow().destroyForcibly(), () -> "the leader was not killed");
-    }
-
-    private static List<JSONObject> members() throws Exception {
-        try {
-            return JSON.parseArray(GrpcCommandLine.run("broker", "replication", "--json"), JSONObject.class);
-        } catch (AssertionError withoutLeader) {
-            return List.of();
-        }
     }
 
     private GrpcClusterChecks() {}

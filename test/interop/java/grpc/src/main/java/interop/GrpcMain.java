@@ -13,6 +13,7 @@ public final class GrpcMain {
                         GrpcMixedChecks.all(),
                         GrpcRequestChecks.all(),
                         GrpcAclChecks.all(),
+                        GrpcToolChecks.all(),
                         GrpcLoadChecks.all(),
                         GrpcClusterChecks.all());
         var chosen = families.flatMap(List::stream).filter(check -> List.of(names).contains(check.name()));

@@ -4,7 +4,6 @@ import static interop.GrpcClients.receive;
 import static interop.GrpcClients.text;
 import static interop.GrpcSendChecks.numbered;
 
-import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -15,7 +14,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/** gRPC clients together with clients and tools of the remoting protocol. */
+/** gRPC clients together with clients of the remoting protocol. */
 final class GrpcMixedChecks {
     private static final int ANSWER_MS_MAX = 10_000;
 
@@ -24,10 +23,7 @@ final class GrpcMixedChecks {
                 Check.together("from-remoting", GrpcMixedChecks::fromRemoting),
                 Check.together("to-remoting", GrpcMixedChecks::toRemoting),
                 Check.together("group-with-pop", GrpcMixedChecks::groupWithPop),
-                Check.together("group-with-pull", GrpcMixedChecks::groupWithPull),
-                Check.together("thread-dump", GrpcMixedChecks::threadDump),
-                Check.together("verify-message", GrpcMixedChecks::verifyMessage),
-                Check.together("group-status", GrpcMixedChecks::groupStatus));
+                Check.together("group-with-pull", GrpcMixedChecks::groupWithPull));
     }
 
     /** The remoting client compresses the long body with zlib. */
@@ -123,45 +119,6 @@ final class GrpcMixedChecks {
         served.awaitAll(List.of("gRPC", "remoting"));
         seen.awaitAll(sent);
         return sent;
-    }
-
-    /** The request of `mqadmin consumerStatus -s`. */
-    private static void threadDump(Context context) throws Exception {
-        var clients = GrpcClients.of(context, "NORMAL");
-        clients.push(message -> ConsumeResult.SUCCESS);
-        var stacks = Admins.admin().getConsumerRunningInfo(clients.group(), clientId(clients), true).getJstack();
-        Expect.that(stacks != null && stacks.contains("java.lang.Thread"), () -> "no stack traces: " + stacks);
-    }
-
-    /** The request of `mqadmin queryMsgById -g -d`. */
-    private static void verifyMessage(Context context) throws Exception {
-        var clients = GrpcClients.of(context, "NORMAL");
-        var seen = new GrpcSeen();
-        clients.push(message -> seen.list().size() < 2 ? seen.accept(message) : ConsumeResult.FAILURE);
-        var id = context.producer().send(Sent.message(clients.topic(), "m")).getOffsetMsgId();
-        seen.await(1);
-        for (var expected : List.of("CR_SUCCESS", "CR_LATER")) {
-            var response = Admins.admin().consumeMessageDirectly(clients.group(), clientId(clients), clients.topic(), id);
-            Expect.equal("result", expected, String.valueOf(response.getConsumeResult()));
-        }
-        Expect.equal("deliveries", List.of("m", "m"), seen.list());
-    }
-
-    private static void groupStatus(Context context) throws Exception {
-        var clients = GrpcClients.of(context, "NORMAL");
-        clients.push(message -> ConsumeResult.SUCCESS);
-        var id = clientId(clients);
-        var output = GrpcCommandLine.run("group", "status", clients.group(), "--stack");
-        Expect.that(
-                output.contains(id) && output.contains("java.lang.Thread"),
-                () -> "no client id or no stack traces: " + output.substring(0, Math.min(output.length(), 500)));
-    }
-
-    /** Waits until the broker knows the only member of the group. */
-    private static String clientId(GrpcClients clients) throws Exception {
-        Expect.eventually(
-                "members", 1, () -> Admins.admin().examineConsumerConnectionInfo(clients.group()).getConnectionSet().size());
-        return Admins.admin().examineConsumerConnectionInfo(clients.group()).getConnectionSet().iterator().next().getClientId();
     }
 
     private GrpcMixedChecks() {}
