@@ -30,7 +30,11 @@ export class Recorder {
 
   /** Keeps the calls as they are now. Later ones would show what a restart does to the proxy. */
   stopKeeping() {
-    this.#kept ??= this.#calls.map((call) => ({ ...call, sent: [...call.sent], received: [...call.received] }))
+    this.#kept ??= this.#calls.map((call) => ({
+      ...call,
+      sent: [...call.sent],
+      received: [...call.received],
+    }))
   }
 
   async close(file) {

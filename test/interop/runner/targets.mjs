@@ -106,7 +106,7 @@ export class Target {
 
   /**
    * @param dir folder for configuration and logs, and for the store if `storeDir` is not given
-   * @param settings additional lines of broker.conf
+   * @param settings additional lines of broker.conf. `shards` and `replicas` become flags of TernMQ
    * @param signer account that signs the runner's own requests, if the settings require it
    * @param hasLineGateway whether TernMQ also has the gateway of test/gateways
    * @param runs `namesrv`: without a broker, for brokers that are added later
@@ -120,7 +120,12 @@ export class Target {
     hasLineGateway,
     runs,
   }) {
-    const place = { ports: await freePorts(brokerCountOf(settings)), brokerName: BROKER_NAME, hasLineGateway, runs }
+    const place = {
+      ports: await freePorts(brokerCountOf(settings)),
+      brokerName: BROKER_NAME,
+      hasLineGateway,
+      runs,
+    }
     const target = new Target({ kind, dir, storeDir, settings, signer, ...place })
     await target.#start()
     return target
@@ -247,9 +252,12 @@ export class Target {
       ...['--http-port', brokerCountOf(this.#settings) === 1 ? this.#ports.http : 0],
       ...['--store-path-root-dir', this.#storeDir],
     ]
-    if (Object.keys(this.#settings).length > 0) {
+    const { shards, replicas, ...settings } = this.#settings
+    if (shards) args.push('--shards', shards)
+    if (replicas) args.push('--replicas', replicas)
+    if (Object.keys(settings).length > 0) {
       const file = join(this.#dir, 'broker.conf')
-      await writeFile(file, properties(this.#settings))
+      await writeFile(file, properties(settings))
       args.push('-c', file)
     }
     return [{ name: 'ternmq', command: process.execPath, args: args.map(String), cwd: this.#dir }]

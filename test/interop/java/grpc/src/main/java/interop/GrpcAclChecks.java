@@ -42,7 +42,12 @@ final class GrpcAclChecks {
         var user = user(GrpcClients.of(context, "NORMAL"), "Pub");
         send(user);
         try (var raw = new GrpcRaw(user)) {
-            raw.expectCode("receive", FORBIDDEN, raw.receive("receive", "batch_size: 1 invisible_duration { seconds: 60 }").get(0).getStatus());
+            raw.expectCode(
+                    "receive",
+                    FORBIDDEN,
+                    raw.receive("receive", "batch_size: 1 invisible_duration { seconds: 60 }")
+                            .get(0)
+                            .getStatus());
         }
     }
 
@@ -78,7 +83,8 @@ final class GrpcAclChecks {
         var broker = Admins.broker();
         Admins.admin().createUser(broker, name, SECRET, "Normal");
         var resources = List.of("Topic:" + clients.topic(), "Group:" + clients.group());
-        Admins.admin().createAcl(broker, "User:" + name, resources, List.of(actions), List.of(), "Allow");
+        Admins.admin()
+                .createAcl(broker, "User:" + name, resources, List.of(actions), List.of(), "Allow");
         return clients.as(name, SECRET);
     }
 

@@ -29,7 +29,8 @@ import java.util.Objects;
 import java.util.stream.LongStream;
 
 /** gRPC clients for a topic and a group. They are closed at the end of their check. */
-record GrpcClients(Context context, String topic, String group, String accessKey, String secretKey) {
+record GrpcClients(
+        Context context, String topic, String group, String accessKey, String secretKey) {
     static final String ENDPOINTS = System.getenv("GRPC_ENDPOINTS");
     static final boolean USES_TLS = Boolean.parseBoolean(System.getenv("GRPC_TLS"));
     static final boolean HAS_PROXY = "proxy".equals(System.getenv("GRPC_SERVER"));
@@ -40,7 +41,10 @@ record GrpcClients(Context context, String topic, String group, String accessKey
 
     private static final ClientServiceProvider PROVIDER = ClientServiceProvider.loadService();
 
-    /** Creates a topic of this message type and a group on all brokers. The group of a FIFO topic is orderly. */
+    /**
+     * Creates a topic of this message type and a group on all brokers. The group of a FIFO topic is
+     * orderly.
+     */
     static GrpcClients of(Context context, String type) throws Exception {
         var clients = named(context, "t", "g");
         clients.createTopic(type);
@@ -79,7 +83,13 @@ record GrpcClients(Context context, String topic, String group, String accessKey
             messages.addAll(consumer.receive(32, INVISIBLE));
         Expect.that(
                 messages.size() == count,
-                () -> "expected " + count + " messages, got " + messages.size() + ": " + cut(texts(messages)));
+                () ->
+                        "expected "
+                                + count
+                                + " messages, got "
+                                + messages.size()
+                                + ": "
+                                + cut(texts(messages)));
         return messages;
     }
 
@@ -89,7 +99,8 @@ record GrpcClients(Context context, String topic, String group, String accessKey
         try {
             action.run();
         } catch (Exception refusal) {
-            for (Throwable each = refusal; each != null; each = each.getCause()) reasons.append(each);
+            for (Throwable each = refusal; each != null; each = each.getCause())
+                reasons.append(each);
         }
         Expect.that(
                 reasons.toString().contains(expected),
@@ -98,20 +109,27 @@ record GrpcClients(Context context, String topic, String group, String accessKey
 
     /** Waits until all masters have registered. @return their addresses */
     static List<String> brokers() throws Exception {
-        Expect.eventually("masters", Integer.getInteger("interop.brokerCount", 1), () -> masters().size());
+        Expect.eventually(
+                "masters", Integer.getInteger("interop.brokerCount", 1), () -> masters().size());
         return masters();
     }
 
     private static List<String> masters() throws Exception {
         var brokers = Admins.admin().examineBrokerClusterInfo().getBrokerAddrTable().values();
-        return brokers.stream().map(each -> each.getBrokerAddrs().get(0L)).filter(Objects::nonNull).toList();
+        return brokers.stream()
+                .map(each -> each.getBrokerAddrs().get(0L))
+                .filter(Objects::nonNull)
+                .toList();
     }
 
     GrpcClients as(String user, String secret) {
         return new GrpcClients(context, topic, group, user, secret);
     }
 
-    /** The same topic with a new group. It allows many retries, because dead letters keep their count. */
+    /**
+     * The same topic with a new group. It allows many retries, because dead letters keep their
+     * count.
+     */
     GrpcClients withGroup(String stem) throws Exception {
         var other = new GrpcClients(context, topic, name(context, stem), accessKey, secretKey);
         other.createGroup(false, 16);
@@ -134,12 +152,16 @@ record GrpcClients(Context context, String topic, String group, String accessKey
         config.setConsumeMessageOrderly(isOrderly);
         var next = LongStream.range(0, 18).map(at -> BACKOFF_MS.get(at < 1 ? 0 : 1));
         config.getGroupRetryPolicy().setType(GroupRetryPolicyType.CUSTOMIZED);
-        config.getGroupRetryPolicy().setCustomizedRetryPolicy(new CustomizedRetryPolicy(next.toArray()));
-        for (var broker : brokers()) Admins.admin().createAndUpdateSubscriptionGroupConfig(broker, config);
+        config.getGroupRetryPolicy()
+                .setCustomizedRetryPolicy(new CustomizedRetryPolicy(next.toArray()));
+        for (var broker : brokers())
+            Admins.admin().createAndUpdateSubscriptionGroupConfig(broker, config);
     }
 
     MessageBuilder message(String text) {
-        return PROVIDER.newMessageBuilder().setTopic(topic).setBody(text.getBytes(StandardCharsets.UTF_8));
+        return PROVIDER.newMessageBuilder()
+                .setTopic(topic)
+                .setBody(text.getBytes(StandardCharsets.UTF_8));
     }
 
     Producer producer() throws ClientException {
@@ -203,7 +225,8 @@ record GrpcClients(Context context, String topic, String group, String accessKey
                         .enableSsl(USES_TLS)
                         .setRequestTimeout(Duration.ofSeconds(30));
         if (accessKey != null)
-            builder.setCredentialProvider(new StaticSessionCredentialsProvider(accessKey, secretKey));
+            builder.setCredentialProvider(
+                    new StaticSessionCredentialsProvider(accessKey, secretKey));
         return builder.build();
     }
 

@@ -23,7 +23,11 @@ final class GrpcClusterChecks {
         var texts = GrpcSendChecks.numbered("m", 40);
         for (var text : texts) producer.send(clients.message(text).build());
         var used =
-                Admins.admin().examineTopicStats(clients.topic()).getOffsetTable().entrySet().stream()
+                Admins.admin()
+                        .examineTopicStats(clients.topic())
+                        .getOffsetTable()
+                        .entrySet()
+                        .stream()
                         .filter(queue -> queue.getValue().getMaxOffset() > 0)
                         .map(queue -> queue.getKey().getBrokerName());
         Expect.equal("shards with messages", 2L, used.distinct().count());
@@ -40,7 +44,8 @@ final class GrpcClusterChecks {
     /** The supervisor starts each killed member again. */
     private static void leadersKilled(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
-        GrpcLoadChecks.survive(clients, GrpcClusterChecks::killLeader, GrpcClusterChecks::killLeader);
+        GrpcLoadChecks.survive(
+                clients, GrpcClusterChecks::killLeader, GrpcClusterChecks::killLeader);
     }
 
     /** Waits until the group is complete, and kills its leader. */
@@ -53,10 +58,16 @@ final class GrpcClusterChecks {
                     var output = GrpcCommandLine.run("broker", "replication", "--json");
                     var members = JSON.parseArray(output, JSONObject.class);
                     for (var member : members)
-                        if (member.getString("role").equals("LEADER")) leader.set(member.getLong("processId"));
-                    return members.stream().map(member -> member.getString("role")).sorted().toList();
+                        if (member.getString("role").equals("LEADER"))
+                            leader.set(member.getLong("processId"));
+                    return members.stream()
+                            .map(member -> member.getString("role"))
+                            .sorted()
+                            .toList();
                 });
-        Expect.that(ProcessHandle.of(leader.get()).orElseThrow().destroyForcibly(), () -> "the leader was not killed");
+        Expect.that(
+                ProcessHandle.of(leader.get()).orElseThrow().destroyForcibly(),
+                () -> "the leader was not killed");
     }
 
     private GrpcClusterChecks() {}

@@ -7,10 +7,13 @@ import java.util.List;
 
 /** The command `ternmq`, with the NameServer of the suite. */
 final class GrpcCommandLine {
-    /** @return its standard output */
+    /**
+     * @return its standard output
+     */
     static String run(String... words) throws Exception {
         var command = new ArrayList<String>();
-        command.addAll(List.of(System.getProperty("interop.node"), System.getProperty("interop.ternmq")));
+        command.addAll(
+                List.of(System.getProperty("interop.node"), System.getProperty("interop.ternmq")));
         command.addAll(List.of(words));
         command.addAll(List.of("-n", System.getenv("NAMESRV_ADDR")));
         var builder = new ProcessBuilder(command).redirectError(ProcessBuilder.Redirect.INHERIT);
@@ -20,7 +23,8 @@ final class GrpcCommandLine {
         }
         var process = builder.start();
         var output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (process.waitFor() != 0) throw new IOException("ternmq " + String.join(" ", words) + " has failed");
+        if (process.waitFor() != 0)
+            throw new IOException("ternmq " + String.join(" ", words) + " has failed");
         return output;
     }
 

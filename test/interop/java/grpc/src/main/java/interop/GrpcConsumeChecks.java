@@ -20,7 +20,9 @@ import java.util.concurrent.CopyOnWriteArrayList;
 
 /** Push and simple consumers: filters, order, retries, dead letters and receipts. */
 final class GrpcConsumeChecks {
-    /** Longer than `defaultInvisibleTimeMills` of the suite and the time to deliver a message again. */
+    /**
+     * Longer than `defaultInvisibleTimeMills` of the suite and the time to deliver a message again.
+     */
     private static final int SLOW_HANDLER_MS = 16_000;
 
     static List<Check> all() {
@@ -61,7 +63,11 @@ final class GrpcConsumeChecks {
         var producer = clients.producer();
         long startMs = System.currentTimeMillis();
         Expect.equal("messages", List.of(), consumer.receive(1, GrpcClients.INVISIBLE));
-        Expect.between("time of the empty poll", 4000, Long.MAX_VALUE, System.currentTimeMillis() - startMs);
+        Expect.between(
+                "time of the empty poll",
+                4000,
+                Long.MAX_VALUE,
+                System.currentTimeMillis() - startMs);
         var waiting = consumer.receiveAsync(1, GrpcClients.INVISIBLE);
         producer.send(clients.message("awaited").build());
         // on a slow machine the poll can end before the send
@@ -74,12 +80,14 @@ final class GrpcConsumeChecks {
         var clients = GrpcClients.of(context, "NORMAL");
         var producer = clients.producer();
         producer.send(clients.message("none").build());
-        for (var tag : List.of("BBBB", "x", "BBBB", "AaAa", "y")) producer.send(clients.message(tag).setTag(tag).build());
+        for (var tag : List.of("BBBB", "x", "BBBB", "AaAa", "y"))
+            producer.send(clients.message(tag).setTag(tag).build());
         var consumer = clients.simpleConsumer(new FilterExpression("AaAa || y"));
         var messages = receive(consumer, 2);
         Expect.equal("bodies", List.of("AaAa", "y"), texts(messages));
         for (var message : messages) consumer.ack(message);
-        Expect.equal("further messages", List.of(), texts(consumer.receive(32, GrpcClients.INVISIBLE)));
+        Expect.equal(
+                "further messages", List.of(), texts(consumer.receive(32, GrpcClients.INVISIBLE)));
     }
 
     private static void sql(Context context) throws Exception {
@@ -91,13 +99,17 @@ final class GrpcConsumeChecks {
         }
         var filter = new FilterExpression("price > 4 AND TAGS = 'odd'", FilterExpressionType.SQL92);
         var expected = List.of("m5", "m7", "m9");
-        Expect.equal("simple consumer", expected, texts(receive(clients.simpleConsumer(filter), 3)));
+        Expect.equal(
+                "simple consumer", expected, texts(receive(clients.simpleConsumer(filter), 3)));
         var seen = new GrpcSeen();
         clients.withGroup("push").push(filter, seen::accept);
         Expect.equal("push consumer", expected, seen.await(3).stream().sorted().toList());
     }
 
-    /** A shorter time brings the message back. After a longer one it is acknowledged with the new receipt. */
+    /**
+     * A shorter time brings the message back. After a longer one it is acknowledged with the new
+     * receipt.
+     */
     private static void invisible(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
         var id = clients.producer().send(clients.message("twice").build()).getMessageId();
@@ -107,7 +119,11 @@ final class GrpcConsumeChecks {
         Expect.equal(
                 "second delivery",
                 List.of("twice", 2, id, clients.topic()),
-                List.of(text(again), again.getDeliveryAttempt(), again.getMessageId(), again.getTopic()));
+                List.of(
+                        text(again),
+                        again.getDeliveryAttempt(),
+                        again.getMessageId(),
+                        again.getTopic()));
         consumer.changeInvisibleDuration(again, Duration.ofMinutes(10));
         consumer.ack(again);
     }
@@ -144,7 +160,10 @@ final class GrpcConsumeChecks {
                     return ConsumeResult.FAILURE;
                 });
         expectDeadLetter(clients, "bad");
-        Expect.equal("deliveries", List.of("bad 1", "bad 2", "bad 3", "good 1"), seen.list().stream().sorted().toList());
+        Expect.equal(
+                "deliveries",
+                List.of("bad 1", "bad 2", "bad 3", "good 1"),
+                seen.list().stream().sorted().toList());
         expectBackoff(failedAtMs);
     }
 
@@ -164,7 +183,9 @@ final class GrpcConsumeChecks {
         Expect.equal("further deliveries", List.of(), further.list());
     }
 
-    /** Two members get the messages of each message group in order, although one message fails once. */
+    /**
+     * Two members get the messages of each message group in order, although one message fails once.
+     */
     private static void fifo(Context context) throws Exception {
         var clients = GrpcClients.of(context, "FIFO");
         var seen = new GrpcSeen();
@@ -179,7 +200,8 @@ final class GrpcConsumeChecks {
         var producer = clients.producer();
         var orders = List.of("a", "b", "c");
         for (var number : numbered("", 15))
-            for (var order : orders) producer.send(clients.message(order + number).setMessageGroup(order).build());
+            for (var order : orders)
+                producer.send(clients.message(order + number).setMessageGroup(order).build());
         var all = seen.await(45);
         for (var order : orders)
             Expect.equal(
@@ -188,11 +210,15 @@ final class GrpcConsumeChecks {
                     all.stream().filter(each -> each.startsWith(order)).toList());
     }
 
-    /** The client repeats the message itself, and forwards it after the last attempt. The next one follows. */
+    /**
+     * The client repeats the message itself, and forwards it after the last attempt. The next one
+     * follows.
+     */
     private static void fifoDeadLetter(Context context) throws Exception {
         var clients = GrpcClients.of(context, "FIFO");
         var producer = clients.producer();
-        for (var text : List.of("bad", "next")) producer.send(clients.message(text).setMessageGroup("order").build());
+        for (var text : List.of("bad", "next"))
+            producer.send(clients.message(text).setMessageGroup("order").build());
         var seen = new GrpcSeen();
         var failedAtMs = new CopyOnWriteArrayList<Long>();
         clients.push(
@@ -233,8 +259,13 @@ final class GrpcConsumeChecks {
     private static void expectDeadLetter(GrpcClients clients, String text) throws Exception {
         var topic = "%DLQ%" + clients.group();
         Expect.eventually("dead letters", 1L, () -> Admins.stored(topic));
-        var reader = new GrpcClients(clients.context(), topic, "", clients.accessKey(), clients.secretKey());
-        Expect.equal("dead letters", List.of(text), texts(receive(reader.withGroup("dead").simpleConsumer(), 1)));
+        var reader =
+                new GrpcClients(
+                        clients.context(), topic, "", clients.accessKey(), clients.secretKey());
+        Expect.equal(
+                "dead letters",
+                List.of(text),
+                texts(receive(reader.withGroup("dead").simpleConsumer(), 1)));
     }
 
     private static String attempt(MessageView message) {

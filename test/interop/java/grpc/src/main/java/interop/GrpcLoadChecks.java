@@ -27,7 +27,15 @@ final class GrpcLoadChecks {
         var acknowledged = new ConcurrentLinkedQueue<String>();
         var senders =
                 List.of("a", "b").stream()
-                        .map(stem -> new Thread(() -> keepSending(clients, producer, stem, acknowledged)))
+                        .map(
+                                stem ->
+                                        new Thread(
+                                                () ->
+                                                        keepSending(
+                                                                clients,
+                                                                producer,
+                                                                stem,
+                                                                acknowledged)))
                         .toList();
         senders.forEach(Thread::start);
         try {
@@ -42,7 +50,8 @@ final class GrpcLoadChecks {
         }
         for (var sender : senders) sender.join();
         seen.awaitAll(acknowledged);
-        System.out.println(acknowledged.size() + " acknowledged, " + seen.list().size() + " deliveries");
+        System.out.println(
+                acknowledged.size() + " acknowledged, " + seen.list().size() + " deliveries");
     }
 
     private static void awaitMore(Queue<String> acknowledged) throws InterruptedException {
@@ -51,7 +60,8 @@ final class GrpcLoadChecks {
     }
 
     /** Ends when its thread is interrupted. */
-    private static void keepSending(GrpcClients clients, Producer producer, String stem, Queue<String> acknowledged) {
+    private static void keepSending(
+            GrpcClients clients, Producer producer, String stem, Queue<String> acknowledged) {
         try {
             for (int number = 0; ; number++) {
                 try {
@@ -59,7 +69,8 @@ final class GrpcLoadChecks {
                     acknowledged.add(stem + number);
                     Thread.sleep(2);
                 } catch (ExecutionException failure) {
-                    System.out.println("send of " + stem + number + " failed: " + failure.getCause());
+                    System.out.println(
+                            "send of " + stem + number + " failed: " + failure.getCause());
                     Thread.sleep(100);
                 }
             }

@@ -16,7 +16,9 @@ public final class GrpcMain {
                         GrpcToolChecks.all(),
                         GrpcLoadChecks.all(),
                         GrpcClusterChecks.all());
-        var chosen = families.flatMap(List::stream).filter(check -> List.of(names).contains(check.name()));
+        var chosen =
+                families.flatMap(List::stream)
+                        .filter(check -> List.of(names).contains(check.name()));
         Runner.run(chosen.toList());
         // closing the last clients would wait for their long polls
         Runtime.getRuntime().halt(0);

@@ -38,7 +38,9 @@ final class GrpcMixedChecks {
             sent.putUserProperty("colour", "grün");
             var id = producer.send(sent).getMsgId();
             var message = receive(consumer, 1).get(0);
-            Expect.that(text.equals(text(message)), () -> "another body than that of " + text.length() + " bytes");
+            Expect.that(
+                    text.equals(text(message)),
+                    () -> "another body than that of " + text.length() + " bytes");
             Expect.equal("id", id, message.getMessageId().toString());
             Expect.equal("tag", Optional.of("a"), message.getTag());
             Expect.equal("keys", List.of("k1", "k2"), List.copyOf(message.getKeys()));
@@ -49,7 +51,11 @@ final class GrpcMixedChecks {
 
     private static void toRemoting(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
-        var sent = clients.message("grüße").setTag("a").setKeys("k1", "k2").addProperty("colour", "grün");
+        var sent =
+                clients.message("grüße")
+                        .setTag("a")
+                        .setKeys("k1", "k2")
+                        .addProperty("colour", "grün");
         var id = clients.producer().send(sent.build()).getMessageId().toString();
         var inbox = new Inbox();
         var consumer = context.pushConsumer(clients.group());
@@ -61,11 +67,19 @@ final class GrpcMixedChecks {
         Expect.equal(
                 "id, tag, keys and property",
                 List.of(id, "a", "k1 k2", "grün"),
-                List.of(message.getMsgId(), message.getTags(), message.getKeys(), message.getUserProperty("colour")));
+                List.of(
+                        message.getMsgId(),
+                        message.getTags(),
+                        message.getKeys(),
+                        message.getUserProperty("colour")));
         Expect.eventually(
                 "messages with the key",
                 1,
-                () -> Admins.admin().queryMessage(clients.topic(), "k2", 8, 0, Long.MAX_VALUE).getMessageList().size());
+                () ->
+                        Admins.admin()
+                                .queryMessage(clients.topic(), "k2", 8, 0, Long.MAX_VALUE)
+                                .getMessageList()
+                                .size());
     }
 
     /** Both members pop, so each message goes to one of them. */
@@ -73,7 +87,12 @@ final class GrpcMixedChecks {
         var clients = GrpcClients.of(context, "NORMAL");
         Admins.admin()
                 .setMessageRequestMode(
-                        Admins.broker(), clients.topic(), clients.group(), MessageRequestMode.POP, 0, ANSWER_MS_MAX);
+                        Admins.broker(),
+                        clients.topic(),
+                        clients.group(),
+                        MessageRequestMode.POP,
+                        0,
+                        ANSWER_MS_MAX);
         var remoting = context.pushConsumer(clients.group());
         remoting.setClientRebalance(false);
         var seen = new GrpcSeen();
@@ -81,18 +100,26 @@ final class GrpcMixedChecks {
         Expect.equal("bodies", sent, seen.list().stream().sorted().toList());
     }
 
-    /** The remoting member pulls, and does not know what the other has popped. Messages can go to both. */
+    /**
+     * The remoting member pulls, and does not know what the other has popped. Messages can go to
+     * both.
+     */
     private static void groupWithPull(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
         var seen = new GrpcSeen();
         var sent = shareWith(context.pushConsumer(clients.group()), clients, seen);
         Thread.sleep(Inbox.SILENCE_MS);
-        System.out.println("group-with-pull: " + sent.size() + " messages, " + seen.list().size() + " deliveries");
+        System.out.println(
+                "group-with-pull: "
+                        + sent.size()
+                        + " messages, "
+                        + seen.list().size()
+                        + " deliveries");
     }
 
     /** Sends until both members have got messages, and waits for all. @return the texts, sorted */
-    private static List<String> shareWith(DefaultMQPushConsumer remoting, GrpcClients clients, GrpcSeen seen)
-            throws Exception {
+    private static List<String> shareWith(
+            DefaultMQPushConsumer remoting, GrpcClients clients, GrpcSeen seen) throws Exception {
         var served = new GrpcSeen();
         clients.push(
                 message -> {

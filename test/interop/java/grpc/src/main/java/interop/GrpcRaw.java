@@ -31,8 +31,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * Requests that the official client would not send, in protobuf's text format. TOPIC and GROUP in
- * a request stand for the resources of the check. Each call has a name, which is sent as `x-case`.
+ * Requests that the official client would not send, in protobuf's text format. TOPIC and GROUP in a
+ * request stand for the resources of the check. Each call has a name, which is sent as `x-case`.
  */
 final class GrpcRaw implements AutoCloseable {
     private static final int CALL_SECONDS_MAX = 40;
@@ -48,7 +48,10 @@ final class GrpcRaw implements AutoCloseable {
         this.clients = clients;
         var builder = NettyChannelBuilder.forTarget(GrpcClients.ENDPOINTS);
         if (GrpcClients.USES_TLS)
-            builder.sslContext(GrpcSslContexts.forClient().trustManager(InsecureTrustManagerFactory.INSTANCE).build());
+            builder.sslContext(
+                    GrpcSslContexts.forClient()
+                            .trustManager(InsecureTrustManagerFactory.INSTANCE)
+                            .build());
         else builder.usePlaintext();
         channel = builder.build();
     }
@@ -58,29 +61,45 @@ final class GrpcRaw implements AutoCloseable {
     }
 
     /** Calls a method with one response. */
-    <Q extends Message, R extends Message> R call(String name, MethodDescriptor<Q, R> method, String request) throws Exception {
+    <Q extends Message, R extends Message> R call(
+            String name, MethodDescriptor<Q, R> method, String request) throws Exception {
         return stream(name, method, request).get(0);
     }
 
     /** Calls a method with one response, and expects this code in it. */
-    <Q extends Message, R extends Message> R expect(String name, int code, MethodDescriptor<Q, R> method, String request)
-            throws Exception {
+    <Q extends Message, R extends Message> R expect(
+            String name, int code, MethodDescriptor<Q, R> method, String request) throws Exception {
         var response = call(name, method, request);
-        expectCode(name, code, (Status) response.getField(response.getDescriptorForType().findFieldByName("status")));
+        expectCode(
+                name,
+                code,
+                (Status)
+                        response.getField(
+                                response.getDescriptorForType().findFieldByName("status")));
         return response;
     }
 
-    /** @param messages the text of each */
+    /**
+     * @param messages the text of each
+     */
     SendMessageResponse send(String name, int code, String... messages) throws Exception {
         var request = new StringBuilder();
         for (var message : messages) request.append("messages { ").append(message).append(" } ");
         return expect(name, code, MessagingServiceGrpc.getSendMessageMethod(), request.toString());
     }
 
-    /** @param fields those of the request, except for the group and the queue */
+    /**
+     * @param fields those of the request, except for the group and the queue
+     */
     List<ReceiveMessageResponse> receive(String name, String fields) throws Exception {
-        var queue = "message_queue { topic { TOPIC } id: -1 broker { name: '" + Admins.brokerName() + "' } } ";
-        return stream(name, MessagingServiceGrpc.getReceiveMessageMethod(), "group { GROUP } " + queue + fields);
+        var queue =
+                "message_queue { topic { TOPIC } id: -1 broker { name: '"
+                        + Admins.brokerName()
+                        + "' } } ";
+        return stream(
+                name,
+                MessagingServiceGrpc.getReceiveMessageMethod(),
+                "group { GROUP } " + queue + fields);
     }
 
     /** Opens the telemetry stream, and leaves it open. @return the server's first command */
@@ -101,22 +120,33 @@ final class GrpcRaw implements AutoCloseable {
 
                     @Override
                     public void onCompleted() {
-                        first.completeExceptionally(new AssertionError(name + ": the stream ended without a command"));
+                        first.completeExceptionally(
+                                new AssertionError(name + ": the stream ended without a command"));
                     }
                 };
-        ClientCalls.asyncBidiStreamingCall(newCall(name, method), commands).onNext(parse(method, "settings { " + settings + " }"));
+        ClientCalls.asyncBidiStreamingCall(newCall(name, method), commands)
+                .onNext(parse(method, "settings { " + settings + " }"));
         return first.get();
     }
 
     /** Notes a difference. {@code close} reports all of them. */
     void expectCode(String name, int code, Status status) {
         if (status.getCodeValue() != code)
-            differences.add(name + ": expected " + code + ", got " + status.getCodeValue() + " " + status.getMessage());
+            differences.add(
+                    name
+                            + ": expected "
+                            + code
+                            + ", got "
+                            + status.getCodeValue()
+                            + " "
+                            + status.getMessage());
     }
 
-    <Q extends Message, R extends Message> List<R> stream(String name, MethodDescriptor<Q, R> method, String request) throws Exception {
+    <Q extends Message, R extends Message> List<R> stream(
+            String name, MethodDescriptor<Q, R> method, String request) throws Exception {
         var responses = new ArrayList<R>();
-        ClientCalls.blockingServerStreamingCall(newCall(name, method), parse(method, request)).forEachRemaining(responses::add);
+        ClientCalls.blockingServerStreamingCall(newCall(name, method), parse(method, request))
+                .forEachRemaining(responses::add);
         return responses;
     }
 
@@ -126,19 +156,27 @@ final class GrpcRaw implements AutoCloseable {
         Expect.that(differences.isEmpty(), () -> String.join("\n", differences));
     }
 
-    private <Q, R> ClientCall<Q, R> newCall(String name, MethodDescriptor<Q, R> method) throws Exception {
+    private <Q, R> ClientCall<Q, R> newCall(String name, MethodDescriptor<Q, R> method)
+            throws Exception {
         var configuration = ClientConfiguration.newBuilder().setEndpoints(GrpcClients.ENDPOINTS);
         if (clients.accessKey() != null)
-            configuration.setCredentialProvider(new StaticSessionCredentialsProvider(clients.accessKey(), clients.secretKey()));
+            configuration.setCredentialProvider(
+                    new StaticSessionCredentialsProvider(clients.accessKey(), clients.secretKey()));
         var headers = Signature.sign(configuration.build(), id);
         headers.put(key("x-case"), name);
         if (!sendsClientId) headers.removeAll(key(CLIENT_ID));
-        return ClientInterceptors.intercept(channel, MetadataUtils.newAttachHeadersInterceptor(headers))
-                .newCall(method, CallOptions.DEFAULT.withDeadlineAfter(CALL_SECONDS_MAX, TimeUnit.SECONDS));
+        return ClientInterceptors.intercept(
+                        channel, MetadataUtils.newAttachHeadersInterceptor(headers))
+                .newCall(
+                        method,
+                        CallOptions.DEFAULT.withDeadlineAfter(CALL_SECONDS_MAX, TimeUnit.SECONDS));
     }
 
-    private <Q extends Message> Q parse(MethodDescriptor<Q, ?> method, String request) throws Exception {
-        var type = ((MethodDescriptor.PrototypeMarshaller<Q>) method.getRequestMarshaller()).getMessageClass();
+    private <Q extends Message> Q parse(MethodDescriptor<Q, ?> method, String request)
+            throws Exception {
+        var type =
+                ((MethodDescriptor.PrototypeMarshaller<Q>) method.getRequestMarshaller())
+                        .getMessageClass();
         var text =
                 request.replace("{ TOPIC }", "{ name: '" + clients.topic() + "' }")
                         .replace("{ GROUP }", "{ name: '" + clients.group() + "' }");

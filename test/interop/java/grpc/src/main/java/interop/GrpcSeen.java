@@ -35,11 +35,15 @@ final class GrpcSeen {
 
     /** Waits until all these are there. Ignores duplicates and others. */
     void awaitAll(Collection<String> expected) throws InterruptedException {
-        Expect.eventually("some missing messages of " + expected.size(), Set.of(), () -> missing(expected));
+        Expect.eventually(
+                "some missing messages of " + expected.size(), Set.of(), () -> missing(expected));
     }
 
     private Set<String> missing(Collection<String> expected) {
         var seen = Set.copyOf(texts);
-        return expected.stream().filter(text -> !seen.contains(text)).limit(5).collect(Collectors.toSet());
+        return expected.stream()
+                .filter(text -> !seen.contains(text))
+                .limit(5)
+                .collect(Collectors.toSet());
     }
 }

@@ -37,7 +37,11 @@ final class GrpcSendChecks {
 
     static void sendAndReceive(GrpcClients clients) throws Exception {
         long startMs = System.currentTimeMillis();
-        var sent = clients.message("grüße 你好").setTag("a").setKeys("k1", "k2").addProperty("colour", "grün");
+        var sent =
+                clients.message("grüße 你好")
+                        .setTag("a")
+                        .setKeys("k1", "k2")
+                        .addProperty("colour", "grün");
         var id = clients.producer().send(sent.build()).getMessageId();
         var consumer = clients.simpleConsumer();
         var message = receive(consumer, 1).get(0);
@@ -59,7 +63,10 @@ final class GrpcSendChecks {
         var clients = GrpcClients.of(context, "NORMAL");
         var producer = clients.producer();
         var texts = numbered("m", 200);
-        var sends = texts.stream().map(text -> producer.sendAsync(clients.message(text).build())).toList();
+        var sends =
+                texts.stream()
+                        .map(text -> producer.sendAsync(clients.message(text).build()))
+                        .toList();
         for (var send : sends) send.get();
         var consumer = clients.simpleConsumer();
         var messages = receive(consumer, texts.size());
@@ -102,7 +109,8 @@ final class GrpcSendChecks {
         var producer = clients.producer();
         var consumer = clients.simpleConsumer();
         long dueMs = secondsFromNow(12);
-        var receipt = producer.send(clients.message("recalled").setDeliveryTimestamp(dueMs).build());
+        var receipt =
+                producer.send(clients.message("recalled").setDeliveryTimestamp(dueMs).build());
         var recalled = producer.recallMessage(clients.topic(), receipt.getRecallHandle());
         Expect.equal("id", receipt.getMessageId(), recalled.getMessageId());
         producer.send(clients.message("kept").setDeliveryTimestamp(dueMs + 2000).build());
@@ -114,20 +122,25 @@ final class GrpcSendChecks {
         transactions(GrpcClients.of(context, "TRANSACTION"));
     }
 
-    /** Two transactions are ended by the producer. Two are orphans, and the server asks about them. */
+    /**
+     * Two transactions are ended by the producer. Two are orphans, and the server asks about them.
+     */
     static void transactions(GrpcClients clients) throws Exception {
         var asked = new GrpcSeen();
         var producer =
                 clients.producer(
                         message -> {
                             asked.add(describe(message));
-                            if (text(message).equals("orphan to commit")) return TransactionResolution.COMMIT;
-                            if (text(message).equals("orphan to drop")) return TransactionResolution.ROLLBACK;
+                            if (text(message).equals("orphan to commit"))
+                                return TransactionResolution.COMMIT;
+                            if (text(message).equals("orphan to drop"))
+                                return TransactionResolution.ROLLBACK;
                             return TransactionResolution.UNKNOWN;
                         });
         for (var text : List.of("rolled back", "committed", "orphan to drop", "orphan to commit")) {
             var transaction = producer.beginTransaction();
-            producer.send(clients.message(text).setTag("t").addProperty("p", "v").build(), transaction);
+            producer.send(
+                    clients.message(text).setTag("t").addProperty("p", "v").build(), transaction);
             if (text.equals("rolled back")) transaction.rollback();
             if (text.equals("committed")) transaction.commit();
         }
@@ -146,7 +159,8 @@ final class GrpcSendChecks {
     private static void typeCheck(Context context) throws Exception {
         var clients = GrpcClients.of(context, "FIFO");
         var producer = clients.producer();
-        refusedWith("message type not match", () -> producer.send(clients.message("normal").build()));
+        refusedWith(
+                "message type not match", () -> producer.send(clients.message("normal").build()));
         Expect.equal("messages in the topic", 0L, Admins.stored(clients.topic()));
     }
 
@@ -171,7 +185,8 @@ final class GrpcSendChecks {
 
     private static String describe(MessageView message) {
         var tag = message.getTag().orElse("");
-        return String.join(" ", text(message), message.getTopic(), tag, message.getProperties().get("p"));
+        return String.join(
+                " ", text(message), message.getTopic(), tag, message.getProperties().get("p"));
     }
 
     private static long secondsFromNow(int seconds) {

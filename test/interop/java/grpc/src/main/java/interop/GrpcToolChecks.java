@@ -24,18 +24,26 @@ final class GrpcToolChecks {
         Expect.eventually(
                 "stack traces in the running info",
                 true,
-                () -> Admins.admin().getConsumerRunningInfo(clients.group(), id, true).getJstack().contains(STACK));
+                () ->
+                        Admins.admin()
+                                .getConsumerRunningInfo(clients.group(), id, true)
+                                .getJstack()
+                                .contains(STACK));
     }
 
     /** The request of `mqadmin queryMsgById -g -d`. */
     private static void verifyMessage(Context context) throws Exception {
         var clients = GrpcClients.of(context, "NORMAL");
         var seen = new GrpcSeen();
-        clients.push(message -> seen.list().size() < 2 ? seen.accept(message) : ConsumeResult.FAILURE);
+        clients.push(
+                message -> seen.list().size() < 2 ? seen.accept(message) : ConsumeResult.FAILURE);
         var id = context.producer().send(Sent.message(clients.topic(), "m")).getOffsetMsgId();
         seen.await(1);
         for (var expected : List.of("CR_SUCCESS", "CR_LATER")) {
-            var response = Admins.admin().consumeMessageDirectly(clients.group(), clientId(clients), clients.topic(), id);
+            var response =
+                    Admins.admin()
+                            .consumeMessageDirectly(
+                                    clients.group(), clientId(clients), clients.topic(), id);
             Expect.equal("result", expected, String.valueOf(response.getConsumeResult()));
         }
         Expect.equal("deliveries", List.of("m", "m"), seen.list());
@@ -57,8 +65,19 @@ final class GrpcToolChecks {
     /** Waits until the broker knows the only member of the group. */
     private static String clientId(GrpcClients clients) throws Exception {
         Expect.eventually(
-                "members", 1, () -> Admins.admin().examineConsumerConnectionInfo(clients.group()).getConnectionSet().size());
-        return Admins.admin().examineConsumerConnectionInfo(clients.group()).getConnectionSet().iterator().next().getClientId();
+                "members",
+                1,
+                () ->
+                        Admins.admin()
+                                .examineConsumerConnectionInfo(clients.group())
+                                .getConnectionSet()
+                                .size());
+        return Admins.admin()
+                .examineConsumerConnectionInfo(clients.group())
+                .getConnectionSet()
+                .iterator()
+                .next()
+                .getClientId();
     }
 
     private GrpcToolChecks() {}
