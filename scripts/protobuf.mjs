@@ -1,5 +1,5 @@
 // Generates src/gateways/grpc/codec/generated/ from the .proto files of RocketMQ's official Node.js client.
-// It installs that package and a parser in a temporary folder (docs/decisions/0030-protobuf-code.md).
+// It installs that package and a parser in a temporary folder (docs/decisions/0023-grpc-in-the-broker.md).
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'

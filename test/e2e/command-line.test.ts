@@ -298,7 +298,7 @@ describe('ternmq namesrv and ternmq broker', () => {
     assert.equal(code, 0)
     assert.match(stdout, /^flushDiskType=ASYNC_FLUSH$/m)
     assert.doesNotMatch(stdout, /mappedFileSize/)
-    assert.match(stderr, /^ternmq: ignored --enable-proxy: .*mqproxy/)
+    assert.equal(stderr, '')
   })
 
   it('print the resulting settings', async (t) => {

@@ -49,10 +49,6 @@ Order of precedence: flag, environment, change at run time, file, default.`
 
 const HELP_ALL = '--help-all'
 
-const NO_PROXY =
-  'ignored --enable-proxy: TernMQ has no proxy. Clients with the remoting protocol connect to the NameServer. ' +
-  "For gRPC clients, start RocketMQ's proxy beside the broker: mqproxy -n host:9876"
-
 /** Where `name=value` was given, for errors. */
 const placeOfWords = (): string => 'on the command line'
 
@@ -125,7 +121,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     .option('--insecure-open', 'allow listening beyond loopback without authentication')
     .addHelpText('after', HELP_END)
   if (alias !== name) command.alias(alias)
-  // the quick start of RocketMQ 5 has it
+  // the quick start of RocketMQ 5 has it, and each broker serves gRPC anyway
   if (parts.hasBroker) command.addOption(new Option('--enable-proxy').hideHelp())
   if (parts.hasNamesrv && parts.hasBroker)
     command
@@ -147,7 +143,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     const other = words.find((each) => !each.includes('='))
     if (other !== undefined) command.error(unknownVerb(command, other))
     const options = { ...command.parent?.opts(), ...own }
-    const notes = options.enableProxy === true ? [NO_PROXY] : []
+    const notes: string[] = []
     const { start } = await import('./server-parts.ts')
     return start(
       {
