@@ -181,7 +181,7 @@ describe('SendMessage', () => {
       assertStatus(
         (await grpc.ask('SendMessage', { messages: [each] })).status,
         'MESSAGE_PROPERTY_CONFLICT_WITH_TYPE',
-        /ternmq topic update/,
+        /ternmq topic create/,
       )
     await grpc.send(message('untyped'))
     grpc.settings.enableTopicMessageTypeCheck = false

@@ -171,7 +171,7 @@ export class SendCalls {
         throw new Refusal(
           Code.MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
           `the message has the type ${type}, but topic ${topic} has message.type=${topicType ?? 'NORMAL'}. ` +
-            `Use another topic, or: ternmq topic update ${topic} --attributes +message.type=MIXED`,
+            `Use another topic, or: ternmq topic create ${topic} --attributes +message.type=MIXED`,
         )
   }
 
