@@ -229,7 +229,7 @@ export const openChecks = {
     type: 'FIFO',
     async run(t) {
       const producer = await t.producer()
-      await assert.rejects(producer.send({ body: 'normal' }), /message.type/i)
+      await assert.rejects(producer.send({ body: 'normal' }), /message.?type/i)
       await producer.send({ body: 'in order', messageGroup: 'order' })
     },
   },

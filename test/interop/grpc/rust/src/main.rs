@@ -77,7 +77,11 @@ fn client_option(request: &Value) -> Result<ClientOption> {
     option.set_access_url(std::env::var("GRPC_ENDPOINTS")?);
     option.set_enable_tls(std::env::var("GRPC_TLS")? == "true");
     option.set_timeout(Duration::from_secs(30));
-    option.set_long_polling_timeout(Duration::from_secs(8));
+    // The client gives up at the moment when the poll ends. RocketMQ's proxy responds in time only
+    // if it shortens the poll, as it does with the default of 40 s.
+    if std::env::var("GRPC_SERVER")? == "ternmq" {
+        option.set_long_polling_timeout(Duration::from_secs(8));
+    }
     if request["accessKey"].is_string() {
         option.set_access_key(text(request, "accessKey"));
         option.set_secret_key(text(request, "secretKey"));
