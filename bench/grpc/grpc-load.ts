@@ -13,6 +13,7 @@ export interface LoadOptions {
   readonly topic: string
   readonly group: string
   readonly connections: number
+  readonly before?: number
   readonly calls?: number
   readonly batch: number
   readonly warm?: number

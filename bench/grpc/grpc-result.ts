@@ -3,9 +3,9 @@ import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, spreadOf } from '../measure/spread.ts'
 import type { LoadOptions, WindowFigures } from './grpc-load.ts'
-import { WAITING_CONSUMERS } from './grpc-server.ts'
+import { MORE_CONSUMERS, WAITING_CONSUMERS } from './grpc-server.ts'
 
-type Load = LoadOptions['kind']
+type Load = LoadOptions['kind'] | 'wait-more'
 
 /** One window of one server. */
 export interface GrpcResult extends Recorded, WindowFigures {
@@ -31,7 +31,7 @@ const p99: Column = { title: 'p99 ms', digits: 1, read: (r) => r.p99Us / 1000 }
 const memory: Column = {
   title: 'KiB per consumer',
   digits: 1,
-  read: (r) => (1024 * r.residentMiB) / WAITING_CONSUMERS,
+  read: (r) => (1024 * r.residentMiB) / (r.load === 'wait' ? WAITING_CONSUMERS : MORE_CONSUMERS),
 }
 const columns: readonly Column[] = [
   rate,
@@ -63,7 +63,7 @@ const memoryGoal: Goal = { load: 'wait', column: memory, text: 'below 64', isMet
 
 /** The main figures of a window, in one line. */
 export function grpcProgress(result: GrpcResult): string {
-  const shown = result.load === 'wait' ? [memory] : [rate, cpu, p99]
+  const shown = result.load.startsWith('wait') ? [memory] : [rate, cpu, p99]
   return shown.map(({ title, digits, read }) => `${read(result).toFixed(digits)} ${title}`).join(', ')
 }
 
@@ -72,7 +72,7 @@ export function grpcReport(machines: readonly Machine[], results: readonly GrpcR
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     ...figureTable(results, ['send', 'receive'], columns),
-    ...figureTable(results, ['wait'], [memory]),
+    ...figureTable(results, ['wait', 'wait-more'], [memory]),
     ...goalTable(results),
     ...results
       .filter(({ refused }) => refused > 0)

@@ -27,6 +27,9 @@ interface Times {
 /** Number of consumers in `wait`. */
 export const WAITING_CONSUMERS = 1000
 
+/** Number of consumers that `wait-more` adds to as many. */
+export const MORE_CONSUMERS = 2000
+
 const TOPIC = 'bench_grpc'
 const QUIET_TOPIC = 'bench_grpc_quiet'
 const QUEUES = 8
@@ -100,6 +103,12 @@ export class GrpcServer {
       { kind: 'wait', connections: WAITING_CONSUMERS, batch: 32, warm: 1, seconds: 2 },
       QUIET_TOPIC,
     )
+  }
+
+  /** The heap has grown to its working size before this window. */
+  waitMore(): Promise<WindowFigures> {
+    const counts = { before: MORE_CONSUMERS, connections: MORE_CONSUMERS }
+    return this.#run({ kind: 'wait', ...counts, batch: 32, warm: 1, seconds: 2 }, QUIET_TOPIC)
   }
 
   #run(options: Omit<LoadOptions, 'endpoint' | 'topic' | 'group'>, topic = TOPIC): Promise<WindowFigures> {

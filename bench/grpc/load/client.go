@@ -43,9 +43,9 @@ func newProducer() *client {
 	return c
 }
 
-func newConsumer(pollTime time.Duration) *client {
+func newConsumer(group string, pollTime time.Duration) *client {
 	c := connect()
-	c.group = &v2.Resource{Name: *groupName}
+	c.group = &v2.Resource{Name: group}
 	c.start(v2.ClientType_SIMPLE_CONSUMER, &v2.Settings{
 		PubSub: &v2.Settings_Subscription{Subscription: &v2.Subscription{
 			Group:              c.group,

@@ -13,11 +13,9 @@ import (
 
 const (
 	// the shortest and the longest time that RocketMQ's proxy waits for a message
-	shortPoll = 5 * time.Second
-	longPoll  = 20 * time.Second
-	// These consumers connect before the window. The server loads its code for them.
-	firstConsumers = 20
-	startsAtOnce   = 20
+	shortPoll    = 5 * time.Second
+	longPoll     = 20 * time.Second
+	startsAtOnce = 20
 )
 
 func send(w *window) {
@@ -58,7 +56,7 @@ func newMessage(c *client, queue int, body []byte, born time.Time) *v2.Message {
 func receive(w *window) {
 	var steps []func()
 	for range *connections {
-		c := newConsumer(shortPoll)
+		c := newConsumer(*groupName, shortPoll)
 		for queue := range *calls {
 			steps = append(steps, func() {
 				queue++
@@ -82,10 +80,10 @@ func receive(w *window) {
 
 // The window begins before the consumers connect, and ends --seconds after the last one has.
 func wait(w *window) {
-	startWaiting(w, firstConsumers)
+	startWaiting(w, 0, *before)
 	w.pause(*warm)
 	w.measure(func() {
-		startWaiting(w, *connections)
+		startWaiting(w, *before, *connections)
 		w.pause(*seconds)
 	})
 	for !w.isStopped.Load() {
@@ -93,14 +91,17 @@ func wait(w *window) {
 	}
 }
 
-func startWaiting(w *window, consumers int) {
+// At most so many consumers of a group may wait for a topic (popPollingSize).
+const groupSize = 1024
+
+func startWaiting(w *window, first, consumers int) {
 	var started sync.WaitGroup
 	started.Add(consumers)
 	starting := make(chan struct{}, startsAtOnce)
 	for queue := range consumers {
 		starting <- struct{}{}
 		go func() {
-			c := newConsumer(longPoll)
+			c := newConsumer(fmt.Sprintf("%s_%d", *groupName, (first+queue)/groupSize), longPoll)
 			<-starting
 			started.Done()
 			for {

@@ -21,6 +21,7 @@ var (
 	topicName   = flag.String("topic", "", "name of the topic")
 	groupName   = flag.String("group", "", "name of the consumer group")
 	connections = flag.Int("connections", 4, "number of clients, each with its own connection")
+	before      = flag.Int("before", 20, "consumers of wait that connect before the window. The server loads its code for them")
 	calls       = flag.Int("calls", 1, "loops of each client that send or receive")
 	batch       = flag.Int("batch", 1, "messages per call")
 	bodyBytes   = flag.Int("body", 1024, "size of a message body, bytes")
