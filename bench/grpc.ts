@@ -69,7 +69,8 @@ async function measure(): Promise<string> {
   for await (const server of chosenServers()) {
     // before other loads, whose freed memory the consumers would use
     if (loads.includes('wait')) record(file, server, { load: 'wait', run: 1, ...(await server.wait()) })
-    if (loads.includes('wait')) record(file, server, { load: 'wait-more', run: 1, ...(await server.waitMore()) })
+    if (loads.includes('wait'))
+      record(file, server, { load: 'wait-more', run: 1, ...(await server.waitMore()) })
     await warmUp(server, server.access.label === 'rocketmq' ? jvmWarmS : SHORT_WARM_S)
     server.access.processes?.freeze()
     servers.push(server)

@@ -105,8 +105,8 @@ describe('with users', () => {
       [undefined, undefined],
     )
     assert.equal(await statusFor({}), GrpcStatus.UNAUTHENTICATED)
-    assert.equal(await statusFor(as('half')), GrpcStatus.PERMISSION_DENIED)
-    assert.equal(await statusFor(as('half'), 'g'), GrpcStatus.PERMISSION_DENIED)
+    assert.equal(await statusFor(as('half')), GrpcStatus.UNAUTHENTICATED)
+    assert.equal(await statusFor(as('half'), 'g'), GrpcStatus.UNAUTHENTICATED)
   })
 
   it('one user cannot end the client of another', async (t) => {

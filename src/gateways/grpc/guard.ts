@@ -35,24 +35,16 @@ export class Guard {
   authenticate({ authorization, dateTime }: Signature, peer: Pick<Caller, 'address' | 'host'>): Principal {
     const [, accessKey, hex = ''] = AUTHORIZATION.exec(authorization) ?? []
     if (accessKey === undefined || dateTime === '')
-      throw this.#refusal(
-        peer,
-        Code.UNAUTHORIZED,
-        'the call is not signed: give the client an access key and a secret',
-      )
+      throw this.#refusal(peer, 'the call is not signed: give the client an access key and a secret')
     const principal = this.#authority.principal(accessKey)
     const expected = createHmac('sha1', principal?.secret ?? '')
       .update(dateTime)
       .digest()
     // the response does not reveal whether the access key exists
     if (!timingSafeEqual(expected, Buffer.from(hex, 'hex')) || !principal)
-      throw this.#refusal(
-        peer,
-        Code.UNAUTHORIZED,
-        'check signature failed: the access key or the secret is wrong',
-      )
+      throw this.#refusal(peer, 'check signature failed: the access key or the secret is wrong')
     const refusal = principal.refusal(peer.host)
-    if (refusal !== undefined) throw this.#refusal(peer, Code.UNAUTHORIZED, refusal)
+    if (refusal !== undefined) throw this.#refusal(peer, refusal)
     return principal
   }
 
@@ -68,12 +60,13 @@ export class Guard {
       if (principal?.mayDo(access, host)) continue
       const { name, type } = access.resource
       const text = `User:${principal?.name} has no permission to access ${type}:${name} from ${host}`
-      throw this.#refusal(caller, Code.FORBIDDEN, text)
+      throw this.#refusal(caller, text)
     }
   }
 
-  #refusal({ address }: Pick<Caller, 'address'>, code: number, text: string): Refusal {
+  /** RocketMQ's proxy has one code for wrong signatures and for missing permissions. */
+  #refusal({ address }: Pick<Caller, 'address'>, text: string): Refusal {
     this.#log.warn({ peer: address, protocol: 'grpc', reason: text }, 'requests refused')
-    return new Refusal(code, text)
+    return new Refusal(Code.UNAUTHORIZED, text)
   }
 }

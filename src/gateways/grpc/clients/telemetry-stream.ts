@@ -75,6 +75,5 @@ export class TelemetryStream extends GrpcStream {
 
 function grpcStatusOf({ code }: Status): number {
   if (code === Code.UNAUTHORIZED) return GrpcStatus.UNAUTHENTICATED
-  if (code === Code.FORBIDDEN) return GrpcStatus.PERMISSION_DENIED
   return code < Code.INTERNAL_ERROR ? GrpcStatus.INVALID_ARGUMENT : GrpcStatus.INTERNAL
 }

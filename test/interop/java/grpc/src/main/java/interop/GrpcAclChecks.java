@@ -9,7 +9,7 @@ final class GrpcAclChecks {
     private static final String SECRET = "shop-secret";
 
     /** RocketMQ's proxy has one code for wrong signatures and for missing permissions. */
-    private static final int FORBIDDEN = GrpcClients.HAS_PROXY ? 40100 : 40300;
+    private static final int FORBIDDEN = 40100;
 
     static List<Check> all() {
         return List.of(
