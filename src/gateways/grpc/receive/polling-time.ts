@@ -11,6 +11,9 @@ const DEADLINE_MS_MIN = 5000
 /** The response is sent so long before the deadline, or after half of the time if that is later. */
 const MARGIN_MS = 1500
 
+/** A client that states only its deadline has added its time for a request to it. So it gets this share at most. */
+const DEADLINE_SHARE_MAX = 3 / 4
+
 const MS_BY_UNIT: Readonly<Record<string, number>> = {
   H: 3_600_000,
   M: 60_000,
@@ -43,5 +46,5 @@ export function pollingMsOf(requested: Duration | undefined, timeoutMs: number):
       Code.ILLEGAL_POLLING_TIME,
       `long_polling_timeout is ${wantedMs} ms, but the deadline of the call is in ${Math.round(timeoutMs)} ms. Allow at least ${DEADLINE_MS_MIN} ms`,
     )
-  return Math.min(wantedMs || POLLING_MS_MAX, POLLING_MS_MAX, Math.max(timeoutMs - MARGIN_MS, timeoutMs / 2))
+  return Math.min(wantedMs || timeoutMs * DEADLINE_SHARE_MAX, POLLING_MS_MAX, Math.max(timeoutMs - MARGIN_MS, timeoutMs / 2))
 }

@@ -196,6 +196,8 @@ describe('pollingMsOf', () => {
       [20_000, '23S'],
       [40_000, '40000m'],
       [undefined, '8000000u'],
+      [undefined, '20S'],
+      [undefined, undefined],
       [0, '3S'],
       [1000, '4S'],
       [5000, undefined],
@@ -203,7 +205,7 @@ describe('pollingMsOf', () => {
     const times = cases.map(([ms, header]) =>
       pollingMsOf(ms === undefined ? ms : timeOf(ms), timeoutMsOf(header)),
     )
-    assert.deepEqual(times, [20_000, 20_000, 6500, 1500, 1000, 5000])
+    assert.deepEqual(times, [20_000, 20_000, 6000, 15_000, 20_000, 1500, 1000, 5000])
   })
 })
 
