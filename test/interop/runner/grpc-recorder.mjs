@@ -4,10 +4,13 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { connect, createServer } from 'node:http2'
 import { hostname, networkInterfaces, release } from 'node:os'
 import { dirname } from 'node:path'
+import { decode } from '../../../dist/gateways/grpc/codec/codec.js'
+import { methods } from '../../../dist/gateways/grpc/codec/generated/service.js'
 
 /** Longer calls are left out, to keep the files small. */
 const CALL_BYTES_MAX = 2500
 const PREFIX_BYTES = 5
+const KIND_FIELDS = ['code', 'clientType', 'messageType', 'resolution', 'source', 'type']
 
 /** Listens for plain HTTP/2 on a free loopback port. */
 export class Recorder {
@@ -100,40 +103,24 @@ function messagesIn(chunks) {
   return messages
 }
 
-/** Calls are of one kind if they have the same method, fields, codes and enums. Requests made by hand have a name. */
+/** Calls are of one kind if they have the same method, fields, codes and types, and the same `x-case`. */
 function kindOf({ headers, response }, requests, responses) {
-  const shapes = [requests, responses].map((messages) => [...new Set(messages.map((each) => shapeOf(each)))])
-  return JSON.stringify([headers[':path'], headers['x-case'], response['grpc-status'], shapes])
+  const name = headers[':path'].split('/').at(-1)
+  const shapes = (codec, messages) => [...new Set(messages.map((each) => shapeOf(decode(codec, each))))]
+  return JSON.stringify([
+    ...[name, headers['x-case'], response['grpc-status']],
+    ...[shapes(methods[name].request, requests), shapes(methods[name].response, responses)],
+  ])
 }
 
-/** The field numbers of a message and of those in it, and the codes of statuses. Undefined for other bytes. */
-function shapeOf(bytes) {
-  const fields = new Set()
-  let at = 0
-  const varint = () => {
-    let value = 0
-    for (let scale = 1; at < bytes.length; scale *= 128) {
-      value += (bytes[at] & 127) * scale
-      if (bytes[at++] < 128) return value
-    }
-    return Number.NaN
-  }
-  while (at < bytes.length) {
-    const tag = varint()
-    if (tag % 8 === 0) {
-      const value = varint()
-      if (tag === 8) fields.add(value >= 20_000 && value <= 60_000 ? `code ${value}` : '1')
-    } else if (tag % 8 === 2) {
-      const length = varint()
-      if (!(at + length <= bytes.length)) return undefined
-      const inner = bytes.subarray(at, at + length)
-      const isText = inner.every((byte) => byte >= 32)
-      fields.add(`${tag >> 3}(${isText ? '' : (shapeOf(inner) ?? '')})`)
-      at += length
-    } else if (tag % 8 === 5) at += 4
-    else return undefined
-  }
-  return [...fields].sort().join()
+/** The names of the fields that a decoded message has, with the values of some. */
+function shapeOf(value) {
+  if (Array.isArray(value)) return [...new Set(value.map(shapeOf))].join()
+  if (typeof value !== 'object' || Buffer.isBuffer(value)) return ''
+  return Object.entries(value)
+    .filter(([name, field]) => (typeof field === 'number' ? KIND_FIELDS.includes(name) : field))
+    .map(([name, field]) => `${name}(${typeof field === 'number' ? field : shapeOf(field)})`)
+    .join()
 }
 
 function lineOf({ headers, response, trailers }, requests, responses) {
@@ -156,16 +143,12 @@ function hide(text) {
   const outer = Object.values(networkInterfaces())
     .flat()
     .filter(({ internal }) => !internal)
-  const macs = outer.map(({ mac }) => mac.replaceAll(':', ''))
-  const parts = [
-    release(),
-    ...outer.map(({ address }) => address),
-    ...macs,
-    ...macs.map((mac) => mac.toUpperCase()),
-  ]
+  const parts = [release(), ...outer.map(({ address }) => address)]
   return (
     parts
       .reduce((hidden, part) => hidden.replaceAll(part, zeros(part)), text)
+      // the message id of a gRPC client has a MAC address after its version
+      .replaceAll(/(?<=[" ]01)[0-9A-F]{12}(?=[0-9A-F]{20})/g, zeros)
       // a remoting client begins its message ids with its IPv6 address
       .replaceAll(/[0-9A-F]{32}(?=[0-9A-F]{24}(?![0-9A-F]))/g, zeros)
   )

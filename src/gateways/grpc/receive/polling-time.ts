@@ -46,5 +46,9 @@ export function pollingMsOf(requested: Duration | undefined, timeoutMs: number):
       Code.ILLEGAL_POLLING_TIME,
       `long_polling_timeout is ${wantedMs} ms, but the deadline of the call is in ${Math.round(timeoutMs)} ms. Allow at least ${DEADLINE_MS_MIN} ms`,
     )
-  return Math.min(wantedMs || timeoutMs * DEADLINE_SHARE_MAX, POLLING_MS_MAX, Math.max(timeoutMs - MARGIN_MS, timeoutMs / 2))
+  return Math.min(
+    wantedMs || timeoutMs * DEADLINE_SHARE_MAX,
+    POLLING_MS_MAX,
+    Math.max(timeoutMs - MARGIN_MS, timeoutMs / 2),
+  )
 }

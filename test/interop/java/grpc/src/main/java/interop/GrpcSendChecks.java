@@ -28,7 +28,7 @@ final class GrpcSendChecks {
                 Check.together("many", GrpcSendChecks::many),
                 Check.together("large-body", GrpcSendChecks::largeBody),
                 Check.together("type-check", GrpcSendChecks::typeCheck),
-                Check.together("new-topic", GrpcSendChecks::newTopic));
+                Check.alone("new-topic", GrpcSendChecks::newTopic));
     }
 
     private static void normal(Context context) throws Exception {
