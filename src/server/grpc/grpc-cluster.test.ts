@@ -198,7 +198,8 @@ describe('ClusterRoutes', () => {
     await cluster.hostsAt(a)
     cluster.faults.set(NAMESRV, 'silent')
     assert.deepEqual([await cluster.hostsAt(a), await cluster.hostsAt(b)], [['a', 'b'], ['b']])
-    await assert.rejects(cluster.hostsAt(c), { kind: 'busy', message: /^no NameServer returns/ })
+    const refusal = { kind: 'busy', message: /^no NameServer returns .* within 2800 ms/ }
+    await assert.rejects(cluster.routeAt(c, 'orders', 2900), refusal)
     assert.equal(c.test.broker.topics.get('orders'), undefined)
   })
 

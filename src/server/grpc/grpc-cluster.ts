@@ -21,7 +21,9 @@ const USABLE_MS = 3000
 /** Maximum number of topics whose last known brokers are kept. */
 const TOPICS_MAX = 10_000
 
+/** Time for the NameServers if a route can be returned without them, and if it cannot. */
 const NAMESRV_MS_MAX = 1000
+const NAMESRV_NEEDED_MS_MAX = 2800
 
 /** What the NameServers and the other brokers have returned for a topic. */
 interface View {
@@ -139,13 +141,13 @@ export class ClusterRoutes implements GrpcCluster {
 
   async #load(topic: string): Promise<View> {
     const before = this.#views.get(topic)
+    const canDoWithout = before !== undefined || this.#requests.grpc.routeOf(topic, false).topic !== undefined
     let listed: TopicRouteData | undefined
     try {
-      listed = await this.#listed(topic)
+      listed = await this.#listed(topic, canDoWithout ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
     } catch (error) {
-      if (before) return this.#keep(topic, before)
-      if (!this.#requests.grpc.routeOf(topic, false).topic) throw error
-      return this.#keep(topic, { listed, others: new Map() })
+      if (!canDoWithout) throw error
+      return this.#keep(topic, before ?? { listed, others: new Map() })
     }
     const others = await this.#ask(listed?.brokerDatas ?? [], topic, false)
     for (const [name, route] of others) others.set(name, route ?? before?.others.get(name))
@@ -170,7 +172,7 @@ export class ClusterRoutes implements GrpcCluster {
   ): Promise<void> {
     // a broker that was silent at the first attempt must not delay each route
     for (const [name, route] of before?.others ?? []) if (!route && !others.has(name)) others.set(name, route)
-    const creators = (await this.#listed(SystemTopic.AUTO_CREATE))?.brokerDatas ?? []
+    const creators = (await this.#listed(SystemTopic.AUTO_CREATE, NAMESRV_NEEDED_MS_MAX))?.brokerDatas ?? []
     const lacking = creators.filter(({ brokerName }) => {
       const route = others.get(brokerName)
       return route ? !route.topic : !others.has(brokerName)
@@ -194,9 +196,9 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   /** @throws MqError busy */
-  async #listed(topic: string): Promise<TopicRouteData | undefined> {
+  async #listed(topic: string, limitMs: number): Promise<TopicRouteData | undefined> {
     try {
-      return await inTime(this.#broker.host.clock, this.#requests.clusterQueues.load(topic), NAMESRV_MS_MAX)
+      return await inTime(this.#broker.host.clock, this.#requests.clusterQueues.load(topic), limitMs)
     } catch (error) {
       const text = `no NameServer returns the brokers of topic ${topic}: ${messageOf(error)}. Try again`
       throw new MqError('busy', text, { cause: error })
