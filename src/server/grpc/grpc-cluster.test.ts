@@ -197,9 +197,10 @@ describe('ClusterRoutes', () => {
     const { cluster, a, b, c } = start(t)
     await cluster.hostsAt(a)
     cluster.faults.set(NAMESRV, 'silent')
-    assert.deepEqual([await cluster.hostsAt(a), await cluster.hostsAt(b)], [['a', 'b'], ['b']])
-    const refusal = { kind: 'busy', message: /^no NameServer returns .* within 2800 ms/ }
-    await assert.rejects(cluster.routeAt(c, 'orders', 2900), refusal)
+    assert.deepEqual(await cluster.hostsAt(a), ['a', 'b'])
+    assert.deepEqual(hostsOf(await cluster.routeAt(b, 'orders', 2600)), ['b'])
+    const refusal = { kind: 'busy', message: /^no NameServer returns .* within 2500 ms/ }
+    await assert.rejects(cluster.routeAt(c, 'orders', 2600), refusal)
     assert.equal(c.test.broker.topics.get('orders'), undefined)
   })
 

@@ -21,9 +21,9 @@ const USABLE_MS = 3000
 /** Maximum number of topics whose last known brokers are kept. */
 const TOPICS_MAX = 10_000
 
-/** Time for the NameServers if a route can be returned without them, and if it cannot. */
+/** Time for the NameServers if the brokers of a topic are known from before, and if they are not. */
 const NAMESRV_MS_MAX = 1000
-const NAMESRV_NEEDED_MS_MAX = 2800
+const NAMESRV_NEEDED_MS_MAX = 2500
 
 /** What the NameServers and the other brokers have returned for a topic. */
 interface View {
@@ -141,12 +141,11 @@ export class ClusterRoutes implements GrpcCluster {
 
   async #load(topic: string): Promise<View> {
     const before = this.#views.get(topic)
-    const canDoWithout = before !== undefined || this.#requests.grpc.routeOf(topic, false).topic !== undefined
     let listed: TopicRouteData | undefined
     try {
-      listed = await this.#listed(topic, canDoWithout ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
+      listed = await this.#listed(topic, before ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
     } catch (error) {
-      if (!canDoWithout) throw error
+      if (!before && !this.#requests.grpc.routeOf(topic, false).topic) throw error
       return this.#keep(topic, before ?? { listed, others: new Map() })
     }
     const others = await this.#ask(listed?.brokerDatas ?? [], topic, false)
