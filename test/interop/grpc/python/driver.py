@@ -13,8 +13,6 @@ HAS_TLS = os.environ["GRPC_TLS"] == "true"
 clients = {}
 deliveries = {}  # the last delivery of each message, by client and id
 output = threading.Lock()
-# The first client starts a thread that all share. Clients that are created at the same time can miss it.
-creation = threading.Lock()
 
 
 def respond(response):
@@ -52,8 +50,7 @@ class Judge(MessageListener, TransactionChecker):
 def start(request, kind, *arguments):
     credentials = Credentials(request.get("accessKey"), request.get("secretKey"))
     configuration = ClientConfiguration(os.environ["GRPC_ENDPOINTS"], credentials, request_timeout=30)
-    with creation:
-        client = kind(configuration, *arguments, tls_enable=HAS_TLS)
+    client = kind(configuration, *arguments, tls_enable=HAS_TLS)
     client.startup()
     clients[request["client"]] = client
 
