@@ -10,7 +10,7 @@ import { PEER_LIMITS, type PeerLimits, type PeerLink, type PeerParts } from './p
 const IDLE_MS_MAX = 120_000
 
 /** Maximum time between the first and the last byte of a request. */
-const REQUEST_MS_MAX = 30_000
+export const REQUEST_MS_MAX = 30_000
 
 const SWEEP_INTERVAL_MS = 5000
 
@@ -142,6 +142,7 @@ export class ConnectionServer<Served extends PeerConnection> {
     const { log } = this.#parts
     const nowMs = clock.monoMs()
     for (const connection of this.connections.values()) {
+      if (connection.endLateRequests(nowMs)) yield
       const { lastActiveMs, requestBeganMs } = connection
       if (nowMs - lastActiveMs > idleMsMax || nowMs - (requestBeganMs ?? nowMs) > REQUEST_MS_MAX) {
         log.info(

@@ -158,6 +158,11 @@ export abstract class PeerConnection implements WaitingPeer {
     return this.restBytes > 0 ? this.#requestBeganMs : undefined
   }
 
+  /** For protocols whose requests can end one by one. @returns whether any has */
+  endLateRequests(_nowMs: number): boolean {
+    return false
+  }
+
   /** Number of requests whose responses are sent later, without long polls. */
   protected get inFlightCount(): number {
     return this.#inFlight

@@ -9,7 +9,7 @@ import { methods, SERVICE, TelemetryCommand } from './codec/generated/service.ts
 import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
 import { type GrpcConnection, textOf } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
-import { refuseStream } from './grpc-stream.ts'
+import { refuseForMemory, refuseStream, STREAM_BYTES } from './grpc-stream.ts'
 import type { Guard } from './guard.ts'
 import {
   clientHandlers,
@@ -27,8 +27,8 @@ import { type Service, StreamCall } from './stream-call.ts'
 /** Room for everything but the bodies of messages. */
 const REQUEST_BYTES_MAX = 256 * 1024
 
-/** A connection with more memory than this gets no more calls while that of all connections is almost used up. */
-const FEW_CALLS_BYTES = 128 * 1024
+/** A connection may always have so many calls. */
+const FEW_CALLS = 32
 
 const TELEMETRY = `/${SERVICE}/Telemetry`
 
@@ -50,6 +50,8 @@ export class Dispatcher implements TelemetryOwner {
   readonly #services = new Map<string, Service>()
   /** By method. */
   readonly #forwardable: ReadonlyMap<string, Serve<Call>>
+  /** Open calls of all connections. */
+  #callCount = 0
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -80,13 +82,13 @@ export class Dispatcher implements TelemetryOwner {
       )
     else if (!service && path !== TELEMETRY)
       refuseStream(stream, GrpcStatus.UNIMPLEMENTED, `the method ${quoted(path.slice(1))} is not implemented`)
-    else if (this.#parts.budget.memory.isNearlyFull && connection.heldBytes > FEW_CALLS_BYTES)
-      refuseStream(
-        stream,
-        GrpcStatus.RESOURCE_EXHAUSTED,
-        'connectionMemoryBytes is used up: make fewer calls at once, or raise it',
-      )
+    else if (this.#lacksMemory(connection)) refuseForMemory(connection, stream)
     else this.#begin(connection, stream, headers, service)
+  }
+
+  /** Called with 1 when a call begins, and with -1 when its stream is closed. */
+  countCalls(count: number): void {
+    this.#callCount += count
   }
 
   /** Handles a call that another broker has passed on. */
@@ -100,12 +102,18 @@ export class Dispatcher implements TelemetryOwner {
     })
   }
 
-  received(stream: TelemetryStream, body: Buffer): void {
-    this.#command(stream, body).catch((error) => stream.refuse(this.#statusOf(error)))
+  received(stream: TelemetryStream, body: Buffer): Promise<void> {
+    return this.#command(stream, body).catch((error) => stream.refuse(this.#statusOf(error)))
   }
 
   closed(stream: TelemetryStream): void {
     this.#parts.sessions.closed(stream)
+  }
+
+  /** Calls that wait get half of the memory. With more, no large request of another client would fit. */
+  #lacksMemory(connection: GrpcConnection): boolean {
+    const areMany = 2 * this.#callCount * STREAM_BYTES > this.#parts.budget.memory.limitBytes
+    return (areMany && connection.streamCount >= FEW_CALLS) || connection.hasUsedItsShare
   }
 
   /** @param service undefined for Telemetry */
@@ -123,15 +131,13 @@ export class Dispatcher implements TelemetryOwner {
       caller = { ...NOBODY, id: connection.id, address: connection.address, host: connection.remote.host }
       refusal = error
     }
-    if (!service) this.#beginTelemetry(new TelemetryStream(connection, stream, caller, this), refusal)
-    else {
-      const call = new StreamCall(connection, stream, {
-        caller,
-        service,
-        timeout: textOf(headers['grpc-timeout']),
-      })
-      if (refusal) call.refuseUnread(refusal)
-    }
+    const timeout = textOf(headers['grpc-timeout'])
+    const call = service
+      ? new StreamCall(connection, stream, { caller, service, timeout })
+      : new TelemetryStream(connection, stream, caller, this)
+    call.hold(keptLengthOf(headers) + timeout.length)
+    if (call instanceof TelemetryStream) this.#beginTelemetry(call, refusal)
+    else if (refusal) call.refuseUnread(refusal)
   }
 
   #beginTelemetry(stream: TelemetryStream, refusal: unknown): void {
@@ -199,6 +205,16 @@ export class Dispatcher implements TelemetryOwner {
     if (status.code === Code.INTERNAL_ERROR) this.#parts.log.error({ err: error }, 'a gRPC call has failed')
     return status
   }
+}
+
+/** The headers that a stream and its caller keep. A part of a text keeps all of it. */
+function keptLengthOf(headers: Http2Headers): number {
+  return (
+    textOf(headers[':authority'] ?? headers.host).length +
+    textOf(headers[':scheme']).length +
+    textOf(headers['x-mq-language']).length +
+    textOf(headers['x-mq-client-version']).length
+  )
 }
 
 /**

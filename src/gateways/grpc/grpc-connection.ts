@@ -3,6 +3,7 @@ import {
   Http2Connection,
   type Http2Headers,
   type Http2Stream,
+  type ServedStream,
 } from '../../transport/http2/http2-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
 import type { Caller } from './call.ts'
@@ -14,6 +15,8 @@ import { Refusal } from './status.ts'
 export interface ConnectionOwner {
   readonly guard: Guard | undefined
   opened(connection: GrpcConnection, stream: Http2Stream, headers: Http2Headers): void
+  /** See `Dispatcher.countCalls`. */
+  countCalls(count: number): void
   /** See `Http2Connection.endLongStreams`. */
   endLongStreams(connection: GrpcConnection): void
 }
@@ -65,6 +68,16 @@ export class GrpcConnection extends Http2Connection {
     }
     this.#last = { authorization, dateTime, caller }
     return caller
+  }
+
+  override addStream(stream: ServedStream): void {
+    super.addStream(stream)
+    this.#owner.countCalls(1)
+  }
+
+  override removeStream(stream: ServedStream): void {
+    super.removeStream(stream)
+    this.#owner.countCalls(-1)
   }
 
   protected override get advice(): string {

@@ -39,6 +39,7 @@ export class GrpcGateway {
     const owner: ConnectionOwner = {
       guard: parts.guard,
       opened: (connection, stream, headers) => dispatcher.opened(connection, stream, headers),
+      countCalls: (count) => dispatcher.countCalls(count),
       endLongStreams: (connection) => {
         sessions.dismiss(connection)
         receives.interrupt(connection)

@@ -1,10 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
+import { REQUEST_MS_MAX } from '../../transport/connection-server.ts'
 import {
   type Http2Connection,
   type Http2Stream,
   type LargeRequest,
+  type ServedStream,
   STREAM_WINDOW_BYTES,
 } from '../../transport/http2/http2-connection.ts'
+import { closeWindow } from '../../transport/http2/stream-window.ts'
 import { SMALL_ITEM_BYTES } from '../../transport/memory-budget.ts'
 import { NO_BYTES } from './codec/codec.ts'
 import { GrpcStatus } from './status.ts'
@@ -13,7 +16,12 @@ import { GrpcStatus } from './status.ts'
 const PREFIX_BYTES = 5
 
 /** Approximate memory of an open stream. */
-const STREAM_BYTES = 4096
+export const STREAM_BYTES = 4096
+
+/** Codes of HTTP/2 for the reset of a stream. */
+const [NO_ERROR, CANCEL] = [0, 8]
+
+const LACK_OF_MEMORY = 'connectionMemoryBytes is used up: make fewer calls at once, or raise it'
 
 const HEADERS = { ':status': 200, 'content-type': 'application/grpc' }
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false }
@@ -23,16 +31,23 @@ const SUCCESS = { 'grpc-status': GrpcStatus.OK }
 const STATUS_TEXT_LENGTH_MAX = 500
 
 /** The messages of one call in both directions (docs/protocol/grpc.md). It counts their memory. */
-export abstract class GrpcStream {
+export abstract class GrpcStream implements ServedStream {
   readonly connection: Http2Connection
   readonly #stream: Http2Stream
   /** The part of a prefix that has arrived. */
   #prefix = NO_BYTES
-  /** A message that arrives in parts, and how much of it is there. */
+  /** The room for a message that arrives in parts, its size, and how much of it is there. */
   #message: Buffer | undefined
+  #messageBytes = 0
   #messageAt = 0
   #large: LargeRequest | undefined
+  /** Set while such a message waits for memory. */
+  #openWindow: (() => void) | undefined
+  /** Monotonic time since when the client must send or read. Undefined until `endIfLate` has seen that. */
+  #waitsSinceMs: number | undefined
   #heldBytes = 0
+  /** The stream itself, and work that keeps its messages. */
+  #userCount = 1
   #unreadBytes = 0
   #trailers: Record<string, number | string> = SUCCESS
   #isReading = true
@@ -42,7 +57,9 @@ export abstract class GrpcStream {
   constructor(connection: Http2Connection, stream: Http2Stream) {
     this.connection = connection
     this.#stream = stream
+    this.#waitsSinceMs = connection.lastActiveMs
     this.hold(STREAM_BYTES)
+    connection.addStream(this)
     stream.on('data', (chunk: Buffer) => this.#read(chunk))
     stream.on('end', () => this.inputEnded())
     stream.on('wantTrailers', () => stream.sendTrailers(this.#trailers))
@@ -54,6 +71,29 @@ export abstract class GrpcStream {
   get isClosed(): boolean {
     return this.#isEnded || this.#stream.closed || this.#stream.destroyed
   }
+
+  get isIncomplete(): boolean {
+    return this.#isReading && (this.needsMessage || this.#message !== undefined || this.#prefix.length > 0)
+  }
+
+  endIfLate(nowMs: number): boolean {
+    const isWaiting = this.isIncomplete || this.isClosed
+    this.#waitsSinceMs = isWaiting ? (this.#waitsSinceMs ?? nowMs) : undefined
+    if (nowMs - (this.#waitsSinceMs ?? nowMs) <= REQUEST_MS_MAX) return false
+    // a stream that was reset without an error waits for its writes for ever
+    if (this.#stream.closed) this.#stream.destroy()
+    else if (this.isClosed) this.#stream.close(this.#unreadBytes > 0 ? CANCEL : NO_ERROR)
+    else if (this.#openWindow) this.#lacksMemory()
+    else {
+      const { address, log } = this.connection
+      log.info({ peer: address }, 'ended a gRPC call whose client was too slow to send its request')
+      this.fail(GrpcStatus.DEADLINE_EXCEEDED, `the request was not complete after ${REQUEST_MS_MAX / 1000} s`)
+    }
+    return true
+  }
+
+  /** Whether the call cannot go on without a further message. */
+  protected abstract get needsMessage(): boolean
 
   /** Called before a message is read. It must end the response if it returns false. */
   protected abstract accepts(bytes: number): boolean
@@ -98,16 +138,26 @@ export abstract class GrpcStream {
     this.#end()
   }
 
-  /** Counts memory until the stream closes, or with a negative number, frees it before. */
-  protected hold(bytes: number): void {
-    if (this.#stream.destroyed) return
+  /** Counts memory until the stream is closed and released, or with a negative number, frees it before. */
+  hold(bytes: number): void {
+    if (this.#userCount === 0) return
     this.#heldBytes += bytes
     this.connection.countMemory(bytes)
+  }
+
+  /** Keeps its memory counted until `release`, even if the client cancels the call. */
+  protected retain(): void {
+    if (this.#userCount > 0) this.#userCount++
+  }
+
+  protected release(): void {
+    if (this.#userCount > 0 && --this.#userCount === 0) this.connection.countMemory(-this.#heldBytes)
   }
 
   /** Further bytes of the client are dropped. */
   protected stopReading(): void {
     this.#isReading = false
+    if (this.#message) this.hold(-this.#message.length)
     this.#message = undefined
     this.#leaveLarge()
   }
@@ -136,54 +186,76 @@ export abstract class GrpcStream {
     const end = PREFIX_BYTES + bytes
     if (end <= chunk.length) {
       this.hold(bytes)
-      this.received(chunk.subarray(PREFIX_BYTES, end))
+      this.#completed(chunk.subarray(PREFIX_BYTES, end))
       return end === chunk.length ? NO_BYTES : chunk.subarray(end)
     }
-    if (bytes > SMALL_ITEM_BYTES) {
-      this.#awaitMemory(bytes, chunk.subarray(PREFIX_BYTES))
-      return NO_BYTES
-    }
-    this.#allocate(bytes)
+    this.#messageBytes = bytes
+    this.#messageAt = 0
+    if (this.connection.hasUsedItsShare) this.#lacksMemory()
+    else if (bytes > SMALL_ITEM_BYTES) this.#awaitMemory(bytes)
+    else this.#grow(bytes)
     return chunk.subarray(PREFIX_BYTES)
   }
 
-  #awaitMemory(bytes: number, first: Buffer): void {
-    // the client can fill the window of the stream meanwhile
-    const waitingBytes = Math.min(bytes, STREAM_WINDOW_BYTES)
-    this.hold(waitingBytes)
-    this.#stream.pause()
+  #awaitMemory(bytes: number): void {
     const admitted = (): void => {
-      this.hold(-waitingBytes)
-      this.#fill(this.#allocate(bytes), first)
-      this.#stream.resume()
+      this.#grow(bytes)
+      this.#endWait()
     }
     this.#large = { bytes, admitted }
     this.connection.admitLarge(this.#large)
+    if (this.#message || !this.#isReading) return
+    // the client can fill the window of the stream meanwhile
+    this.#grow(STREAM_WINDOW_BYTES)
+    this.#openWindow = closeWindow(this.#stream)
   }
 
-  #allocate(bytes: number): Buffer {
-    this.hold(bytes)
+  /** Makes room for so many bytes of the message, or for all. */
+  #grow(wantedBytes: number): void {
+    const bytes = Math.min(wantedBytes, this.#messageBytes)
+    const before = this.#message ?? NO_BYTES
+    if (bytes === before.length) return
+    this.hold(bytes - before.length)
     this.#message = Buffer.allocUnsafe(bytes)
-    this.#messageAt = 0
-    return this.#message
+    before.copy(this.#message, 0, 0, this.#messageAt)
   }
 
   /** @returns the remaining bytes */
   #fill(message: Buffer, chunk: Buffer): Buffer {
     const copiedBytes = chunk.copy(message, this.#messageAt)
     this.#messageAt += copiedBytes
-    if (this.#messageAt < message.length) return NO_BYTES
-    this.#message = undefined
-    this.#leaveLarge()
-    this.received(message)
+    if (this.#messageAt === this.#messageBytes) {
+      this.#message = undefined
+      this.#leaveLarge()
+      this.#completed(message)
+    } else if (copiedBytes < chunk.length) {
+      // the window had moved on before it was closed
+      if (this.connection.hasUsedItsShare) this.#lacksMemory()
+      else this.#grow(message.length + STREAM_WINDOW_BYTES / 2)
+    }
     return chunk.subarray(copiedBytes)
+  }
+
+  #completed(message: Buffer): void {
+    this.#waitsSinceMs = undefined
+    this.received(message)
+  }
+
+  #lacksMemory(): void {
+    logLackOfMemory(this.connection)
+    this.fail(GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
+  }
+
+  #endWait(): void {
+    this.#openWindow?.()
+    this.#openWindow = undefined
   }
 
   #leaveLarge(): void {
     const large = this.#large
     if (!large) return
     this.#large = undefined
-    this.#stream.resume()
+    this.#endWait()
     this.connection.leaveLarge(large)
   }
 
@@ -198,10 +270,11 @@ export abstract class GrpcStream {
   }
 
   #closed(): void {
-    const isComplete = this.#isEnded && this.#unreadBytes === 0 && this.#stream.rstCode === 0
-    this.connection.countMemory(-this.#heldBytes)
-    if (this.#unreadBytes > 0) this.#countUnread(-this.#unreadBytes)
+    const isComplete = this.#isEnded && this.#unreadBytes === 0 && this.#stream.rstCode === NO_ERROR
+    this.connection.removeStream(this)
     this.stopReading()
+    this.release()
+    if (this.#unreadBytes > 0) this.#countUnread(-this.#unreadBytes)
     this.closed(isComplete)
   }
 }
@@ -212,6 +285,19 @@ export function refuseStream(stream: Http2Stream, status: number, text: string, 
   stream.on('error', () => undefined)
   if (stream.closed || stream.destroyed) return
   stream.respond({ ...HEADERS, ':status': httpStatus, ...trailersOf(status, text) }, { endStream: true })
+}
+
+/** Ends a call at once, because its connection has used its share of the memory. */
+export function refuseForMemory(connection: Http2Connection, stream: Http2Stream): void {
+  logLackOfMemory(connection)
+  refuseStream(stream, GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
+}
+
+function logLackOfMemory({ address, heldBytes, log, streamCount }: Http2Connection): void {
+  log.warn(
+    { peer: address, bytes: heldBytes, calls: streamCount },
+    'refused gRPC calls because connectionMemoryBytes was used up. Their client makes too many at once',
+  )
 }
 
 function trailersOf(status: number, text: string): Record<string, number | string> {

@@ -3,6 +3,9 @@ import { checkGroup, checkTopic, hasSystemPrefix, isSystemTopic } from '../../pr
 import { Code, type Resource } from './codec/generated/definition.ts'
 import { Refusal } from './status.ts'
 
+/** A route repeats it for each queue. */
+const NAMESPACE_LENGTH_MAX = 255
+
 /**
  * Returns the name of a topic. Its namespace is ignored, as by RocketMQ's proxy.
  * @throws Refusal
@@ -22,6 +25,8 @@ export function groupOf(resource: Resource | undefined): string {
 
 function checked(resource: Resource | undefined, check: (name: string) => void, code: number): string {
   const name = resource?.name ?? ''
+  if (resource && resource.resourceNamespace.length > NAMESPACE_LENGTH_MAX)
+    throw new Refusal(code, `resource_namespace may have at most ${NAMESPACE_LENGTH_MAX} characters`)
   try {
     check(name)
   } catch (error) {

@@ -1,3 +1,4 @@
+import { keptBytes } from '../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../transport/http2/http2-connection.ts'
 import type { Call, Caller } from './call.ts'
 import { type Codec, type Draft, encodeFramed } from './codec/codec.ts'
@@ -78,15 +79,22 @@ export class StreamCall extends GrpcStream implements Call {
 
   /** Counts the call as in flight. */
   works(): void {
-    if (!this.#isInFlight) this.connection.began()
+    if (this.#isInFlight) return
     this.#isInFlight = true
+    this.retain()
+    this.connection.began()
   }
 
   /** The reverse of `works`: the call is over, or waits for messages. */
   waits(): void {
     if (!this.#isInFlight) return
     this.#isInFlight = false
+    this.release()
     this.connection.ended()
+  }
+
+  protected override get needsMessage(): boolean {
+    return !this.#hasRequest
   }
 
   protected override accepts(bytes: number): boolean {
@@ -102,10 +110,15 @@ export class StreamCall extends GrpcStream implements Call {
   protected override received(message: Buffer): void {
     this.#hasRequest = true
     this.stopReading()
+    // a request that waits for long must not keep the whole chunk that it came in
+    const request = this.connection.isTight ? keptBytes(message) : message
+    this.retain()
     this.connection.whenReady(() => {
-      if (this.isClosed) return
-      this.works()
-      this.#service.serve(this, message)
+      if (!this.isClosed) {
+        this.works()
+        this.#service.serve(this, request)
+      }
+      this.release()
     })
   }
 

@@ -10,6 +10,7 @@ import type { ResponseRoom } from '../../base/peer.ts'
 import { InputMemory } from '../memory-account.ts'
 import { PeerConnection } from '../peer-connection.ts'
 import type { PeerLink } from '../peer-link.ts'
+import { GoawayWatch, goawayFrame } from './goaway.ts'
 import { HeldInput } from './held-input.ts'
 import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
 import { SessionSocket } from './session-socket.ts'
@@ -41,16 +42,31 @@ const STEP_BYTES = 64 * 1024
 /** More input cannot arrive within the windows while the session does not read. */
 const HELD_BYTES_MAX = 4 * CONNECTION_WINDOW_BYTES
 
-/**
- * The frame GOAWAY, without an error and with the highest id of a stream. After one of its own, the session
- * would ignore the streams that are under way.
- */
-const SHUTDOWN_NOTICE = Buffer.from('000008070000000000' + '7fffffff' + '00000000', 'hex')
+/** After a GOAWAY of its own, the session would ignore the streams that are under way. */
+const SHUTDOWN_NOTICE = goawayFrame('NO_ERROR')
+
+/** A connection with more memory than this gets no more while that of all connections is almost used up. */
+const FEW_STREAMS_BYTES = 128 * 1024
+
+/** What `node:http2` means by errors that do not say it. */
+const CAUSES: Readonly<Record<string, string>> = {
+  INTERNAL_ERROR: 'the client has reset too many streams, or sent invalid frames',
+  'Protocol error': `the client has sent an invalid frame, or opened more than ${STREAMS_MAX} streams at once`,
+  'Too many invalid HTTP/2 frames': `the client has sent too many invalid frames, or streams beyond the limit of ${STREAMS_MAX}`,
+}
 
 /** A request that needs memory before the rest of it is read. */
 export interface LargeRequest {
   readonly bytes: number
   admitted(): void
+}
+
+/** A stream that a subclass serves. */
+export interface ServedStream {
+  /** Whether its client has begun a request, and must send more of it. */
+  readonly isIncomplete: boolean
+  /** Called every few seconds. @returns whether it has ended, because its client is too slow */
+  endIfLate(nowMs: number): boolean
 }
 
 /**
@@ -62,6 +78,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
   readonly log: Logger
   readonly #link: PeerLink
   readonly #held = new HeldInput(this.input)
+  readonly #goaway = new GoawayWatch()
+  readonly #streams = new Set<ServedStream>()
   #socket: SessionSocket | undefined
   #session: ServerHttp2Session | undefined
   /** Requests that are complete, and responses that have waited for room. */
@@ -73,6 +91,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Monotonic time at which the client has last read a whole response, or had none to read. */
   #readMs = 0
   #isRunning = false
+  #isBroken = false
   #onClosed: (() => void)[] = []
 
   constructor(link: PeerLink) {
@@ -89,6 +108,30 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   /** Ends the streams that would stay open for long, because the client must connect again. */
   protected abstract endLongStreams(): void
+
+  get streamCount(): number {
+    return this.#streams.size
+  }
+
+  /** `removeStream` must follow. */
+  addStream(stream: ServedStream): void {
+    this.#streams.add(stream)
+  }
+
+  removeStream(stream: ServedStream): void {
+    this.#streams.delete(stream)
+  }
+
+  override endLateRequests(nowMs: number): boolean {
+    let hasEnded = false
+    for (const stream of this.#streams) if (stream.endIfLate(nowMs)) hasEnded = true
+    return hasEnded
+  }
+
+  /** Whether requests that need more memory must be refused, so that other connections have some. */
+  get hasUsedItsShare(): boolean {
+    return this.#link.budget?.memory.isNearlyFull === true && this.heldBytes > FEW_STREAMS_BYTES
+  }
 
   /** Runs the work for a request when there is time, and when the client has read enough of its responses. */
   whenReady(work: () => void): void {
@@ -126,7 +169,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   /** Counts the bytes of a response, or with a negative number, that they are sent or dropped. */
   countUnread(bytes: number): void {
-    if (bytes < 0 || this.#unreadBytes === 0) this.#readMs = this.lastActiveMs
+    if (bytes < 0) this.#readMs = this.lastActiveMs
+    else if (this.#unreadBytes === 0) this.#readMs = this.#link.clock.monoMs()
     this.#unreadBytes += bytes
     this.countMemory(bytes)
     if (bytes < 0 && this.#ready.length > 0) this.handleMore()
@@ -167,12 +211,15 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   protected override waitsForPeer(): boolean {
-    return this.#unreadBytes > 0 || super.waitsForPeer()
+    if (super.waitsForPeer()) return true
+    // nothing is read while a request waits for memory, not even that the client has room for responses
+    if (this.#large.length > 0 && !this.#isLargeAdmitted) return false
+    return this.#unreadBytes > 0 || [...this.#streams].some(({ isIncomplete }) => isIncomplete)
   }
 
   protected override received(chunk: Buffer): void {
     if (!this.#session && !mayBeHttp2(chunk)) this.#refuse(chunk)
-    else if (this.#socket?.destroyed !== true) {
+    else if (!this.#isBroken && this.#socket?.destroyed !== true) {
       this.#session ??= this.#begin()
       this.#held.add(chunk)
     }
@@ -209,20 +256,30 @@ export abstract class Http2Connection extends PeerConnection implements Response
     this.#socket = new SessionSocket({
       write: (bytes, done) => this.#write(bytes, done),
       resumed: () => this.#held.bytes > 0 && this.handleMore(),
-      ended: () => this.end(),
     })
     const session = performServerHandshake(this.#socket, SESSION_OPTIONS)
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.on('stream', (stream, headers) => this.opened(stream, headers))
-    session.on('error', (error) => {
-      const fields = { peer: this.address, error: messageOf(error) }
-      this.log.warn(fields, 'closed a connection that broke the rules of HTTP/2')
-    })
+    session.on('error', (error) => this.#broke(messageOf(error)))
     session.on('close', () => this.end())
     return session
   }
 
+  #broke(error: string): void {
+    if (this.#isBroken) return
+    this.#isBroken = true
+    const cause = CAUSES[error] ?? error
+    this.log.warn({ peer: this.address, error: cause }, 'closed a connection that broke the rules of HTTP/2')
+    // a session that fails during a write sends none
+    if (!this.#goaway.error) this.#write(goawayFrame('PROTOCOL_ERROR', cause), () => undefined)
+    this.whenWritten(() => this.#socket?.destroy())
+  }
+
   #write(bytes: Buffer, done: () => void): void {
+    this.#goaway.sent(bytes)
+    const { error } = this.#goaway
+    // a destroyed session reports its error itself
+    if (error && !this.#session?.destroyed) this.#broke(error)
     if (!this.isClosed) {
       this.output.append(bytes)
       this.markDirty()
@@ -250,6 +307,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #runNext(): boolean {
     const work = this.isTight ? undefined : this.#ready.shift()
     if (!work) return false
+    // a request of a few bytes can take long, for example with a compressed body
+    if (this.#ready.length > 0) this.countSlowRequest()
     this.#isRunning = true
     try {
       work()

@@ -6,23 +6,35 @@ export interface SocketOwner {
   write(bytes: Buffer, done: () => void): void
   /** Called when the session reads again. */
   resumed(): void
-  /** Called when the session has written its last bytes. */
-  ended(): void
 }
 
 /** Stands for a socket, because `node:http2` accepts only streams of Node.js. It buffers nothing. */
 export class SessionSocket extends Duplex {
   readonly #owner: SocketOwner
+  #isReading = false
 
   constructor(owner: SocketOwner) {
     super()
     this.#owner = owner
-    this.on('resume', () => owner.resumed())
+    this.on('resume', () => {
+      this.#isReading = this.readableFlowing === true
+      owner.resumed()
+    })
+    // a session that has ended in order would wait for its client to close
+    this.on('finish', () => this.destroy())
   }
 
-  /** A session reads nothing until its last write is done. */
+  /**
+   * A session reads nothing until its last write is done. It then parses the rest of its last chunk, and must
+   * not get another one from a handler meanwhile. So this is true only from the event `resume` on.
+   */
   get isReading(): boolean {
-    return this.readableFlowing === true
+    return this.#isReading
+  }
+
+  override pause(): this {
+    this.#isReading = false
+    return super.pause()
   }
 
   /** Passes bytes to the session, which must be reading. It copies them. */
@@ -36,10 +48,5 @@ export class SessionSocket extends Duplex {
   override write(bytes: Buffer, done?: unknown): boolean {
     this.#owner.write(bytes, done as () => void)
     return true
-  }
-
-  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#owner.ended()
-    done(error)
   }
 }

@@ -8,17 +8,23 @@ import type { SubscriptionData } from '../../../protocol/model/subscription-data
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
 import type { Caller } from '../call.ts'
 import { decode, encode } from '../codec/codec.ts'
-import { ClientType, Language, Settings } from '../codec/generated/definition.ts'
+import { ClientType, Code, Language, Settings } from '../codec/generated/definition.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 import { groupOf, topicOf } from '../names.ts'
 import { subscriptionOf } from '../receive/filters.ts'
-import { OK } from '../status.ts'
+import { OK, Refusal } from '../status.ts'
 import { ClientCommands } from './client-commands.ts'
 import { completedSettings } from './client-settings.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
 /** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
 const LANGUAGES: Readonly<Record<string, string>> = { GOLANG: 'GO', DOT_NET: 'DOTNET', HTTP: 'NODE_JS' }
+
+/** The same as the broker allows groups for a connection. */
+const TOPICS_MAX = 10_000
+
+/** Approximate memory of a topic of a client, here and in the broker's groups. */
+const TOPIC_BYTES = 512
 
 /** What all sessions share. */
 export interface SessionParts {
@@ -43,6 +49,8 @@ export class ClientSession {
   /** Its Telemetry streams, oldest first. It has several if it knows this broker by several names. */
   readonly streams = new Set<TelemetryStream>()
   readonly commands: ClientCommands
+  /** The part of `bytes` that its connection counts. */
+  countedBytes = 0
   readonly #parts: SessionParts
   readonly #channel: ClientChannel
   #language: string
@@ -75,7 +83,8 @@ export class ClientSession {
 
   /** Approximate memory of its settings. */
   get bytes(): number {
-    return 4 * (this.#sent?.length ?? 0)
+    const topicCount = this.#topics.size + (this.#consumer?.subscriptions?.length ?? 0)
+    return 4 * (this.#sent?.length ?? 0) + TOPIC_BYTES * topicCount
   }
 
   /**
@@ -92,7 +101,7 @@ export class ClientSession {
         subscriptionOf(topicOf(topic), expression, version),
       ),
     }
-    for (const topic of (publishing?.topics ?? []).map(topicOf)) this.#topics.add(topic)
+    for (const topic of (publishing?.topics ?? []).map(topicOf)) this.produces(topic)
     if (this.#consumer && this.#consumer.group !== consumer?.group)
       clients.unregisterConsumer(this.#consumer.group, this.id)
     this.#consumer = consumer
@@ -106,9 +115,16 @@ export class ClientSession {
     this.#consumer ??= { group, isPush, subscriptions: undefined }
   }
 
-  /** @returns whether the topic is new */
+  /**
+   * @returns whether the topic is new
+   * @throws Refusal
+   */
   produces(topic: string): boolean {
-    return this.#topics.size < this.#topics.add(topic).size
+    if (this.#topics.has(topic)) return false
+    if (this.#topics.size >= TOPICS_MAX)
+      throw new Refusal(Code.BAD_REQUEST, `a producer may have at most ${TOPICS_MAX} topics: use several`)
+    this.#topics.add(topic)
+    return true
   }
 
   /** Adds the client to its groups, or keeps it there. */

@@ -61,7 +61,7 @@ export class ClientSessions {
     if (!settings) session?.commands.received(command)
     if (!session || !settings) return
     checkClientType(settings)
-    session.take(settings)
+    this.#counted(session, () => session.take(settings))
     await this.#register(session, body)
     this.#counted(session, () => session.sendSettings(stream, settings))
   }
@@ -79,7 +79,7 @@ export class ClientSessions {
   /** Lets a client get the checks of a topic, even if its settings lack the topic or have not arrived. */
   produces({ key }: Caller, topic: string): void {
     const session = this.#sessions.get(key)
-    if (session?.produces(topic)) runToEnd(session.registering())
+    if (session?.produces(topic)) this.#counted(session, () => runToEnd(session.registering()))
   }
 
   /** Called when a client shuts down. It closes its streams itself. */
@@ -130,9 +130,13 @@ export class ClientSessions {
 
   /** Counts the memory of a session again after a change. */
   #counted(session: ClientSession, change: () => void): void {
-    const before = session.bytes
-    change()
-    if (this.#isCurrent(session)) session.connection.countMemory(session.bytes - before)
+    try {
+      change()
+    } finally {
+      const { bytes, connection, countedBytes } = session
+      if (this.#isCurrent(session)) connection.countMemory(bytes - countedBytes)
+      session.countedBytes = bytes
+    }
   }
 
   #move(session: ClientSession, connection: Http2Connection): void {
@@ -143,12 +147,12 @@ export class ClientSessions {
 
   #attach(session: ClientSession): void {
     this.#byConnection.add(session.connection, session)
-    session.connection.countMemory(SESSION_BYTES + session.bytes)
+    session.connection.countMemory(SESSION_BYTES + session.countedBytes)
   }
 
   #detach(session: ClientSession): void {
     this.#byConnection.delete(session.connection, session)
-    session.connection.countMemory(-SESSION_BYTES - session.bytes)
+    session.connection.countMemory(-SESSION_BYTES - session.countedBytes)
   }
 
   #end(session: ClientSession): void {

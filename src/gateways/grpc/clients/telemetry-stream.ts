@@ -1,3 +1,4 @@
+import { keptBytes } from '../../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../../transport/http2/http2-connection.ts'
 import type { Caller } from '../call.ts'
 import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
@@ -14,8 +15,8 @@ const WAITING_MAX = 256
 
 /** What a stream needs of its gateway. */
 export interface TelemetryOwner {
-  /** Must not throw. */
-  received(stream: TelemetryStream, command: Buffer): void
+  /** Must not reject. */
+  received(stream: TelemetryStream, command: Buffer): Promise<void>
   closed(stream: TelemetryStream): void
 }
 
@@ -23,7 +24,9 @@ export interface TelemetryOwner {
 export class TelemetryStream extends GrpcStream {
   readonly caller: Caller
   readonly #owner: TelemetryOwner
-  #waitingCount = 0
+  /** They are handled one after the other, because a parsed command takes many times its size. */
+  readonly #waiting: Buffer[] = []
+  #isInputEnded = false
 
   constructor(connection: Http2Connection, stream: Http2Stream, caller: Caller, owner: TelemetryOwner) {
     super(connection, stream)
@@ -48,28 +51,49 @@ export class TelemetryStream extends GrpcStream {
     this.#owner.closed(this)
   }
 
+  /** Some clients send their settings only minutes after they have connected again. */
+  protected override get needsMessage(): boolean {
+    return false
+  }
+
   protected override accepts(bytes: number): boolean {
-    if (bytes <= COMMAND_BYTES_MAX && this.#waitingCount < WAITING_MAX) return true
+    if (bytes <= COMMAND_BYTES_MAX && this.#waiting.length < WAITING_MAX) return true
     const limits = `at most ${COMMAND_BYTES_MAX} bytes, and at most ${WAITING_MAX} may wait`
     this.fail(GrpcStatus.RESOURCE_EXHAUSTED, `a command may have ${limits}`)
+    this.#owner.closed(this)
     return false
   }
 
   protected override received(message: Buffer): void {
-    this.#waitingCount++
-    this.connection.whenReady(() => {
-      this.#waitingCount--
-      this.hold(-message.length)
-      if (!this.isClosed) this.#owner.received(this, message)
-    })
+    if (this.#waiting.push(keptBytes(message)) > 1) return
+    this.retain()
+    this.#handleNext()
   }
 
   protected override inputEnded(): void {
-    this.connection.whenReady(() => this.finish())
+    this.#isInputEnded = true
+    if (this.#waiting.length === 0) this.finish()
   }
 
   protected override closed(): void {
     this.#owner.closed(this)
+  }
+
+  #handleNext(): void {
+    const [command] = this.#waiting
+    if (command) {
+      this.connection.whenReady(() => void this.#handle(command))
+      return
+    }
+    this.release()
+    if (this.#isInputEnded) this.finish()
+  }
+
+  async #handle(command: Buffer): Promise<void> {
+    if (!this.isClosed) await this.#owner.received(this, command)
+    this.#waiting.shift()
+    this.hold(-command.length)
+    this.#handleNext()
   }
 }
 

@@ -66,6 +66,10 @@ describe('protobuf', () => {
   it('stops reading a request with very many fields', () => {
     assert.throws(
       () => decode(SendMessageRequest, Buffer.alloc(4_000_000, hex('0a00'))),
+      /more than 80000 nested messages/,
+    )
+    assert.throws(
+      () => decode(SendMessageRequest, Buffer.alloc(4_000_000, hex('1000'))),
       /more than 300000 fields/,
     )
   })

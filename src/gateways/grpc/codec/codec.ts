@@ -28,12 +28,20 @@ export function decode<Value>({ read }: Pick<Codec<Value>, 'read'>, bytes: Buffe
 }
 
 export function encode<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Draft<Value>): Buffer {
-  write(writer, value)
-  return writer.take()
+  try {
+    write(writer, value)
+    return writer.take()
+  } finally {
+    writer.clear()
+  }
 }
 
 /** Same as `encode`, with gRPC's prefix. */
 export function encodeFramed<Value>({ write }: Pick<Codec<Value>, 'write'>, value: Draft<Value>): Buffer {
-  writer.framed(write, value)
-  return writer.take()
+  try {
+    writer.framed(write, value)
+    return writer.take()
+  } finally {
+    writer.clear()
+  }
 }

@@ -4,6 +4,9 @@ import { MqError } from '../../../base/errors.ts'
 /** A field of two bytes can become an object, so the size of a request alone does not limit its cost. */
 const FIELDS_MAX = 300_000
 
+/** Enough for 10,000 messages to send, with all their parts. */
+const MESSAGES_MAX = 80_000
+
 const [VARINT, FIXED_64, SIZED, FIXED_32] = [0, 1, 2, 5]
 
 const VARINT_BYTES_MAX = 10
@@ -15,6 +18,7 @@ export class WireReader {
   /** End of the innermost message. */
   #end: number
   #fieldCount = 0
+  #messageCount = 0
   /** Bits 32 to 63 of the last varint. */
   #high = 0
 
@@ -76,6 +80,11 @@ export class WireReader {
   }
 
   message<Value>(read: (reader: WireReader) => Value): Value {
+    if (++this.#messageCount > MESSAGES_MAX)
+      throw new MqError(
+        'badBody',
+        `the request has more than ${MESSAGES_MAX} nested messages: send it in parts`,
+      )
     const outerEnd = this.#enter()
     const value = read(this)
     this.#end = outerEnd

@@ -21,9 +21,14 @@ export class WireWriter {
   take(): Buffer {
     const written = this.#buffer.subarray(0, this.#at)
     const isKept = this.#buffer === this.#kept
+    this.clear()
+    return isKept ? Buffer.from(written) : written
+  }
+
+  /** Drops what was written. It must follow an error, or the next client would get these bytes. */
+  clear(): void {
     this.#buffer = this.#kept
     this.#at = 0
-    return isKept ? Buffer.from(written) : written
   }
 
   /** Writes a message with gRPC's prefix: a zero for "not compressed", and its length in four bytes. */
@@ -136,10 +141,11 @@ export class WireWriter {
   }
 
   #integer(value: number): void {
-    if (value >= 0) {
+    if (value >= 0 && value < 2 ** 64) {
       this.#unsigned(value)
       return
     }
+    // this throws for what is no integer
     let rest = BigInt.asUintN(64, BigInt(value))
     for (; rest > 0x7fn; rest >>= 7n) this.#buffer[this.#at++] = Number(rest & 0x7fn) | 0x80
     this.#buffer[this.#at++] = Number(rest)

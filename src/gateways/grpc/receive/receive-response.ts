@@ -12,7 +12,7 @@ import { Code, type Status } from '../codec/generated/definition.ts'
 import { ReceiveMessageResponse } from '../codec/generated/service.ts'
 import { timeOf } from '../codec/times.ts'
 import { deliveredMessageOf } from '../delivered-message.ts'
-import { OK, statusOf } from '../status.ts'
+import { GrpcStatus, OK, statusOf } from '../status.ts'
 import type { StreamCall } from '../stream-call.ts'
 import type { ReceiptRenewal } from './receipt-renewal.ts'
 
@@ -196,7 +196,19 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     return popped.filter(({ repeatCount }) => repeatCount <= retryMaxTimes)
   }
 
+  /** Runs in callbacks of the store and of the stream, so it must not throw. */
   #write(popped: readonly Popped[], from: number): void {
+    try {
+      this.#writePart(popped, from)
+    } catch (error) {
+      writer.clear()
+      this.#parts.log.error({ err: error }, 'a gRPC call has failed')
+      this.call.fail(GrpcStatus.INTERNAL, `a message could not be sent: ${messageOf(error)}`)
+      this.#dropTaken()
+    }
+  }
+
+  #writePart(popped: readonly Popped[], from: number): void {
     const { brokerName, maxMessageSize: bodyBytesMax } = this.#parts.broker.settings
     const { invisibleMs, topic } = this.request
     let index = from

@@ -131,7 +131,13 @@ export class ReceiveCalls {
       if (waitMs === 0) return
       if (clock.monoMs() + waitMs > untilMs) throw new MqError('busy', quotaExceeded({ group, topic }))
       call.waits()
-      await new Promise<void>((resolve) => void clock.after(waitMs, resolve))
+      await new Promise<void>((resolve) => {
+        const timer = clock.after(waitMs, resolve)
+        call.onClosed = () => {
+          timer.cancel()
+          resolve()
+        }
+      })
     }
   }
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
+import { MqError } from '../../../base/errors.ts'
 import type { Connection, Listener } from '../../../base/host.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
@@ -104,7 +105,7 @@ export class TestGrpc {
       routeOf: async (topic) => this.brokers.flatMap((each) => each.#routeOf(topic)),
       forward: async ({ brokerName }, call) => {
         const other = this.brokers.find(({ test }) => test.broker.settings.brokerName === brokerName)
-        assert.ok(other)
+        if (!other) throw new MqError('notFound', `there is no broker ${brokerName}`)
         return other.gateway.handleForwarded(call)
       },
     }
@@ -119,7 +120,7 @@ export class TestGrpc {
   }
 
   /** It is closed after the test. */
-  static async open(t: TestContext, options: Options = {}): Promise<TestGrpc> {
+  static async open(t: Pick<TestContext, 'after'>, options: Options = {}): Promise<TestGrpc> {
     const grpc = new TestGrpc(options)
     t.after(() => grpc.close())
     grpc.#listener = await grpc.settled(
@@ -145,8 +146,13 @@ export class TestGrpc {
     this.test.broker.groups.put(subscriptionGroupConfig(name, given))
   }
 
+  /** Resolves only while the time moves. */
+  dial(): Promise<Connection> {
+    return this.test.host.net.connect(ADDRESS, 3000)
+  }
+
   connectPlain(): Promise<Connection> {
-    return this.settled(this.test.host.net.connect(ADDRESS, 3000))
+    return this.settled(this.dial())
   }
 
   async connect(headers?: TestHeaders, settings?: { initialWindowSize?: number }): Promise<TestGrpcClient> {

@@ -1,0 +1,45 @@
+import { encodeFramed } from '../codec/codec.ts'
+import { HeartbeatRequest } from '../codec/generated/service.ts'
+import {
+  callFrames,
+  FrameType,
+  forStreams,
+  frame,
+  headersFrame,
+  numberFrame,
+  opening,
+  SETTINGS_ACK,
+} from './raw-frames.ts'
+
+const { CONTINUATION, DATA, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE } = FrameType
+const COUNT = 10_000
+const CANCEL = 8
+
+const flood = (...frames: Buffer[]): Buffer => Buffer.concat([opening(), ...frames])
+const repeated = (bytes: Buffer): Buffer => Buffer.alloc(COUNT * bytes.length, bytes)
+const streams = (): Buffer => forStreams(COUNT, (id) => headersFrame(id, 'SendMessage'))
+
+/** All bytes of connections that the broker must close, by name. */
+export const FLOODS: Readonly<Record<string, () => Buffer>> = {
+  'streams before the limit is confirmed': () => flood(streams()),
+  'streams beyond the limit': () => flood(SETTINGS_ACK, streams()),
+  resets: () => {
+    const request = encodeFramed(HeartbeatRequest, {})
+    return flood(
+      forStreams(COUNT, (id) =>
+        Buffer.concat([callFrames(id, 'Heartbeat', request), numberFrame(RST_STREAM, id, CANCEL)]),
+      ),
+    )
+  },
+  continuations: () => flood(headersFrame(1, 'SendMessage', 0), repeated(frame(CONTINUATION, 0, 1))),
+  'empty data': () => flood(headersFrame(1, 'SendMessage'), repeated(frame(DATA, 0, 1))),
+  'a frame that is too large': () => flood(frame(DATA, 0, 1, Buffer.alloc(20_000))),
+  'headers that cannot be decoded': () => flood(frame(FrameType.HEADERS, 4, 1, Buffer.alloc(20, 0xff))),
+  'a window that is too large': () => flood(numberFrame(WINDOW_UPDATE, 0, 2 ** 31 - 1)),
+}
+
+/** These close their connection only if 1,000 of their frames arrive in one chunk. Fewer get their responses. */
+export const BURSTS: Readonly<Record<string, () => Buffer>> = {
+  pings: () => flood(repeated(frame(PING, 0, 0, Buffer.alloc(8)))),
+  settings: () => flood(repeated(frame(SETTINGS, 0, 0))),
+}
