@@ -5,7 +5,9 @@
 // refused. The exit code is 1 if one is exceeded.
 //
 // --loads    some of: half-frames, unread-pulls, large-sends, pipelines, large-reads, large-batches,
-//            keyed-batches, closes
+//            keyed-batches, closes, grpc-floods, grpc-open-calls, grpc-half-requests, grpc-tiny-frames,
+//            grpc-unread, grpc-broken
+// --tls      the gRPC clients use TLS
 // --setup    single, slave (a master and its slave) or raft (the load goes to a follower)
 // --leader   with raft: the load goes to the leader
 // --profile  logs the longest turns with their code
@@ -17,16 +19,21 @@ import { describeMachine, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
 import { logProgress, ReportTarget, table } from './measure/report.ts'
 import { Crowd } from './memory/crowd.ts'
-import { LOADS, type Load } from './memory/loads.ts'
+import { GRPC_LOADS } from './memory/grpc-loads.ts'
+import { type Load, LOADS as REMOTING_LOADS } from './memory/loads.ts'
 import { pause } from './peer/interruption.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { ProbedBrokers, type ProbedOptions, SETUPS } from './turns/probed-brokers.ts'
 import type { QuietSend } from './turns/quiet-client.ts'
 import type { Turn } from './turns/turn-record.ts'
 
+const LOADS = { ...REMOTING_LOADS, ...GRPC_LOADS }
+const USUAL_LOADS = ['half-frames,unread-pulls,large-sends,pipelines,large-reads', ...Object.keys(GRPC_LOADS)]
+
 const { values: options } = parseArgs({
   options: {
-    loads: { type: 'string', default: 'half-frames,unread-pulls,large-sends,pipelines,large-reads' },
+    loads: { type: 'string', default: USUAL_LOADS.join() },
+    tls: { type: 'boolean', default: false },
     setup: { type: 'string', default: 'single' },
     leader: { type: 'boolean', default: false },
     profile: { type: 'boolean', default: false },
@@ -76,7 +83,8 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
   const { pids } = brokers
   const clientPort = options.leader ? brokers.master.listenPort : brokers.clientPort
   const mib = (field: 'VmRSS' | 'VmHWM'): number => Math.max(...pids.map((pid) => memoryMiB([pid], field)))
-  const crowd = new Crowd(clientPort, setup === 'raft' ? clientPort : brokers.namesrvPort)
+  const grpc = { port: await brokers.grpcPortOf(clientPort), isTls: options.tls }
+  const crowd = new Crowd(clientPort, setup === 'raft' ? clientPort : brokers.namesrvPort, grpc)
   const quiet = fork(new URL('turns/quiet-client.js', import.meta.url), [`${clientPort}`])
   const ended = new AbortController()
   quiet.once('close', () => ended.abort(new Error('the quiet client has ended')))
@@ -97,7 +105,8 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
     while (mib('VmRSS') > before + KEPT_MIB_MAX && performance.now() < endMs) await pause(200)
     const [peak, after] = [mib('VmHWM'), mib('VmRSS')]
     const hasElected = leaderCount() > leadersBefore
-    for (const line of brokers.logLines(/closed a connection|lost the connection/)) logProgress(line)
+    for (const line of brokers.logLines(/closed a connection|refused gRPC calls|lost the connection/))
+      logProgress(line)
     const records = [...(await brokers.endRecords()).values()]
     if (options.profile) logLongest(records.flatMap(({ turns }) => turns))
     const turnsMs = records.flatMap(({ turns }) => turns.map(({ cpuMs }) => cpuMs)).sort((a, b) => a - b)

@@ -5,7 +5,7 @@ import { type RemotingResponse, remotingFrame, sendFields, sendHeader } from '..
 import type { Crowd } from './crowd.ts'
 
 /** What has become of the requests of a load. */
-interface Outcome {
+export interface Outcome {
   readonly text: string
   readonly isWrong?: boolean
 }

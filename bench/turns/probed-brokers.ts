@@ -69,6 +69,15 @@ export class ProbedBrokers {
     return (follower || this.master).listenPort
   }
 
+  /** The port for gRPC of the broker with this port. */
+  grpcPortOf(port: number): Promise<number> {
+    const { name } = this.#brokers.find(({ listenPort }) => listenPort === port) ?? this.master
+    return this.#until('the port for gRPC', async () => {
+      const line = this.logLines(/"grpcEndpoints"/).find((each) => each.startsWith(`${name}: `))
+      return Number(/"grpcEndpoints":"[^"]*:(\d+)"/.exec(line ?? '')?.[1]) || undefined
+    })
+  }
+
   /** The process of each broker. */
   get pids(): number[] {
     return this.#brokers.flatMap(({ name }) => this.#processes.pids(name).slice(0, 1))
