@@ -48,7 +48,7 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
     },
   },
 
-  'grpc-open-calls': holding(100, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
+  'grpc-open-calls': holding(30, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
 
   'grpc-half-requests': holding(100, () => {
     const begun = Buffer.concat([prefixOf(LARGE_BYTES), Buffer.alloc(16_000)])
@@ -136,7 +136,7 @@ function sendRequest(bytes: number): Buffer {
 /** Calls SendMessage on a new connection. @returns the code of the response; -1 if there is none */
 async function send(crowd: Crowd, request: Buffer): Promise<number> {
   const [socket] = await crowd.grpcSockets(1)
-  const session = connect('http://broker', { createConnection: () => socket as Socket })
+  const session = connect('http://broker', { createConnection: () => (socket as Socket).resume() })
   session.on('error', () => session.destroy())
   const stream = session.request({
     ...{ ':method': 'POST', ':path': `/${SERVICE}/SendMessage` },

@@ -12,6 +12,7 @@ import { PeerConnection } from '../peer-connection.ts'
 import type { PeerLink } from '../peer-link.ts'
 import { GoawayWatch, goawayFrame } from './goaway.ts'
 import { HeldInput } from './held-input.ts'
+import { deferDestroy } from './late-destroy.ts'
 import { mayBeHttp2, refusalOfHttp1 } from './preface.ts'
 import { SessionSocket } from './session-socket.ts'
 
@@ -92,6 +93,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #readMs = 0
   #isRunning = false
   #isBroken = false
+  /** It gets no more input, and is destroyed at the end of the turn. */
+  #isSessionOver = false
   #onClosed: (() => void)[] = []
 
   constructor(link: PeerLink) {
@@ -219,7 +222,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   protected override received(chunk: Buffer): void {
     if (!this.#session && !mayBeHttp2(chunk)) this.#refuse(chunk)
-    else if (!this.#isBroken && this.#socket?.destroyed !== true) {
+    else if (!this.#isBroken && !this.#isSessionOver) {
       this.#session ??= this.#begin()
       this.#held.add(chunk)
     }
@@ -228,7 +231,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   protected override handleNext(): boolean {
     if (this.#admitNext() || this.#runNext()) return true
     const held = this.#held
-    if (held.bytes > 0 && this.#socket?.isReading) {
+    if (held.bytes > 0 && this.#socket?.isReading && !this.#isSessionOver) {
       this.countSlowRequest()
       this.#socket.feed(held.take(STEP_BYTES))
       return true
@@ -258,6 +261,10 @@ export abstract class Http2Connection extends PeerConnection implements Response
       resumed: () => this.#held.bytes > 0 && this.handleMore(),
     })
     const session = performServerHandshake(this.#socket, SESSION_OPTIONS)
+    deferDestroy(session, (destroy) => {
+      this.#isSessionOver = true
+      this.#link.clock.endOfTurn(destroy)
+    })
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.on('stream', (stream, headers) => this.opened(stream, headers))
     session.on('error', (error) => this.#broke(messageOf(error)))
@@ -278,8 +285,8 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #write(bytes: Buffer, done: () => void): void {
     this.#goaway.sent(bytes)
     const { error } = this.#goaway
-    // a destroyed session reports its error itself
-    if (error && !this.#session?.destroyed) this.#broke(error)
+    // a session that is over reports its error itself
+    if (error && !this.#isSessionOver) this.#broke(error)
     if (!this.isClosed) {
       this.output.append(bytes)
       this.markDirty()

@@ -17,24 +17,21 @@ const CANCEL = 8
 
 const flood = (...frames: Buffer[]): Buffer => Buffer.concat([opening(), ...frames])
 const repeated = (bytes: Buffer): Buffer => Buffer.alloc(COUNT * bytes.length, bytes)
+const heartbeat = (id: number): Buffer => callFrames(id, 'Heartbeat', encodeFramed(HeartbeatRequest, {}))
 const streams = (): Buffer => forStreams(COUNT, (id) => headersFrame(id, 'SendMessage'))
 
 /** All bytes of connections that the broker must close, by name. */
 export const FLOODS: Readonly<Record<string, () => Buffer>> = {
   'streams before the limit is confirmed': () => flood(streams()),
   'streams beyond the limit': () => flood(SETTINGS_ACK, streams()),
-  resets: () => {
-    const request = encodeFramed(HeartbeatRequest, {})
-    return flood(
-      forStreams(COUNT, (id) =>
-        Buffer.concat([callFrames(id, 'Heartbeat', request), numberFrame(RST_STREAM, id, CANCEL)]),
-      ),
-    )
-  },
+  resets: () =>
+    flood(forStreams(COUNT, (id) => Buffer.concat([heartbeat(id), numberFrame(RST_STREAM, id, CANCEL)]))),
   continuations: () => flood(headersFrame(1, 'SendMessage', 0), repeated(frame(CONTINUATION, 0, 1))),
   'empty data': () => flood(headersFrame(1, 'SendMessage'), repeated(frame(DATA, 0, 1))),
   'a frame that is too large': () => flood(frame(DATA, 0, 1, Buffer.alloc(20_000))),
   'headers that cannot be decoded': () => flood(frame(FrameType.HEADERS, 4, 1, Buffer.alloc(20, 0xff))),
+  'a call after GOAWAY': () =>
+    flood(frame(FrameType.GOAWAY, 0, 0, Buffer.from([0, 0, 0, 0, 0, 0, 0, 1])), heartbeat(1)),
   'a window that is too large': () => flood(numberFrame(WINDOW_UPDATE, 0, 2 ** 31 - 1)),
 }
 
