@@ -1,10 +1,10 @@
 // Measures what a message and a waiting consumer cost over gRPC, on RocketMQ with its proxy and on
 // TernMQ. Each server is started and warmed up once, because the JVMs need minutes for that. Then the
-// servers take turns. Two servers and 3 runs take about 6 minutes.
+// servers take turns. All servers and 3 runs take about 8 minutes.
 import { parseArgs } from 'node:util'
 import { buildLoad } from './grpc/grpc-load.ts'
 import { type GrpcResult, grpcProgress, grpcReport, isGrpcResult } from './grpc/grpc-result.ts'
-import { GrpcServer } from './grpc/grpc-server.ts'
+import { BARE, GrpcServer } from './grpc/grpc-server.ts'
 import { isMachine } from './measure/machine.ts'
 import { processTree, startTicks } from './measure/process-stats.ts'
 import { appendRecord, readRecords } from './measure/records.ts'
@@ -14,11 +14,11 @@ import { chosenPlans, serverOptions } from './peer/server-choice.ts'
 import { runProgram } from './peer/server-processes.ts'
 
 const help = `npm run bench -- grpc [options]
-  --servers a,b           rocketmq, ternmq or both (default: both)
+  --servers a,b           rocketmq, ternmq, and http2, a bare server of Node.js (default: all)
   --loads a,b             wait, send, receive (default: all)
   --runs 3                windows of send and of receive for each server
   --seconds 8             length of a window. Each has 2 s of load before it
-  --warm 60               first warm-up of RocketMQ with each load, seconds. TernMQ gets 2
+  --warm 60               first warm-up of RocketMQ with each load, seconds. The others get a quarter
   --quick                 one run with a warm-up and a window of 2 s
   --endpoint HOST:PORT    loads a server that already runs, instead of --servers
   --pid PID               a process of that server (may be repeated)
@@ -31,7 +31,7 @@ const help = `npm run bench -- grpc [options]
 
 const { values: options } = parseArgs({
   options: {
-    servers: { type: 'string', default: 'rocketmq,ternmq' },
+    servers: { type: 'string', default: `rocketmq,ternmq,${BARE}` },
     loads: { type: 'string', default: 'wait,send,receive' },
     runs: { type: 'string' },
     seconds: { type: 'string' },
@@ -71,7 +71,7 @@ async function measure(): Promise<string> {
     if (loads.includes('wait')) record(file, server, { load: 'wait', run: 1, ...(await server.wait()) })
     if (loads.includes('wait'))
       record(file, server, { load: 'wait-more', run: 1, ...(await server.waitMore()) })
-    await warmUp(server, server.access.label === 'rocketmq' ? jvmWarmS : SHORT_WARM_S)
+    await warmUp(server, server.access.label === 'rocketmq' ? jvmWarmS : jvmWarmS / 4)
     server.access.processes?.freeze()
     servers.push(server)
   }
@@ -80,9 +80,9 @@ async function measure(): Promise<string> {
 }
 
 async function warmUp(server: GrpcServer, warmS: number): Promise<void> {
-  await server.join()
+  if (server.access.label !== BARE) await server.join()
   // the second half shows the rate, from which `receive` computes its backlog
-  for (const load of messageLoads) await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
+  for (const load of messageLoads.filter((each) => hasLoad(server, each))) await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
 }
 
 async function measureRun(
@@ -92,12 +92,16 @@ async function measureRun(
   seconds: number,
 ): Promise<void> {
   for (const load of messageLoads) {
-    for (const server of servers) {
+    for (const server of servers.filter((each) => hasLoad(each, load))) {
       server.access.processes?.thaw()
       record(file, server, { load, run, ...(await server[load]({ warm: SHORT_WARM_S, seconds })) })
       server.access.processes?.freeze()
     }
   }
+}
+
+function hasLoad({ access }: GrpcServer, load: string): boolean {
+  return load !== 'receive' || access.label !== BARE
 }
 
 function record(file: string, server: GrpcServer, window: Omit<GrpcResult, 'record' | 'label'>): void {
@@ -110,7 +114,10 @@ function record(file: string, server: GrpcServer, window: Omit<GrpcResult, 'reco
 async function* chosenServers(): AsyncGenerator<GrpcServer> {
   const { endpoint } = options
   if (endpoint === undefined) {
-    for (const plan of await chosenPlans(options)) yield await GrpcServer.start(plan)
+    for (const name of options.servers.split(',')) {
+      if (name === BARE) yield await GrpcServer.startBare(options['store-dir'])
+      else for (const plan of await chosenPlans({ ...options, servers: name })) yield await GrpcServer.start(plan)
+    }
     return
   }
   const pids = (options.pid ?? []).map(Number)
