@@ -82,7 +82,8 @@ async function measure(): Promise<string> {
 async function warmUp(server: GrpcServer, warmS: number): Promise<void> {
   if (server.access.label !== BARE) await server.join()
   // the second half shows the rate, from which `receive` computes its backlog
-  for (const load of messageLoads.filter((each) => hasLoad(server, each))) await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
+  for (const load of messageLoads.filter((each) => hasLoad(server, each)))
+    await server[load]({ warm: warmS / 2, seconds: warmS / 2 })
 }
 
 async function measureRun(
@@ -116,7 +117,9 @@ async function* chosenServers(): AsyncGenerator<GrpcServer> {
   if (endpoint === undefined) {
     for (const name of options.servers.split(',')) {
       if (name === BARE) yield await GrpcServer.startBare(options['store-dir'])
-      else for (const plan of await chosenPlans({ ...options, servers: name })) yield await GrpcServer.start(plan)
+      else
+        for (const plan of await chosenPlans({ ...options, servers: name }))
+          yield await GrpcServer.start(plan)
     }
     return
   }
