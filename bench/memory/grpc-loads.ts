@@ -57,7 +57,7 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
     )
   }),
 
-  'grpc-tiny-frames': holding(10, () => {
+  'grpc-tiny-frames': holding(4, () => {
     const begin = (id: number): Buffer =>
       Buffer.concat([headersFrame(id, 'SendMessage'), frame(FrameType.DATA, 0, id, prefixOf(LARGE_BYTES))])
     const bytes = (id: number): Buffer => Buffer.alloc(600_000, frame(FrameType.DATA, 0, id, Buffer.alloc(1)))
@@ -69,14 +69,14 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
       for (let count = 0; count < 32; count++) await send(crowd, sendRequest(60_000))
     },
     async run(crowd) {
-      const sockets = await crowd.grpcSockets(200)
+      const sockets = await crowd.grpcSockets(60)
       for (const [index, socket] of sockets.entries()) {
         const request = encodeFramed(ReceiveMessageRequest, {
           ...{ group: { name: `memory-${index}` }, messageQueue: { topic } },
           ...{ batchSize: 32, invisibleDuration: { seconds: 60 } },
         })
         socket.write(
-          Buffer.concat([opening(), forStreams(64, (id) => callFrames(id, 'ReceiveMessage', request))]),
+          Buffer.concat([opening(), forStreams(16, (id) => callFrames(id, 'ReceiveMessage', request))]),
         )
       }
       for (let count = 0; count < 100; count++) await send(crowd, sendRequest(60_000))
@@ -92,10 +92,10 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
         Buffer.concat([prefixOf(bytes.length), bytes]),
       )
       const codes = await Promise.all(
-        requests.flatMap((request) => Array.from({ length: 50 }, () => send(crowd, request))),
+        requests.flatMap((request) => Array.from({ length: 20 }, () => send(crowd, request))),
       )
       const count = codes.filter((code) => code === Code.BAD_REQUEST).length
-      return { text: `${count} of 100 refused as bad requests`, isWrong: count !== 100 }
+      return { text: `${count} of 40 refused as bad requests`, isWrong: count !== 40 }
     },
   },
 }

@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { testHost } from '../../broker/test-kit/broker-fixture.ts'
 import { encode, encodeFramed } from './codec/codec.ts'
 import { ClientType } from './codec/generated/definition.ts'
-import { QueryRouteRequest, ReceiveMessageRequest } from './codec/generated/service.ts'
+import { QueryRouteRequest, ReceiveMessageRequest, TelemetryCommand } from './codec/generated/service.ts'
 import { timeOf } from './codec/times.ts'
 import { GrpcStatus } from './status.ts'
 import { BURSTS, FLOODS } from './test-kit/floods.ts'
@@ -96,15 +96,17 @@ describe('after 30 s, on a connection with other traffic,', () => {
     const open = (id: number) => [headersFrame(id, 'QueryRoute'), frame(DATA, 0, id, ROUTE)]
     const window = (id: number) => numberFrame(WINDOW_UPDATE, id, MIB)
     const client = await raw(opening(0), ...open(1), window(1), ...open(3), ...open(5))
+    const settings = { clientType: ClientType.PRODUCER, publishing: {} }
+    client.send(headersFrame(7, 'Telemetry'), frame(DATA, 0, 7, encodeFramed(TelemetryCommand, { settings })))
     await grpc.pass(1)
     client.send(numberFrame(RST_STREAM, 5, 0))
-    for (let id = 7; id < 17; id += 2) {
+    for (let id = 9; id < 19; id += 2) {
       client.send(callFrames(id, 'QueryRoute', ROUTE), window(id))
       await grpc.pass(9000)
     }
     assert.deepEqual(
-      [client.has(RST_STREAM, 1), client.has(RST_STREAM, 3), client.isClosed, memory.usedBytes],
-      [true, true, false, 0],
+      [[1, 3, 7].filter((id) => client.has(RST_STREAM, id)), client.isClosed, memory.usedBytes],
+      [[1, 3, 7], false, 0],
     )
   })
 })

@@ -77,12 +77,13 @@ export abstract class GrpcStream implements ServedStream {
   }
 
   endIfLate(nowMs: number): boolean {
-    const isWaiting = this.isIncomplete || this.isClosed
+    const isWaiting = this.isIncomplete || this.isClosed || this.#unreadBytes > 0
     this.#waitsSinceMs = isWaiting ? (this.#waitsSinceMs ?? nowMs) : undefined
     if (nowMs - (this.#waitsSinceMs ?? nowMs) <= REQUEST_MS_MAX) return false
     // a stream that was reset without an error waits for its writes for ever
     if (this.#stream.closed) this.#stream.destroy()
-    else if (this.isClosed) this.#stream.close(this.#unreadBytes > 0 ? CANCEL : NO_ERROR)
+    else if (this.#unreadBytes > 0) this.#stream.close(CANCEL)
+    else if (this.isClosed) this.#stream.close(NO_ERROR)
     else if (this.#openWindow) this.#lacksMemory()
     else {
       const { address, log } = this.connection
@@ -119,6 +120,7 @@ export abstract class GrpcStream implements ServedStream {
     this.#countUnread(length)
     stream.write(bytes, (error) => {
       if (error || stream.destroyed) return
+      this.#waitsSinceMs = undefined
       this.#countUnread(-length)
       onSent?.()
     })
@@ -132,6 +134,8 @@ export abstract class GrpcStream implements ServedStream {
 
   /** Ends the response with an error of gRPC itself. */
   fail(status: number, text: string): void {
+    // a stream that was reset may still have data
+    this.stopReading()
     if (this.isClosed) return
     this.#trailers = trailersOf(status, text)
     if (!this.#hasHeaders) this.#stream.respond({ ...HEADERS, ...this.#trailers }, { endStream: true })
