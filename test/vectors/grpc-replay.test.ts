@@ -4,6 +4,7 @@ import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { type Codec, decode, encode } from '#ternmq/gateways/grpc/codec/codec.ts'
 import { Code } from '#ternmq/gateways/grpc/codec/generated/definition.ts'
 import { methods } from '#ternmq/gateways/grpc/codec/generated/service.ts'
+import { StatusOnly } from '#ternmq/gateways/grpc/stream-call.ts'
 import { TestGrpc } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { testHost } from '#ternmq/store/test-kit/test-store.ts'
 import { vectorLines } from './vectors.ts'
@@ -90,6 +91,45 @@ describe('the recorded gRPC calls', () => {
         assert.equal(entries.map(({ messageId }) => messageId).join(), expected.entries[0]?.messageId)
       await grpc.close()
     }
+  })
+
+  it('of other methods that are invalid by themselves get the code that the proxy has returned', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    // these depend on the state of the broker
+    const others: number[] = [Code.INVALID_RECEIPT_HANDLE, Code.UNRECOGNIZED_CLIENT_TYPE]
+    const refused = callsIn(OPEN_FILES)
+      .map((call) => ({ call, code: first(StatusOnly, call.responses).status?.code ?? 0 }))
+      .filter(
+        ({ call, code }) => call.method !== 'SendMessage' && /^400/.test(`${code}`) && !others.includes(code),
+      )
+    assert.ok(refused.length > 5)
+    for (const { call, code } of refused) {
+      const request = first(methods[call.method].request as Codec<object>, call.requests)
+      for (const topic of JSON.stringify(request).match(/refused-\w+-t-[\w-]+/g) ?? []) grpc.topic(topic)
+      const { status } = await grpc.ask(call.method, request, headersOf(call))
+      assert.equal(status?.code, code, `${titleOf(call)}: ${status?.message}`)
+    }
+  })
+
+  it('of ReceiveMessage get messages with the same fields and digests', async (t) => {
+    const [send, receive] = (['SendMessage', 'ReceiveMessage'] as const).map((method) =>
+      callsIn(OPEN_FILES, method).find(({ headers }) => headers['x-case'] === 'three messages'),
+    )
+    assert.ok(send && receive)
+    const grpc = await openAt(t, send)
+    const { messages } = first(methods.SendMessage.request, send.requests)
+    const topic = messages[0]?.topic?.name ?? ''
+    grpc.topic(topic)
+    await grpc.send(...messages)
+    const expected = receive.responses.flatMap(
+      (text) => first(methods.ReceiveMessage.response, [text]).message ?? [],
+    )
+    const common = ({ systemProperties: system, ...rest }: (typeof expected)[number]) => {
+      const names = Object.entries(system ?? {}).flatMap(([name, value]) => (value === undefined ? [] : name))
+      return [rest, names, system?.messageId, system?.bodyDigest, system?.deliveryAttempt]
+    }
+    assert.equal(expected.length, 3)
+    assert.deepEqual((await grpc.receive('g', topic)).map(common), expected.map(common))
   })
 
   it('of Telemetry get the limits that the proxy has returned', async (t) => {

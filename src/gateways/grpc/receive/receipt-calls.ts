@@ -108,7 +108,7 @@ export class ReceiptCalls {
     if (lateMs < 0 || (pops.acks.visibleMs(message) ?? 0) > nowMs) return message
     throw new Refusal(
       Code.INVALID_RECEIPT_HANDLE,
-      `receipt_handle expired ${lateMs} ms ago, so the message is delivered again. Use a longer invisible_duration`,
+      `receipt_handle expired ${lateMs} ms ago (INVALID_RECEIPT_HANDLE), so the message is delivered again. Use a longer invisible_duration`,
     )
   }
 

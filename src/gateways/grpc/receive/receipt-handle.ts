@@ -36,9 +36,11 @@ export function heldMessageOf(handle: PopHandle, group: string, topic: string): 
 export function checkInvisibleTime(invisibleMs: number, msMin: number, setting?: string): void {
   if (invisibleMs >= msMin && invisibleMs <= INVISIBLE_MS_MAX) return
   const lowest = setting ? `${msMin} ms (${setting})` : msMin
+  // programs look for these words of RocketMQ's proxy
+  const fault = `the invisibleTime is too ${invisibleMs < msMin ? 'small' : 'large'}`
   throw new Refusal(
     Code.ILLEGAL_INVISIBLE_TIME,
-    `invisible_duration must be from ${lowest} to ${INVISIBLE_MS_MAX} ms, got ${invisibleMs} ms`,
+    `${fault}: invisible_duration must be from ${lowest} to ${INVISIBLE_MS_MAX} ms, got ${invisibleMs} ms`,
   )
 }
 
