@@ -169,6 +169,17 @@ describe('memory', () => {
     assert.deepEqual([calls[0]?.isClosed, log.matching(/refused gRPC calls/).length], [false, 1])
   })
 
+  it('that is used up closes a connection that goes on opening streams', async (t) => {
+    const { grpc, log, raw } = await opened(t, { memoryBytesMax: MIB })
+    const client = await raw(opening())
+    for (let id = 1; id < 3000 && !client.isClosed; id += 2) {
+      client.send(headersFrame(id, 'SendMessage'))
+      if (id % 200 === 1) await grpc.pass(1)
+    }
+    await grpc.until(() => client.isClosed)
+    assert.equal(log.matching(/gone on opening streams/).length, 1)
+  })
+
   it('counts the topics of a producer, and their number is limited', async (t) => {
     const { grpc, memory } = await opened(t)
     const call = grpc.client.open('Telemetry')

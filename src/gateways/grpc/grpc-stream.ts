@@ -295,6 +295,7 @@ export function refuseStream(stream: Http2Stream, status: number, text: string, 
 export function refuseForMemory(connection: Http2Connection, stream: Http2Stream): void {
   logLackOfMemory(connection)
   refuseStream(stream, GrpcStatus.RESOURCE_EXHAUSTED, LACK_OF_MEMORY)
+  connection.countRefusal()
 }
 
 function logLackOfMemory({ address, heldBytes, log, streamCount }: Http2Connection): void {

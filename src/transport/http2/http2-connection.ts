@@ -93,6 +93,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #readMs = 0
   #isRunning = false
   #isBroken = false
+  #refusedCount = 0
   /** It gets no more input, and is destroyed at the end of the turn. */
   #isSessionOver = false
   #onClosed: (() => void)[] = []
@@ -118,11 +119,20 @@ export abstract class Http2Connection extends PeerConnection implements Response
 
   /** `removeStream` must follow. */
   addStream(stream: ServedStream): void {
+    this.#refusedCount = Math.max(this.#refusedCount - 1, 0)
     this.#streams.add(stream)
   }
 
   removeStream(stream: ServedStream): void {
     this.#streams.delete(stream)
+  }
+
+  /** Called for a stream that is refused for lack of memory. Such streams never reach the limit of open ones. */
+  countRefusal(): void {
+    if (++this.#refusedCount > STREAMS_MAX)
+      this.#broke(
+        `the client has gone on opening streams after ${STREAMS_MAX} were refused for lack of memory`,
+      )
   }
 
   override endLateRequests(nowMs: number): boolean {
@@ -268,7 +278,11 @@ export abstract class Http2Connection extends PeerConnection implements Response
     session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
     session.on('stream', (stream, headers) => this.opened(stream, headers))
     session.on('error', (error) => this.#broke(messageOf(error)))
-    session.on('close', () => this.end())
+    session.on('close', () => {
+      // Node.js may keep a session whose settings were never confirmed, and with its listeners this connection
+      session.removeAllListeners()
+      this.end()
+    })
     return session
   }
 

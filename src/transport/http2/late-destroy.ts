@@ -7,4 +7,8 @@ import type { ServerHttp2Session } from 'node:http2'
 export function deferDestroy(session: ServerHttp2Session, later: (destroy: () => void) => void): void {
   const destroy = session.destroy.bind(session)
   session.destroy = (error?: Error, code?: number): void => later(() => destroy(error, code))
+  session.once('close', () => {
+    // the session may outlive its connection, which `later` would keep
+    Reflect.deleteProperty(session, 'destroy')
+  })
 }
