@@ -193,6 +193,17 @@ describe('ClusterRoutes', () => {
     assert.deepEqual(await cluster.hostsAt(a), ['a'])
   })
 
+  it('keeps the brokers that a restarted NameServer does not list yet, and creates no topic again', async (t) => {
+    const { cluster, a, b } = start(t)
+    b.test.topic('only-b')
+    await cluster.hostsAt(a)
+    for (const address of cluster.members.keys()) cluster.unlisted.add(address)
+    assert.deepEqual([await cluster.hostsAt(a), await cluster.hostsAt(a, 'only-b')], [['a', 'b'], ['b']])
+    cluster.unlisted.delete('a:1')
+    assert.deepEqual([await cluster.hostsAt(a), await cluster.hostsAt(a, 'only-b')], [['a', 'b'], ['b']])
+    assert.equal(a.test.broker.topics.get('only-b'), undefined)
+  })
+
   it('uses what it knows while the NameServer is silent, and creates nothing', async (t) => {
     const { cluster, a, b, c } = start(t)
     await cluster.hostsAt(a)
@@ -229,6 +240,7 @@ describe('ClusterRoutes', () => {
     assert.deepEqual(await cluster.hostsAt(slave, 'new'), ['a', 'b', 'c'])
     cluster.unlisted.add('b:1')
     assert.deepEqual(await cluster.hostsAt(a), ['a'])
+    for (const address of ['a:1', 'b:1']) cluster.faults.set(address, 'silent')
     cluster.unlisted.add('a:1')
     await assert.rejects(cluster.hostsAt(slave), { kind: 'busy', message: /finds no master/ })
   })

@@ -55,6 +55,8 @@ export class ClusterRoutes implements GrpcCluster {
   /** Oldest first. */
   readonly #views = new Map<string, View>()
   readonly #loading = new Map<string, Promise<View>>()
+  /** The brokers that the NameServers have listed for any topic, by name. */
+  readonly #known = new Map<string, BrokerData>()
 
   constructor(broker: Broker, requests: Requests) {
     this.#broker = broker
@@ -148,10 +150,34 @@ export class ClusterRoutes implements GrpcCluster {
       if (!before && !this.#requests.grpc.routeOf(topic, false).topic) throw error
       return this.#keep(topic, before ?? { listed, others: new Map() })
     }
-    const others = await this.#ask(listed?.brokerDatas ?? [], topic, false)
+    const brokers = listed?.brokerDatas ?? []
+    const [others, unlisted] = await Promise.all([
+      this.#ask(brokers, topic, false),
+      this.#askUnlisted(brokers, topic, before),
+    ])
     for (const [name, route] of others) others.set(name, route ?? before?.others.get(name))
-    if (this.#needsCreation(topic, others)) await this.#create(topic, others, before)
+    for (const [name, route] of unlisted) if (route?.topic) others.set(name, route)
+    if (this.#needsCreation(topic, others))
+      await this.#create(topic, others, [...(before?.others ?? []), ...unlisted])
     return this.#keep(topic, { listed, others })
+  }
+
+  /**
+   * A NameServer that has just started does not list all brokers yet. If a route lacked them, message groups would move to
+   * other queues, or the topic would be created once more. So a broker stays in the routes while it responds itself.
+   */
+  async #askUnlisted(
+    listed: readonly BrokerData[],
+    topic: string,
+    before: View | undefined,
+  ): Promise<View['others']> {
+    for (const broker of listed) this.#known.set(broker.brokerName, broker)
+    const missing = [...this.#known.values()].filter(
+      (broker) => !listed.includes(broker) && (before?.others.has(broker.brokerName) ?? listed.length === 0),
+    )
+    const routes = await this.#ask(missing, topic, false)
+    for (const [name, route] of routes) if (!route) this.#known.delete(name)
+    return routes
   }
 
   /** Another client may be creating the topic through another broker. This route must not lack a part of it. */
@@ -167,10 +193,10 @@ export class ClusterRoutes implements GrpcCluster {
   async #create(
     topic: string,
     others: Map<string, OtherRoute | undefined>,
-    before: View | undefined,
+    asked: readonly (readonly [string, OtherRoute | undefined])[],
   ): Promise<void> {
     // a broker that was silent at the first attempt must not delay each route
-    for (const [name, route] of before?.others ?? []) if (!route && !others.has(name)) others.set(name, route)
+    for (const [name, route] of asked) if (!route && !others.has(name)) others.set(name, route)
     const creators = (await this.#listed(SystemTopic.AUTO_CREATE, NAMESRV_NEEDED_MS_MAX))?.brokerDatas ?? []
     const lacking = creators.filter(({ brokerName }) => {
       const route = others.get(brokerName)
