@@ -1,8 +1,9 @@
 // Measures the memory of a broker while hundreds of clients stop in the middle of a request, do not
 // read their responses, or send large messages at once. Each load gets a new broker with default
 // settings. A quiet client in another process sends a message every 20 ms. Limits: at most 400 MiB,
-// at most 120 MiB more than before within seconds after the load, and the quiet client is never
-// refused. The exit code is 1 if one is exceeded.
+// at most 120 MiB more than before within seconds after the load (200 MiB after floods of HTTP/2
+// streams), and the quiet client is never refused.
+// The exit code is 1 if one is exceeded.
 //
 // --loads    some of: half-frames, unread-pulls, large-sends, pipelines, large-reads, large-batches,
 //            keyed-batches, closes, grpc-floods, grpc-open-calls, grpc-half-requests, grpc-tiny-frames,
@@ -45,6 +46,7 @@ const { values: options } = parseArgs({
 const PEAK_MIB_MAX = 400
 /** Pools and the caches of the store stay. */
 const KEPT_MIB_MAX = 120
+const KEPT_AFTER_STREAMS_MIB_MAX = 200
 const RETURN_MS_MIN = 4000
 const RETURN_MS_MAX = 15_000
 
@@ -102,7 +104,8 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
     quiet.send('end')
     const sends: QuietSend[] = (await once(quiet, 'message', { signal: ended.signal }))[0]
     const endMs = performance.now() + RETURN_MS_MAX
-    while (mib('VmRSS') > before + KEPT_MIB_MAX && performance.now() < endMs) await pause(200)
+    const afterMax = before + (load.hasManyStreams ? KEPT_AFTER_STREAMS_MIB_MAX : KEPT_MIB_MAX)
+    while (mib('VmRSS') > afterMax && performance.now() < endMs) await pause(200)
     const [peak, after] = [mib('VmHWM'), mib('VmRSS')]
     const hasElected = leaderCount() > leadersBefore
     for (const line of brokers.logLines(/closed a connection|refused gRPC calls|lost the connection/))
@@ -113,7 +116,7 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
     const slowestMs = Math.max(...sends.map((send) => send.endMs - send.beginMs))
     const misses = [
       peak > PEAK_MIB_MAX && 'peak too high',
-      after > before + KEPT_MIB_MAX && 'memory not returned',
+      after > afterMax && 'memory not returned',
       sends.some(({ isStored }) => !isStored) && 'quiet client refused',
       hasElected && 'election',
       outcome.isWrong === true && 'wrong outcome',

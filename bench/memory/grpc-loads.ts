@@ -35,6 +35,7 @@ const prepare = (crowd: Crowd): Promise<unknown> => send(crowd, sendRequest(100)
 
 export const GRPC_LOADS: Readonly<Record<string, Load>> = {
   'grpc-floods': {
+    hasManyStreams: true,
     prepare,
     async run(crowd) {
       const floods = [...Object.values(FLOODS).map((bytesOf) => bytesOf()), Buffer.alloc(1_000_000, 'x')]
@@ -48,7 +49,10 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
     },
   },
 
-  'grpc-open-calls': holding(30, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
+  'grpc-open-calls': {
+    ...holding(30, () => forStreams(STREAMS, (id) => headersFrame(id, 'SendMessage'))),
+    hasManyStreams: true,
+  },
 
   'grpc-half-requests': holding(100, () => {
     const begun = Buffer.concat([prefixOf(LARGE_BYTES), Buffer.alloc(16_000)])

@@ -27,6 +27,8 @@ export interface Host {
    * after use. Default: `NEW_BUFFERS`.
    */
   readonly largeBuffers?: () => Buffers
+  /** Called when much memory may wait for a garbage collection, which an idle process does not run. */
+  readonly trimMemory?: () => void
   /**
    * Identifies the current boot of the machine. Files written since that boot are complete, even if
    * the process that wrote them was killed. Omitted if the system does not provide it.

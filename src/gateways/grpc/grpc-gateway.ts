@@ -50,7 +50,10 @@ export class GrpcGateway {
     this.#server = new ConnectionServer({
       ...{ ...broker.host, turn, budget },
       serve: (link) => new GrpcConnection(link, owner),
-      onClosed: (connection) => sessions.connectionClosed(connection),
+      onClosed: (connection) => {
+        sessions.connectionClosed(connection)
+        broker.host.trimMemory?.()
+      },
     })
     this.#server.watch()
   }

@@ -19,3 +19,16 @@ export function collectGarbageSoon(): void {
     Buffer.allocUnsafeSlow(PRESSURE_BYTES)
   }, DELAY_MS).unref()
 }
+
+/** A process may grow by this much before `trimMemorySoon` causes a collection. */
+const GROWTH_BYTES = 64 * 1024 * 1024
+
+let settledBytes = 0
+
+/** The same, if the process has grown much since the last time. So frequent calls cause no frequent collections. */
+export function trimMemorySoon(): void {
+  const bytes = process.memoryUsage.rss()
+  const hasGrown = bytes > settledBytes + GROWTH_BYTES
+  if (hasGrown || bytes < settledBytes) settledBytes = bytes
+  if (hasGrown) collectGarbageSoon()
+}

@@ -2,7 +2,7 @@ import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { Host, Logger } from '../../host.ts'
 import { Slabs } from '../../slabs.ts'
-import { collectGarbageSoon } from './garbage.ts'
+import { collectGarbageSoon, trimMemorySoon } from './garbage.ts'
 import { bootId } from './process-table.ts'
 import { RealClock } from './real-clock.ts'
 import { RealDisk } from './real-disk.ts'
@@ -22,6 +22,7 @@ export function realHost(log: Logger): Host {
     memoryBytes: memoryBytes(),
     heapBytesMax: getHeapStatistics().heap_size_limit,
     largeBuffers: () => new Slabs(collectGarbageSoon),
+    trimMemory: trimMemorySoon,
     bootId: bootId() || undefined,
   }
 }
