@@ -200,7 +200,9 @@ export class TestBroker {
     check('queueCount', queueCount, finiteCount(1))
     const queueNums = { readQueueNums: queueCount, writeQueueNums: queueCount }
     await this.#group.untilLeader()
-    this.#group.broker.topics.put(topicConfig(topic, queueNums))
+    // 5.x clients check the type
+    const attributes = new Map(this.grpcEndpoints === '' ? [] : [['message.type', 'MIXED']])
+    this.#group.broker.topics.put(topicConfig(topic, { ...queueNums, attributes }))
     await this.#machine.settled()
   }
 
