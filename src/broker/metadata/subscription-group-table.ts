@@ -80,7 +80,7 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
     if (!this.mayCreate(name)) {
       throw new MqError(
         'groupNotExist',
-        `subscription group ${name} does not exist, and autoCreateSubscriptionGroup is off: create the group first`,
+        `subscription group ${name} does not exist, and autoCreateSubscriptionGroup is off: create the group first, with ternmq group create`,
       )
     }
     if (this.#autoCreated.size >= this.#settings.autoCreatedGroupsMax) {

@@ -1,5 +1,11 @@
-import { messageOf } from '../../base/errors.ts'
-import { checkGroup, checkTopic, hasSystemPrefix, isSystemTopic } from '../../protocol/model/names.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import {
+  checkGroup,
+  checkTopic,
+  groupOfTopic,
+  hasSystemPrefix,
+  isSystemTopic,
+} from '../../protocol/model/names.ts'
 import { Code, type Resource } from './codec/generated/definition.ts'
 import { Refusal } from './status.ts'
 
@@ -33,4 +39,12 @@ function checked(resource: Resource | undefined, check: (name: string) => void, 
     throw new Refusal(code, messageOf(error))
   }
   return name
+}
+
+export function missingTopic(topic: string): MqError {
+  const remedy =
+    groupOfTopic(topic) === undefined
+      ? `Create it: ternmq topic create ${topic}`
+      : 'The broker creates it with the first retry or dead letter of its group'
+  return new MqError('topicNotExist', `topic ${topic} does not exist. ${remedy}`)
 }

@@ -1,4 +1,3 @@
-import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
@@ -20,7 +19,7 @@ import {
   QueryRouteResponse,
 } from './codec/generated/service.ts'
 import type { BrokerRoute, GrpcCluster } from './grpc-parts.ts'
-import { groupOf, topicOf } from './names.ts'
+import { groupOf, missingTopic, topicOf } from './names.ts'
 import { acceptedTypesOf } from './send/message-types.ts'
 import { OK, Refusal } from './status.ts'
 
@@ -47,10 +46,7 @@ export class Routes {
   async require(topic: string): Promise<readonly BrokerRoute[]> {
     const brokers = await this.#cluster.routeOf(topic)
     if (brokers.length > 0) return brokers
-    throw new MqError(
-      'topicNotExist',
-      `topic ${topic} does not exist. Create it: ternmq topic create ${topic}`,
-    )
+    throw missingTopic(topic)
   }
 
   async queryRoute(request: QueryRouteRequest, call: Call): Promise<void> {

@@ -47,6 +47,28 @@ describe('the settings of a client', () => {
     assert.equal(invalid?.backoffPolicy?.customizedBackoff?.next.length, 18)
   })
 
+  it('get the backoff of a FIFO group in the form that early clients for Node.js read', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const groupRetryPolicy = {
+      type: 'CUSTOMIZED',
+      customizedRetryPolicy: { next: [500, 900, 2000, 60_000] },
+    } as const
+    grpc.group('g', { consumeMessageOrderly: true, retryMaxTimes: 3, groupRetryPolicy })
+    const policyFor = async (version: string) => {
+      const userAgent = { language: Language.NODE_JS, version }
+      const settings = { clientType: ClientType.PUSH_CONSUMER, subscription: { group }, userAgent }
+      const { responses } = grpc.client.open('Telemetry').send({ settings })
+      await grpc.pass(100)
+      return responses[0]?.settings?.backoffPolicy
+    }
+    const { exponentialBackoff: curve, maxAttempts } = (await policyFor('1.0.8')) ?? {}
+    assert.deepEqual(
+      [maxAttempts, curve?.initial?.seconds, curve?.max?.seconds, curve?.multiplier],
+      [4, 500, 2000, 2],
+    )
+    assert.equal((await policyFor('1.1.0'))?.customizedBackoff?.next.length, 4)
+  })
+
   it('are refused with a status and with an error of gRPC', async (t) => {
     const grpc = await TestGrpc.open(t)
     const call = await grpc.settled((await grpc.telemetry('ä %', 'g')).ended)

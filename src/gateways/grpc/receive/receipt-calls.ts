@@ -2,7 +2,8 @@ import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { type PopHandle, popHandleText } from '../../../protocol/message/pop-handle.ts'
-import type { Call } from '../call.ts'
+import type { Call, Caller } from '../call.ts'
+import { backoffOf, delayMsOf } from '../clients/backoff.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
 import {
   type AckMessageRequest,
@@ -13,10 +14,11 @@ import {
 } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
 import { groupOf, topicOf } from '../names.ts'
+import { isEarlyNodeClient } from '../node-client.ts'
 import { commonStatus, OK, Refusal, statusOf } from '../status.ts'
 import { StatusOnly } from '../stream-call.ts'
-import { checkInvisibleTime, heldMessageOf, parseReceiptHandle } from './receipt-handle.ts'
-import type { ReceiptRenewal } from './receipt-renewal.ts'
+import { checkInvisibleTime, heldMessageOf, INVISIBLE_MS_MAX, parseReceiptHandle } from './receipt-handle.ts'
+import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
 /** A receive returns at most 32 messages. */
 const ENTRIES_MAX = 1024
@@ -69,11 +71,12 @@ export class ReceiptCalls {
     const refuse = (status: Status): void =>
       call.respond(ChangeInvisibleDurationResponse, { status, receiptHandle })
     try {
-      const invisibleMs = invisibleDuration ? msOf(invisibleDuration) : 0
-      checkInvisibleTime(invisibleMs, 0)
+      const askedMs = invisibleDuration ? msOf(invisibleDuration) : 0
+      checkInvisibleTime(askedMs, 0)
       const handle = parseReceiptHandle(receiptHandle)
       const message = this.#named(handle, request)
-      this.#renewal.forget(call.caller.key, message)
+      const pushed = this.#renewal.forget(call.caller.key, message)
+      const invisibleMs = pushed ? this.#retryMsOf(pushed, askedMs, call.caller) : askedMs
       this.#broker.pops.acks.changeInvisible(message, invisibleMs, (changed) => {
         if (!changed) return refuse(statusOf(this.#notStored()))
         const text = popHandleText({ ...handle, ...changed })
@@ -88,6 +91,13 @@ export class ReceiptCalls {
   async deadLetter(request: ForwardMessageToDeadLetterQueueRequest, call: Call): Promise<void> {
     await this.#broker.pops.deadLetters.move(this.#named(parseReceiptHandle(request.receiptHandle), request))
     call.respond(StatusOnly, { status: OK })
+  }
+
+  /** Early clients for Node.js ask for a wrong delay, or for none. */
+  #retryMsOf({ attempt, group }: HeldDelivery, askedMs: number, { language, version }: Caller): number {
+    if (!isEarlyNodeClient(language, version)) return askedMs
+    const delayMs = Math.floor(delayMsOf(backoffOf(group, this.#broker), attempt))
+    return delayMs > askedMs ? Math.min(delayMs, INVISIBLE_MS_MAX) : askedMs
   }
 
   #named(handle: PopHandle, { group, topic }: Names): HeldMessage {

@@ -5,7 +5,7 @@ import { Code } from '../codec/generated/definition.ts'
 import { quoted, Refusal } from '../status.ts'
 
 /** The longest invisible time: 12 hours, as in RocketMQ's proxy. */
-const INVISIBLE_MS_MAX = 12 * 3_600_000
+export const INVISIBLE_MS_MAX = 12 * 3_600_000
 
 /**
  * Parses a receipt handle, which is that of a pop.

@@ -14,6 +14,11 @@ const INTERVAL_MS_MAX = 1000
 /** Invisible time of the messages that a client has left behind. */
 const RELEASED_MS = 1000
 
+export interface HeldDelivery extends HeldMessage {
+  /** 1 for the first delivery. */
+  readonly attempt: number
+}
+
 /** The messages of one response to a push consumer. */
 export interface Receipts {
   /** The client may have missed the response if it is lost. Renewals would then block the messages for hours. */
@@ -21,7 +26,7 @@ export interface Receipts {
   readonly popTimeMs: number
   /** Monotonic time of the response. */
   readonly sinceMs: number
-  messages: readonly HeldMessage[]
+  messages: readonly HeldDelivery[]
 }
 
 /** Keeps the messages of push consumers invisible while their listeners work. Their handles stay the same. */
@@ -51,13 +56,21 @@ export class ReceiptRenewal {
     this.#clients.get(client)?.delete(attemptId)
   }
 
-  /** Called when the client has set the invisible time of a message itself. */
-  forget(client: string, { popTimeMs, queueId, queueOffset, topic }: HeldMessage): void {
-    for (const receipts of this.#clients.get(client)?.values() ?? [])
-      if (receipts.popTimeMs === popTimeMs)
-        receipts.messages = receipts.messages.filter(
-          (each) => each.queueOffset !== queueOffset || each.queueId !== queueId || each.topic !== topic,
-        )
+  /**
+   * Called when the client has set the invisible time of a message itself.
+   * @returns the message if it was being renewed
+   */
+  forget(client: string, { popTimeMs, queueId, queueOffset, topic }: HeldMessage): HeldDelivery | undefined {
+    for (const receipts of this.#clients.get(client)?.values() ?? []) {
+      if (receipts.popTimeMs !== popTimeMs) continue
+      const found = receipts.messages.find(
+        (each) => each.queueOffset === queueOffset && each.queueId === queueId && each.topic === topic,
+      )
+      if (!found) continue
+      receipts.messages = receipts.messages.filter((each) => each !== found)
+      return found
+    }
+    return undefined
   }
 
   /** Called when a client shuts down. Other members get its messages soon. */
@@ -106,7 +119,7 @@ export class ReceiptRenewal {
   }
 
   /** @returns the messages that are not acknowledged yet */
-  #renewHeld(messages: readonly HeldMessage[]): HeldMessage[] {
+  #renewHeld(messages: readonly HeldDelivery[]): HeldDelivery[] {
     const { host, pops } = this.#broker
     const invisibleMs = this.#settings.defaultInvisibleTimeMills
     const nowMs = host.clock.nowMs()

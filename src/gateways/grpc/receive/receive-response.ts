@@ -2,7 +2,6 @@ import { type MqError, messageOf } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import type { ResponseRoom, WaitingPeer } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import type { PoppedQueue, PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
 import type { PopWaiter } from '../../../broker/pop/pop-requests.ts'
 import { decodeMessages, type MessageExt } from '../../../protocol/message/message-codec.ts'
@@ -14,7 +13,7 @@ import { timeOf } from '../codec/times.ts'
 import { deliveredMessageOf } from '../delivered-message.ts'
 import { GrpcStatus, OK, statusOf } from '../status.ts'
 import type { StreamCall } from '../stream-call.ts'
-import type { ReceiptRenewal } from './receipt-renewal.ts'
+import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 
 const NO_MESSAGE: Status = { code: Code.MESSAGE_NOT_FOUND, message: 'no new message' }
 const TOO_MANY: Status = {
@@ -37,7 +36,7 @@ export interface ReceiveParts {
 
 interface Popped {
   readonly message: MessageExt
-  readonly held: HeldMessage
+  readonly held: HeldDelivery
   readonly queue: PoppedQueue
   /** Number of earlier deliveries from the same place in the queue. */
   readonly repeatCount: number
@@ -173,8 +172,10 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
       for (const queueOffset of queue.queueOffsets) {
         const message = messages[popped.length]
         if (message?.queueOffset !== queueOffset || message.queueId !== queueId) continue
-        const held = { group, topic, queueId, queueOffset, popTimeMs, reviveQueueId }
-        popped.push({ message, held, queue, repeatCount: consumedCounts?.get(queueOffset) ?? 0 })
+        const repeatCount = consumedCounts?.get(queueOffset) ?? 0
+        const attempt = Math.max(message.reconsumeTimes, 0) + repeatCount + 1
+        const held = { group, topic, queueId, queueOffset, popTimeMs, reviveQueueId, attempt }
+        popped.push({ message, held, queue, repeatCount })
       }
     }
     return popped
@@ -213,8 +214,8 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
     const { invisibleMs, topic } = this.request
     let index = from
     for (; index < popped.length && writer.length < PART_BYTES; index++) {
-      const { held, message, queue, repeatCount } = popped[index] as Popped
-      const { popTimeMs, queueId, queueOffset, reviveQueueId } = held
+      const { held, message, queue } = popped[index] as Popped
+      const { attempt, popTimeMs, queueId, queueOffset, reviveQueueId } = held
       const origin = queue.topic === topic ? '0' : popOriginOf(queue.topic)
       const { startOffset } = queue
       const handle = {
@@ -227,7 +228,6 @@ export class ReceiveResponse implements PopWaiter, WaitingPeer {
         queueId,
         queueOffset,
       }
-      const attempt = Math.max(message.reconsumeTimes, 0) + repeatCount + 1
       const delivery = { topic, attempt, receiptHandle: popHandleText(handle), bodyBytesMax }
       writer.framed(ReceiveMessageResponse.write, { message: deliveredMessageOf(message, delivery) })
     }

@@ -324,6 +324,24 @@ describe('the receipt of a push consumer', () => {
     })
   }
 
+  it("comes again after the group's delay if an early client for Node.js asks for none", async (t) => {
+    const grpc = await opened(t)
+    grpc.client.headers = { ...grpc.client.headers, 'x-mq-language': 'HTTP', 'x-mq-client-version': '1.0.8' }
+    grpc.group('g', {
+      groupRetryPolicy: { type: 'CUSTOMIZED', customizedRetryPolicy: { next: [4000, 9000] } },
+    })
+    await grpc.send(message('orders'))
+    let [got] = await grpc.receive('g', 'orders', PUSH)
+    for (const delayMs of [4000, 9000, 9000]) {
+      await grpc.ask('ChangeInvisibleDuration', { ...names, receiptHandle: handleOf(got) })
+      await grpc.pass(delayMs - 1000)
+      assert.deepEqual(await grpc.receive('g', 'orders', PUSH), [])
+      await grpc.pass(2000)
+      ;[got] = await grpc.receive('g', 'orders', PUSH)
+    }
+    assert.equal(got?.systemProperties?.deliveryAttempt, 4)
+  })
+
   it('is not renewed after its connection is lost', async (t) => {
     const { grpc } = await held(t)
     grpc.client.destroy()

@@ -11,7 +11,7 @@ import { Code } from '../codec/generated/definition.ts'
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
 import type { GrpcParts } from '../grpc-parts.ts'
-import { groupOf, topicOf } from '../names.ts'
+import { groupOf, missingTopic, topicOf } from '../names.ts'
 import type { Routes } from '../routes.ts'
 import { Refusal } from '../status.ts'
 import type { StreamCall } from '../stream-call.ts'
@@ -82,6 +82,7 @@ export class ReceiveCalls {
     const { broker, settings } = this.#parts
     const { attemptId, autoRenew, batchSize, filterExpression, invisibleDuration } = given
     const [topic, group] = [topicOf(given.messageQueue?.topic), groupOf(given.group)]
+    if (!broker.topics.get(topic)) throw missingTopic(topic)
     if (batchSize < 1) throw new Refusal(Code.BAD_REQUEST, `batch_size must be at least 1, got ${batchSize}`)
     if ((attemptId?.length ?? 0) > ATTEMPT_ID_LENGTH_MAX)
       throw new Refusal(Code.BAD_REQUEST, `attempt_id may have at most ${ATTEMPT_ID_LENGTH_MAX} characters`)

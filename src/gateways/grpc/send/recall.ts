@@ -17,11 +17,19 @@ export async function recallMessage(
   if (!settings.recallMessageEnable)
     throw new MqError('noPermission', 'recalls are off: set recallMessageEnable=true at the broker')
   const bornHost = hostBytes(remoteOf(call.caller))
-  const messageId = await recalls.recall({
-    topic,
-    handle: request.recallHandle,
-    producerGroup: topic,
-    bornHost,
-  })
+  const messageId = await recalls
+    .recall({ topic, handle: request.recallHandle, producerGroup: topic, bornHost })
+    .catch((error) => {
+      throw explained(error)
+    })
   call.respond(RecallMessageResponse, { status: OK, messageId })
+}
+
+/** The broker has the short texts of RocketMQ. */
+function explained(error: unknown): unknown {
+  if (!(error instanceof MqError)) return error
+  const { kind, message } = error
+  if (kind === 'tooLate') return new MqError(kind, `${message}: the message is already due`)
+  if (kind !== 'badHandle') return error
+  return new MqError(kind, `${message}: recall_handle must be that of a delayed send to this topic`)
 }
