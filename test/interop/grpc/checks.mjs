@@ -173,6 +173,7 @@ export const openChecks = {
       await arrival(consumer, sent.length)
       assertOrderly(consumer.seen)
       assert.deepEqual(await t.deadLetters(), ['m4'])
+      assert.equal(consumer.seen.filter(({ body }) => body === 'm4').length, 2)
     },
   },
 
