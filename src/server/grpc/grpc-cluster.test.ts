@@ -204,6 +204,14 @@ describe('ClusterRoutes', () => {
     assert.equal(a.test.broker.topics.get('only-b'), undefined)
   })
 
+  it('asks the brokers of other topics while the NameServer is down', async (t) => {
+    const { cluster, a, b } = start(t)
+    for (const { test } of [a, b]) test.topic('rare')
+    await cluster.hostsAt(a)
+    cluster.faults.set(NAMESRV, 'silent')
+    assert.deepEqual(hostsOf(await cluster.routeAt(a, 'rare', 2600)), ['a', 'b'])
+  })
+
   it('uses what it knows while the NameServer is silent, and creates nothing', async (t) => {
     const { cluster, a, b, c } = start(t)
     await cluster.hostsAt(a)

@@ -147,8 +147,10 @@ export class ClusterRoutes implements GrpcCluster {
     try {
       listed = await this.#listed(topic, before ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
     } catch (error) {
-      if (!before && !this.#requests.grpc.routeOf(topic, false).topic) throw error
-      return this.#keep(topic, before ?? { listed, others: new Map() })
+      if (before) return this.#keep(topic, before)
+      const having = [...(await this.#askUnlisted([], topic, undefined))].filter(([, route]) => route?.topic)
+      if (having.length === 0 && !this.#requests.grpc.routeOf(topic, false).topic) throw error
+      return this.#keep(topic, { listed, others: new Map(having) })
     }
     const brokers = listed?.brokerDatas ?? []
     const [others, unlisted] = await Promise.all([
