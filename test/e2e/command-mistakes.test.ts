@@ -29,6 +29,15 @@ async function start(t: TestContext): Promise<Started> {
   return { system, cli, said }
 }
 
+it('group create refuses a retry policy that would have no effect', async (t) => {
+  const { said } = await start(t)
+  for (const [policy, cause] of [
+    ['{"type":"EXPONENTIAL","initial":1000}', /there is no field initial/],
+    ['{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":["1s"]}}', /customizedRetryPolicy\.next/],
+  ] as const)
+    assert.match(await said(`group create billing --retry-policy ${policy}`), cause)
+})
+
 it('create-many keeps what a list does not name', async (t) => {
   const { cli, said } = await start(t)
   await said('topic create orders --perm R --attributes +message.type=FIFO')

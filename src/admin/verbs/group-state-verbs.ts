@@ -162,7 +162,7 @@ const status = verb('group', 'status', {
       return { ...table(rows, columns), empty: `No consumer of group ${input.group} is connected.` }
     const note = silent.length > 0 ? `No valid response from ${firstFew(silent).join(', ')}.` : undefined
     if (rows.length === 0 && infos.every(({ info }) => info?.properties.get('protocol') === 'grpc')) {
-      const empty = `The clients of group ${input.group} use gRPC, and share all queues. See: ternmq group progress ${input.group}`
+      const empty = `The clients of group ${input.group} use gRPC, and share all queues. See them with: ternmq group clients ${input.group}`
       return { ...table(rows, columns), empty }
     }
     return table(rows, columns, note)

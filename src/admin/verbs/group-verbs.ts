@@ -6,6 +6,7 @@ import { type FastJson, readFastJson } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import { readBackoff } from '../../protocol/model/retry-backoff.ts'
 import {
   encodeSubscriptionGroupConfig,
   encodeSubscriptionGroupList,
@@ -23,6 +24,7 @@ import { done, NothingDeletedError, type Row, record, table, type Verb, verb } f
 import { choice } from './topic-verbs.ts'
 
 const TIMES = { min: -1, max: 1_000_000 }
+const POLICY_PARTS = ['customizedRetryPolicy', 'exponentialRetryPolicy']
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 
 const create = verb('group', 'create', {
@@ -290,11 +292,23 @@ function withPolicy(
   })
 }
 
+/** A broker stores any parameters, and would then use the default delays. */
+function checkPolicy(policy: FastJson): void {
+  const fields = new JsonFields(policy, 'policy')
+  const [customizedRetryPolicy, exponentialRetryPolicy] = POLICY_PARTS.map((name) => fields.raw(name))
+  const unknown = Object.keys(policy ?? {}).find((name) => name !== 'type' && !POLICY_PARTS.includes(name))
+  if (unknown !== undefined) throw new MqError('invalidParameter', `there is no field ${unknown}`)
+  for (const type of ['CUSTOMIZED', 'EXPONENTIAL'] as const)
+    readBackoff({ type, customizedRetryPolicy, exponentialRetryPolicy })
+}
+
 function policyOf(json: string): FastJson {
   try {
-    return readFastJson(json)
+    const policy = readFastJson(json)
+    checkPolicy(policy)
+    return policy
   } catch (cause) {
-    const example = '{"type":"EXPONENTIAL"}'
+    const example = '{"type":"CUSTOMIZED","customizedRetryPolicy":{"next":[1000,10000]}}'
     throw new MqError(
       'invalidParameter',
       `--retry-policy: ${messageOf(cause)}. Use JSON such as ${example}`,

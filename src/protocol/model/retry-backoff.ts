@@ -1,0 +1,37 @@
+import { JsonFields, readInteger } from '../json/json-fields.ts'
+import type { GroupRetryPolicy } from './subscription-group-config.ts'
+
+/** The defaults are those of RocketMQ. */
+const EXPONENTIAL = { initial: 5000, max: 7_200_000, multiplier: 2 }
+const DELAYS_MS = [1, 5, 10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1200, 1800, 3600, 7200].map(
+  (seconds) => seconds * 1000,
+)
+
+export type Exponential = Readonly<typeof EXPONENTIAL>
+
+/** The delays of retries in ms. The last one of a list holds for all further retries. */
+export type Backoff = Exponential | { readonly next: readonly number[] }
+
+/**
+ * Reads the parameters of a group's policy.
+ * @throws MqError badBody
+ */
+export function readBackoff({
+  customizedRetryPolicy,
+  exponentialRetryPolicy,
+  type,
+}: GroupRetryPolicy): Backoff {
+  if (type === 'EXPONENTIAL') {
+    const fields = new JsonFields(exponentialRetryPolicy ?? {}, 'exponentialRetryPolicy')
+    const read = (name: keyof Exponential): number => fields.number(name, EXPONENTIAL[name])
+    return { initial: read('initial'), max: read('max'), multiplier: read('multiplier') }
+  }
+  const own = new JsonFields(customizedRetryPolicy ?? {}, 'customizedRetryPolicy').list('next', readInteger)
+  return { next: own.length > 0 ? own : DELAYS_MS }
+}
+
+/** @param attempt the one that has failed, from 1 */
+export function delayMsOf(backoff: Backoff, attempt: number): number {
+  if ('next' in backoff) return backoff.next[Math.min(attempt, backoff.next.length) - 1] ?? 0
+  return Math.min(backoff.initial * backoff.multiplier ** (attempt - 1), backoff.max)
+}
