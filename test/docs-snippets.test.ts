@@ -63,7 +63,7 @@ describe('the checks of ternmq/client in test/interop/README.md', () => {
     const suite = ['runner/suites.mjs', ...readdirSync(join(folder, 'node')).map((name) => `node/${name}`)]
       .map((name) => readFileSync(join(folder, name), 'utf8'))
       .join('\n')
-    const [, table = ''] = readFileSync(join(folder, 'README.md'), 'utf8').split('| checks |')
+    const [, table = ''] = readFileSync(join(folder, 'README.md'), 'utf8').split('| checks |\n')
     const [rows = ''] = table.split('\n\n')
     const names = [...rows.matchAll(/\| ([^|]+) \|$/gm)]
       .flatMap(([, cell = '']) => cell.split(', '))
