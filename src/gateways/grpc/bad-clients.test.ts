@@ -169,7 +169,7 @@ describe('memory', () => {
     assert.deepEqual([calls[0]?.isClosed, log.matching(/refused gRPC calls/).length], [false, 1])
   })
 
-  it('that is used up closes a connection that goes on opening streams', async (t) => {
+  it('closes a connection that keeps opening streams after it is used up', async (t) => {
     const { grpc, log, raw } = await opened(t, { memoryBytesMax: MIB })
     const client = await raw(opening())
     for (let id = 1; id < 3000 && !client.isClosed; id += 2) {

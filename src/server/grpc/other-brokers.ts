@@ -109,7 +109,7 @@ export class OtherBrokers {
   }
 }
 
-/** @throws MqError timeout if the work takes longer. It goes on then */
+/** @throws MqError timeout if the work takes longer. The work is not cancelled */
 export function inTime<Value>(clock: Clock, work: Promise<Value>, limitMs: number): Promise<Value> {
   return new Promise((resolve, reject) => {
     const timer = clock.after(limitMs, () =>

@@ -6,7 +6,7 @@ import { promisify } from 'node:util'
 import { until } from '../node/checks.mjs'
 import { projectDir } from '../runner/places.mjs'
 
-/** No message returns within a check, unless the check wants it to. */
+/** Longer than any check, so a message is delivered again only if the check asks for that. */
 const INVISIBLE_S = 600
 
 export class Context {
