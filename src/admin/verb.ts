@@ -47,6 +47,8 @@ type Result =
       readonly spare?: readonly string[]
       /** Rows for `--json`, if they are not those for people. */
       readonly jsonRows?: readonly Row[]
+      /** Facts about the whole table for the API, such as the cursor of the next page. */
+      readonly record?: Row
     }
   | { readonly kind: 'record'; readonly record: Row }
   | { readonly kind: 'done'; readonly text: Lines; readonly record?: Row }

@@ -1,0 +1,74 @@
+import { JsonOnly, type Row, shownNames } from '../verb.ts'
+
+/** Without this mark, Excel reads UTF-8 in the code page of the machine. */
+const BYTE_ORDER_MARK = '\ufeff'
+
+/** What begins a formula, also in its full-width form. `'` is included, so that one can always be removed. */
+const FORMULA = /^(?:[\t\r\n']|[\s\p{Cc}\p{Cf}"]*[=+\-@＝＋－＠])/u
+
+/**
+ * A formula after a semicolon, tab or line break. Where `;` separates lists, a spreadsheet ignores
+ * the quotes of this file and begins a cell there. Without `(`, `|` or `!`, a sign can call nothing.
+ */
+const INNER_FORMULA = /([;\t\r\n])(?=[ "]*(?:[=＝]|[+\-@＋－＠][^;\t\r\n(|!]*[(|!]))/g
+
+const MONTH = '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}'
+const NUMBER_PART = `(?:[\\s\\p{Nd}\\p{Sc}.,:/()%+\\-年月日]|${MONTH}|[ap]m|(?<=[\\d.])[et])`
+
+/** What a spreadsheet turns into a number, date, time, truth value or error: `007`, `1E5`, `1/2`, `SEPT2`. */
+const VALUE = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[!?]?)$`, 'iu')
+
+/** Spreadsheets read no longer text as a value. */
+const VALUE_LENGTH_MAX = 400
+
+/** It looks like a value, but no spreadsheet reads it as one. */
+const ADDRESS = /^\d+(?:\.\d+){3}:\d+$/
+
+/**
+ * Writes rows as CSV (RFC 4180) for spreadsheets. A text that they would run or convert gets a `'`
+ * in front. Numbers stay numbers, and times have their zone.
+ */
+export class CsvWriter {
+  #columns: readonly string[] | undefined
+  #hasBegun = false
+
+  /** @param columns default: those that people see of the first row */
+  constructor(columns?: readonly string[]) {
+    this.#columns = columns
+  }
+
+  /** The line of a row with its line end. The first one has the header in front. */
+  line(row: Row): string {
+    this.#columns ??= shownNames(row)
+    return `${this.#begin()}${this.#columns.map((name) => cellOf(row, name)).join(',')}\r\n`
+  }
+
+  /** What is left to write after the last row: the header, if there was no row. */
+  end(): string {
+    return this.#begin()
+  }
+
+  #begin(): string {
+    if (this.#hasBegun || !this.#columns) return ''
+    this.#hasBegun = true
+    return `${BYTE_ORDER_MARK}${this.#columns.map(textCell).join(',')}\r\n`
+  }
+}
+
+function cellOf(row: Row, name: string): string {
+  const time = row[`${name}Iso`]
+  if (time instanceof JsonOnly) return String(time.toJSON() ?? '')
+  const cell = row[name]
+  const value = cell instanceof JsonOnly ? cell.toJSON() : cell
+  if (value === undefined || value === null) return ''
+  if (typeof value === 'number' || typeof value === 'boolean') return String(value)
+  return textCell(typeof value === 'string' ? value : JSON.stringify(value))
+}
+
+function textCell(given: string): string {
+  // spreadsheets drop NUL, or end the cell there
+  const text = given.replaceAll('\0', '\ufffd').replace(INNER_FORMULA, "$1'")
+  const isValue = text.length <= VALUE_LENGTH_MAX && VALUE.test(text.trim()) && !ADDRESS.test(text)
+  const kept = isValue || FORMULA.test(given) ? `'${text}` : text
+  return /[",;\s]/.test(kept) ? `"${kept.replaceAll('"', '""')}"` : kept
+}
