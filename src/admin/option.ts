@@ -27,6 +27,27 @@ export type InputOf<Options extends OptionTable> = {
   readonly [Name in keyof Options]: Options[Name] extends Option<infer Value> ? Value : never
 }
 
+/**
+ * Parses the texts of options, and adds the defaults of the others.
+ * @param labelOf an option as the user writes it, for errors
+ * @throws MqError invalidParameter for a missing or invalid option
+ */
+export function inputOf(
+  options: OptionTable,
+  given: Readonly<Record<string, string>>,
+  labelOf: (name: string) => string,
+): Record<string, unknown> {
+  const input: Record<string, unknown> = {}
+  for (const [name, option] of Object.entries(options)) {
+    const text = given[name]
+    if (text !== undefined) input[name] = option.parse(labelOf(name), text)
+    else if (option.isRequired)
+      throw new MqError('invalidParameter', `Missing ${labelOf(name)}: ${option.about}`)
+    else input[name] = option.fallback
+  }
+  return input
+}
+
 /** A required text. */
 export function required(form: string, about: string): Option<string> {
   return { about, form: `<${form}>`, isRequired: true, fallback: undefined, parse: (_, value) => value }

@@ -3,12 +3,15 @@ import { terminalText } from '../../base/written/terminal-text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { NothingDeletedError, type Verb } from '../verb.ts'
 
-/** The command that failed. */
-interface FailedCommand {
-  readonly namesrv: string
+/** The verb that failed. */
+interface FailedVerb {
   readonly verb: Verb
   /** Texts of its options. */
   readonly given: Readonly<Record<string, string>>
+}
+
+interface FailedCommand extends FailedVerb {
+  readonly namesrv: string
   /** Whether it connects with TLS. */
   readonly hasTls: boolean
 }
@@ -21,11 +24,19 @@ export function errorText(error: unknown, command: FailedCommand): string {
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
 }
 
+/** The text of an error without hints for a terminal. It still says what the verb requires of the server. */
+export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
+  if (!failed || !(error instanceof ClientError)) return wholeMessageOf(error)
+  const { needs, needsCodes } = failed.verb
+  const isUnmet = needs !== undefined && error.code === 'notSupported' && needsCodes.includes(error.code)
+  return plainText(error, failed)?.split('\n')[0] ?? `${wholeMessageOf(error)}${isUnmet ? `. ${needs}` : ''}`
+}
+
 /**
  * Replaces messages of RocketMQ that are hard to understand. Brokers of TernMQ return the same
  * ones.
  */
-function plainText(error: ClientError, command: FailedCommand): string | undefined {
+function plainText(error: ClientError, command: FailedVerb): string | undefined {
   return textOfMissing(error) ?? textOfGiven(error, command)
 }
 
@@ -42,7 +53,7 @@ function textOfMissing({ message }: ClientError): string | undefined {
 }
 
 /** Errors about settings, users and permissions, with the names that the user has typed. */
-function textOfGiven({ message }: ClientError, { given, verb }: FailedCommand): string | undefined {
+function textOfGiven({ message }: ClientError, { given, verb }: FailedVerb): string | undefined {
   if (/no config item/i.test(message) && given.namespace !== undefined)
     return `Namespace ${given.namespace} has no ${given.key === undefined ? 'keys' : `key ${given.key}`}.`
   if (/the user is existed/i.test(message)) return `User ${given.username} already exists.`

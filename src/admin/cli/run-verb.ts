@@ -5,7 +5,7 @@ import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
-import { flagOf } from '../option.ts'
+import { flagOf, inputOf } from '../option.ts'
 import type { StoreTool } from '../store-tool.ts'
 import {
   checkStates,
@@ -52,7 +52,7 @@ export async function runVerb(
 ): Promise<number> {
   const progress = new ProgressBar(environment)
   try {
-    const input = inputOf(verb, given, options)
+    const input = typedInput(verb, given, options)
     const name = options.isSure ? undefined : nameToConfirm(verb, input, environment)
     const client =
       verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv)
@@ -107,19 +107,12 @@ function unknownState(error: unknown, { isJson }: RunOptions, environment: CliEn
 }
 
 /** @throws MqError invalidParameter for a missing or invalid option */
-function inputOf(
+function typedInput(
   verb: Verb,
   given: Readonly<Record<string, string>>,
   { labelOf = (name) => (verb.positional.includes(name) ? name : `--${flagOf(name)}`) }: RunOptions,
 ): Record<string, unknown> {
-  const input: Record<string, unknown> = {}
-  for (const [name, option] of Object.entries(verb.options)) {
-    const text = given[name]
-    if (text !== undefined) input[name] = option.parse(labelOf(name), text)
-    else if (option.isRequired)
-      throw new MqError('invalidParameter', `Missing ${labelOf(name)}: ${option.about}`)
-    else input[name] = option.fallback
-  }
+  const input = inputOf(verb.options, given, labelOf)
   // one limit alone may pass the default of the other
   if (given.warn && given.critical && Number(input.warn) > Number(input.critical))
     throw new MqError('invalidParameter', '--warn must not be above --critical')

@@ -1,0 +1,204 @@
+import { MqError } from '../../base/errors.ts'
+import type { Clock, Endpoint } from '../../base/host.ts'
+import type { Client } from '../../client/index.ts'
+import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
+import { Cluster, type Fields } from '../cluster/cluster.ts'
+import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
+import type { Lines, Output, Row, VerbContext } from '../verb.ts'
+import { type Call, commandOf } from './call.ts'
+import { checkAddresses } from './known-addresses.ts'
+
+/** Rows that a verb prints while it runs are collected up to these limits. */
+const ROWS_MAX = 10_000
+const ROW_CHARACTERS_MAX = 16 * 1024 * 1024
+
+const LINES_MAX = 100
+
+/** What happens while a verb runs. */
+export type CallEvent =
+  | { readonly type: 'row'; readonly row: Row }
+  | { readonly type: 'progress'; readonly done: number; readonly total: number; readonly about: string }
+  | { readonly type: 'warning'; readonly text: string }
+
+/** Everything that a call needs to run. */
+export interface CallContext {
+  /** Signs with the key of `user`. It stays open. */
+  readonly client: Client
+  readonly user: string | undefined
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** As in `VerbContext`. */
+  readonly reach: (to: Endpoint) => Promise<void>
+  /** Without it, the rows that the verb prints while it runs are collected in the result. */
+  readonly onEvent?: ((event: CallEvent) => void) | undefined
+  /** Awaited before each request to a broker, so that a slow reader of the events holds up the verb. */
+  readonly whenRead?: (() => Promise<void>) | undefined
+}
+
+/** `JSON.stringify` gives rows and record as `--json` prints them. */
+export interface CallResult {
+  readonly rows?: readonly Row[]
+  readonly columns?: readonly string[]
+  readonly record?: Row
+  readonly text?: string
+  readonly notes: readonly string[]
+  readonly warnings: readonly string[]
+  /** What failed although there is a result. */
+  readonly failure?: string
+  /** Of a preview: the value of `confirm` that the call needs. */
+  readonly confirm?: string
+  readonly command: string
+}
+
+type Content = Omit<CallResult, 'notes' | 'warnings' | 'command'>
+
+/**
+ * Runs a call of `callOf`. It uses no files, and connects only to servers of the cluster.
+ * @throws MqError, ClientError; `callErrorOf` describes them
+ */
+export async function callVerb(call: Call, context: CallContext): Promise<CallResult> {
+  const collected = new Collected(context)
+  const verbContext = verbContextOf(context, collected)
+  try {
+    await checkAddresses(call, verbContext)
+    const content = await contentOf(call, verbContext, collected)
+    const { rows, notes, warnings } = collected
+    return {
+      ...content,
+      ...(rows.length > 0 && { rows: [...rows, ...(content.rows ?? [])] }),
+      notes,
+      warnings,
+      command: commandOf(call),
+    }
+  } catch (error) {
+    throw await withCauseOfMissingTopic(new Cluster(context.client, () => undefined), error)
+  }
+}
+
+async function contentOf(call: Call, context: VerbContext, collected: Collected): Promise<Content> {
+  const { offer, input, isPreview } = call
+  const { verb } = offer
+  const confirm = verb.destroys?.(input)
+  if (isPreview && offer.ownPreview === undefined) {
+    const text = (await verb.question?.(context, input)) ?? effectOf(call)
+    return { text, ...(confirm !== undefined && { confirm }) }
+  }
+  if (!isPreview && confirm !== undefined && call.confirm !== confirm)
+    throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)
+  const output = await verb.run(context, input)
+  if (output.kind === 'table' && output.note !== undefined) collected.note(textOf(output.note))
+  return {
+    ...shownOf(output),
+    ...(output.failure !== undefined && { failure: output.failure }),
+    ...(isPreview && confirm !== undefined && { confirm }),
+  }
+}
+
+function effectOf(call: Call): string {
+  const { verb } = call.offer
+  return verb.effect?.(call.input) ?? `This would ${verb.about}: ${commandOf(call)}`
+}
+
+function shownOf(output: Output): Content {
+  if (output.kind === 'record') return { record: output.record }
+  if (output.kind === 'check')
+    return { text: output.text, record: { state: output.state, ...output.figures } }
+  const record = 'record' in output && output.record ? { record: output.record as Row } : {}
+  if (output.kind === 'done') return { text: textOf(output.text), ...record }
+  return { rows: output.jsonRows ?? output.rows, columns: output.columns, ...record }
+}
+
+function textOf(lines: Lines): string {
+  return [lines].flat().join('\n')
+}
+
+/** What a verb prints beside its result. */
+class Collected {
+  readonly rows: Row[] = []
+  readonly notes: string[] = []
+  readonly warnings: string[] = []
+  readonly #onEvent: CallContext['onEvent']
+  readonly #full = new AbortController()
+  #characters = 0
+
+  constructor({ onEvent }: CallContext) {
+    this.#onEvent = onEvent
+  }
+
+  /** Aborted when no more rows are taken. */
+  get fullSignal(): AbortSignal {
+    return this.#full.signal
+  }
+
+  print(row: Row): void {
+    if (this.#onEvent) this.#onEvent({ type: 'row', row })
+    else if (this.rows.length < ROWS_MAX && this.#characters < ROW_CHARACTERS_MAX) {
+      this.rows.push(row)
+      this.#characters += JSON.stringify(row).length
+    } else if (!this.#full.signal.aborted) {
+      this.warnings.push(
+        `Only the first ${this.rows.length} rows are returned. Ask for fewer, or for a stream.`,
+      )
+      this.#full.abort()
+    }
+  }
+
+  note(text: string): void {
+    // hints about keys are for terminals
+    if (text !== '' && !text.includes('Ctrl+C') && this.notes.length < LINES_MAX) this.notes.push(text)
+  }
+
+  warn(text: string): void {
+    if (this.warnings.length < LINES_MAX) this.warnings.push(text)
+    this.#onEvent?.({ type: 'warning', text })
+  }
+}
+
+/** Waits for the reader of the events before each request. */
+class PacedCluster extends Cluster {
+  readonly #whenRead: CallContext['whenRead']
+
+  constructor({ client, whenRead }: CallContext, notify: (hint: string) => void) {
+    super(client, notify)
+    this.#whenRead = whenRead
+  }
+
+  override async broker(
+    address: string,
+    code: number,
+    fields?: Fields,
+    body?: Buffer,
+  ): Promise<RemotingCommand> {
+    await this.#whenRead?.()
+    return super.broker(address, code, fields, body)
+  }
+}
+
+function verbContextOf(context: CallContext, collected: Collected): VerbContext {
+  const { clock, user, reach, onEvent } = context
+  const notify = (text: string): void => collected.note(text)
+  const noFiles = (): never => {
+    throw new MqError('noPermission', 'Only the command line can use files.')
+  }
+  return {
+    cluster: new PacedCluster(context, notify),
+    clock,
+    user,
+    reach,
+    signal: AbortSignal.any([context.signal, collected.fullSignal]),
+    isJson: true,
+    get store() {
+      return noFiles()
+    },
+    readFile: noFiles,
+    writeFile: noFiles,
+    readParts: noFiles,
+    askSecret: async () => undefined,
+    listenForQuit: () => () => undefined,
+    print: (row) => collected.print(row),
+    redraw: () => undefined,
+    notify,
+    warn: (text) => collected.warn(text),
+    progress: (done, total, about) => onEvent?.({ type: 'progress', done, total, about }),
+  }
+}

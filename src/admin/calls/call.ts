@@ -1,0 +1,72 @@
+import { MqError } from '../../base/errors.ts'
+import { flagOf, inputOf } from '../option.ts'
+import { shellWord } from '../output/shell-words.ts'
+import type { Offer } from './offers.ts'
+
+/** Options whose values are never repeated in an answer. */
+const SECRETS: ReadonlySet<string> = new Set(['password'])
+
+/** A call of an offered verb whose options are valid. */
+export interface Call {
+  readonly offer: Offer
+  /** Texts of the options of the verb. */
+  readonly given: Readonly<Record<string, string>>
+  readonly input: Readonly<Record<string, unknown>>
+  readonly isPreview: boolean
+  /** Whether it can change something. Read-only modes refuse such a call. */
+  readonly isChange: boolean
+  readonly confirm: string | undefined
+}
+
+/**
+ * Checks the options of a call with the parsers of the command line.
+ * @param options strings, numbers and booleans by name; `null` counts as left out
+ * @throws MqError invalidParameter
+ */
+export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>): Call {
+  const { preview, confirm, ...texts } = textsOf(offer, options)
+  const { ownPreview, changesWith, verb } = offer
+  const isAsked = preview !== undefined && offer.options.preview?.parse('preview', preview) === true
+  const given = { ...texts, ...offer.fixed, ...(isAsked && ownPreview && { [ownPreview]: 'true' }) }
+  const input = inputOf(verb.options, given, (name) => name)
+  const changes = offer.changes && (changesWith === undefined || changesWith in given)
+  const isPreview = changes && (isAsked || (ownPreview !== undefined && input[ownPreview] === true))
+  return { offer, given, input, isPreview, isChange: changes && !isPreview, confirm }
+}
+
+function textsOf(offer: Offer, options: Readonly<Record<string, unknown>>): Record<string, string> {
+  const texts: Record<string, string> = {}
+  for (const [name, value] of Object.entries(options)) {
+    if (!Object.hasOwn(offer.options, name)) throw unknownOption(offer, name)
+    if (value === null || value === undefined) continue
+    if (typeof value !== 'string' && typeof value !== 'number' && typeof value !== 'boolean')
+      throw new MqError('invalidParameter', `${name} must be a string, a number or a boolean.`)
+    texts[name] = String(value)
+  }
+  return texts
+}
+
+function unknownOption({ words, options }: Offer, name: string): MqError {
+  const known = Object.keys(options).join(', ') || 'none'
+  return new MqError(
+    'invalidParameter',
+    `${words} has no option "${name.slice(0, 100)}". Its options: ${known}.`,
+  )
+}
+
+/** The same call for a shell. Secrets are left out: the command then asks for them. */
+export function commandOf({ offer: { verb, words }, given, input }: Call): string {
+  const flags = Object.entries(verb.options).flatMap(([name, { form }]) => {
+    const text = given[name]
+    if (text === undefined || verb.positional.includes(name)) return []
+    if (SECRETS.has(name)) return [`--${flagOf(name)}-file -`]
+    if (form === '') return input[name] === true ? [`--${flagOf(name)}`] : []
+    return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
+  })
+  const values = verb.positional.flatMap((name) => given[name] ?? [])
+  const quoted = values.map(shellWord)
+  const rest = values.some((value) => value.startsWith('-'))
+    ? [...flags, '--', ...quoted]
+    : [...quoted, ...flags]
+  return ['ternmq', words, ...rest].join(' ')
+}

@@ -1,0 +1,127 @@
+import { flag, type OptionTable, text } from '../option.ts'
+import type { Verb } from '../verb.ts'
+import { verbs } from '../verbs.ts'
+
+/** How a verb is offered. */
+interface Terms {
+  readonly changes: boolean
+  /** The verb only reads unless this option is given. */
+  readonly changesWith?: string
+  /** Options that callers cannot give, such as those with files. */
+  readonly without?: readonly string[]
+  /** Options that always have this value. */
+  readonly fixed?: Readonly<Record<string, string>>
+  /** Whether it follows new messages until it is aborted, unless `max` ends it. */
+  readonly isEndless?: boolean
+}
+
+const READS: Terms = { changes: false }
+const CHANGES: Terms = { changes: true }
+
+/** The verbs that other programs may call. A verb that is not listed here is for the command line only. */
+export const offeredTerms: Readonly<Record<string, Terms>> = {
+  'topic create': CHANGES,
+  'topic delete': CHANGES,
+  'topic perm': CHANGES,
+  'topic list': READS,
+  'topic summary': READS,
+  'topic route': READS,
+  'topic status': READS,
+  'group create': CHANGES,
+  'group delete': CHANGES,
+  'group config': READS,
+  'group readable': { changes: true, changesWith: 'readable' },
+  'group list': READS,
+  'group summary': READS,
+  'group progress': READS,
+  'group queues': READS,
+  'group members': READS,
+  'group clients': READS,
+  'group status': READS,
+  'group producers': READS,
+  'group rescue': CHANGES,
+  'client list': READS,
+  'message send': { changes: true, without: ['file', 'format', 'fromLine', 'rate', 'dryRun'] },
+  'message get': { changes: false, without: ['consumer', 'group'] },
+  'message find': READS,
+  'message at': READS,
+  'message browse': READS,
+  'message export': { changes: false, without: ['format'] },
+  'message explain': READS,
+  'offset show': READS,
+  'offset reset': CHANGES,
+  'offset skip': CHANGES,
+  'offset clone': CHANGES,
+  'offset changes': READS,
+  'offset undo': CHANGES,
+  'broker list': READS,
+  'broker summary': READS,
+  'broker status': READS,
+  'broker config': READS,
+  'broker set': CHANGES,
+  'broker replication': READS,
+  'broker leaders': READS,
+  'broker promote': CHANGES,
+  'broker audit': READS,
+  'cluster list': READS,
+  'cluster problems': READS,
+  'namesrv config': READS,
+  'trace show': READS,
+  'acl create-user': { changes: true, without: ['passwordFile'] },
+  'acl update-user': { changes: true, without: ['passwordFile'] },
+  'acl delete-user': CHANGES,
+  'acl users': READS,
+  'acl grant': CHANGES,
+  'acl change': CHANGES,
+  'acl revoke': CHANGES,
+  'acl list': READS,
+  'acl test': READS,
+  doctor: { changes: false, without: ['from'], fixed: { readOnly: 'true' } },
+  'dlq list': READS,
+  'dlq redrive': CHANGES,
+  'delay list': READS,
+  'delay summary': READS,
+  'transaction parked': READS,
+  'transaction pending': READS,
+  'transaction resume': CHANGES,
+  tail: { changes: false, isEndless: true },
+}
+
+/** A verb that the HTTP API and MCP offer. */
+export interface Offer extends Omit<Terms, 'without'> {
+  /** As on the command line: `topic create`, `tail`. */
+  readonly words: string
+  readonly verb: Verb
+  /** What a caller may give: options of the verb, and `preview` and `confirm` if it changes something. */
+  readonly options: OptionTable
+  /** The option that makes the verb's own preview, if it has one. */
+  readonly ownPreview: string | undefined
+}
+
+const PREVIEW = flag('only show what would happen')
+const CONFIRM = text('name', 'the name that the preview returns as `confirm`')
+
+/** In the order of the docs. */
+export const offers: readonly Offer[] = verbs.flatMap((verb) => {
+  const words = `${verb.noun} ${verb.name}`.trim()
+  const terms = offeredTerms[words]
+  return terms ? [offerOf(verb, words, terms)] : []
+})
+
+/** @param words such as `topic create` */
+export function offerNamed(words: string): Offer | undefined {
+  return offers.find((offer) => offer.words === words)
+}
+
+function offerOf(verb: Verb, words: string, { without = [], ...terms }: Terms): Offer {
+  const ownPreview = ['preview', 'dryRun'].find((name) => name in verb.options && !without.includes(name))
+  const given = Object.entries(verb.options).filter(
+    ([name]) => !without.includes(name) && terms.fixed?.[name] === undefined,
+  )
+  const options = {
+    ...Object.fromEntries(given),
+    ...(terms.changes && { preview: PREVIEW }),
+    ...(verb.destroys && { confirm: CONFIRM }),
+  }
+  return { ...terms, words, verb, options, ownPreview }
+}
