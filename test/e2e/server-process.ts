@@ -3,7 +3,6 @@ import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import type { TestContext } from 'node:test'
 import { fileURLToPath } from 'node:url'
 
 export const FREE_PORTS = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
@@ -17,8 +16,13 @@ export interface Ended {
   readonly stderr: string
 }
 
+/** Runs functions at the end of a test. A test context is one. */
+export interface TestEnd {
+  after(run: () => unknown): void
+}
+
 /** Creates a directory, which is deleted at the end of the test. */
-export function testFolder(t: TestContext): string {
+export function testFolder(t: TestEnd): string {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-cli-'))
   t.after(() => rmSync(dir, { recursive: true, force: true }))
   return dir
@@ -32,7 +36,7 @@ export class ServerProcess {
   readonly #child: ChildProcess
 
   constructor(
-    t: TestContext,
+    t: TestEnd,
     args: readonly string[],
     options: { environment?: Record<string, string>; nodeArgs?: readonly string[]; cwd?: string } = {},
   ) {
