@@ -86,6 +86,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/member-verbs.ts')).memberVerbs,
   },
   {
+    words: ['broker'],
+    load: async () => (await import('./verbs/history-verbs.ts')).historyVerbs,
+  },
+  {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
   },
@@ -100,6 +104,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['acl'],
     load: async () => (await import('./verbs/acl-verbs.ts')).aclVerbs,
+  },
+  {
+    words: ['acl'],
+    load: async () => (await import('./verbs/acl-test-verb.ts')).aclTestVerbs,
   },
   {
     words: ['check'],

@@ -3,6 +3,8 @@ import { liteVerbs } from './rocketmq-only/lite-verbs.ts'
 import { rocksdbVerbs } from './rocketmq-only/rocksdb-verbs.ts'
 import { unsupportedVerbs } from './rocketmq-only/unsupported-verbs.ts'
 import type { Verb } from './verb.ts'
+import { aclTestVerbs } from './verbs/acl-test-verb.ts'
+import { historyVerbs } from './verbs/history-verbs.ts'
 import { aclVerbs } from './verbs/acl-verbs.ts'
 import { auditVerbs } from './verbs/audit-verbs.ts'
 import { benchVerbs } from './verbs/bench-verb.ts'
@@ -41,10 +43,12 @@ export const verbs: readonly Verb[] = [
   ...replicationVerbs,
   ...roleVerbs,
   ...memberVerbs,
+  ...historyVerbs,
   ...clusterVerbs,
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,
+  ...aclTestVerbs,
   ...checkVerbs,
   ...doctorVerbs,
   ...rescueVerbs,

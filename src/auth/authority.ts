@@ -1,7 +1,15 @@
 import type { AclTable } from './acl-table.ts'
-import { type Access, isAllowed } from './policy.ts'
+import { type Access, decidingEntry, isAllowed, policyText } from './policy.ts'
 import type { User } from './user.ts'
 import type { UserTable } from './user-table.ts'
+
+/** A decision with its explanation. */
+export interface Verdict {
+  readonly isAllowed: boolean
+  readonly reason: string
+  /** The entry that has decided, if there is one. */
+  readonly policy?: string
+}
 
 /** A user or account whose signature can be checked. */
 export interface Principal {
@@ -11,6 +19,8 @@ export interface Principal {
   readonly isSuper: boolean
   /** Whether the access is allowed from this address. */
   mayDo(access: Access, sourceIp: string): boolean
+  /** The result of `mayDo`, for people. */
+  verdict(access: Access, sourceIp: string): Verdict
   /** Reason why no request from this address is accepted; undefined if they are. */
   refusal(sourceIp: string): string | undefined
 }
@@ -72,6 +82,18 @@ class UserPrincipal implements Principal {
     if (this.isSuper || !this.#acls) return true
     const policies = this.#acls.get(this.name)
     return policies !== undefined && isAllowed(policies, access, sourceIp)
+  }
+
+  verdict(access: Access, sourceIp: string): Verdict {
+    const isAllowed = this.mayDo(access, sourceIp)
+    if (this.isSuper) return { isAllowed, reason: `${this.name} is a super user` }
+    if (!this.#acls) return { isAllowed, reason: 'authorizationEnabled is off, so each user may do everything' }
+    const policies = this.#acls.get(this.name)
+    if (!policies) return { isAllowed, reason: `${this.name} has no policies` }
+    const found = decidingEntry(policies, access, sourceIp)
+    if (!found) return { isAllowed, reason: `no policy of ${this.name} applies to this from ${sourceIp}` }
+    const reason = `a policy of ${this.name} ${isAllowed ? 'allows' : 'denies'} it`
+    return { isAllowed, reason, policy: policyText(found.type, found.entry) }
   }
 
   refusal(): string | undefined {

@@ -1,5 +1,5 @@
 import { MqError } from '../base/errors.ts'
-import type { Authority, Principal } from './authority.ts'
+import type { Authority, Principal, Verdict } from './authority.ts'
 import type { Access, Action } from './policy.ts'
 import { RemotePattern } from './remote-pattern.ts'
 
@@ -122,6 +122,22 @@ class PlainPrincipal implements Principal {
     return anyOf.some((action: Action) =>
       action === 'Get' ? perm.length > 0 : (action === 'Pub' || action === 'Sub') && perm.includes(action),
     )
+  }
+
+  verdict(access: Access): Verdict {
+    const isAllowed = this.mayDo(access)
+    const { name, type } = access.resource
+    if (this.isSuper) return { isAllowed, reason: `account ${this.name} is an admin`, policy: 'admin: true' }
+    const isForAll = access.anyOf.some((action) => ['Pub', 'Sub', 'Get'].includes(action))
+    if ((type !== 'Topic' && type !== 'Group') || !isForAll)
+      return { isAllowed, reason: `only admins may do this, and account ${this.name} is none` }
+    const own = this.#perms[type].get(name)
+    const perm = (own ?? this.#defaults[type]).join('|').toUpperCase() || 'DENY'
+    return {
+      isAllowed,
+      reason: `account ${this.name} of plain_acl.yml ${isAllowed ? 'has' : 'lacks'} this permission`,
+      policy: own ? `${type.toLowerCase()}Perms: ${name}=${perm}` : `default${type}Perm: ${perm}`,
+    }
   }
 
   refusal(sourceIp: string): string | undefined {

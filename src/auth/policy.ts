@@ -50,14 +50,30 @@ export interface Acl {
  * matching entry, the access is denied (AclAuthorizationHandler).
  */
 export function isAllowed(policies: Policies, access: Access, sourceIp: string): boolean {
+  return decidingEntry(policies, access, sourceIp)?.entry.decision === 'Allow'
+}
+
+/** Returns the entry that `isAllowed` follows. Undefined if none matches. */
+export function decidingEntry(
+  policies: Policies,
+  access: Access,
+  sourceIp: string,
+): { readonly type: PolicyType; readonly entry: PolicyEntry } | undefined {
   for (const type of POLICY_TYPES) {
     let first: PolicyEntry | undefined
     for (const entry of policies.get(type) ?? []) {
       if (matches(entry, access, sourceIp) && (!first || isBefore(entry, first))) first = entry
     }
-    if (first) return first.decision === 'Allow'
+    if (first) return { type, entry: first }
   }
-  return false
+  return undefined
+}
+
+/** `Allow Pub,Sub on Topic:orders from 10.0.0.0/8` */
+export function policyText(type: PolicyType, { actions, decision, resource, sourceIps }: PolicyEntry): string {
+  const from = sourceIps.length > 0 ? ` from ${sourceIps.join(',')}` : ''
+  const text = `${decision} ${actions.join(',')} on ${resourcePatternText(resource)}${from}`
+  return type === 'Default' ? `${text} (Default)` : text
 }
 
 function matches({ resource, actions, sourceIps }: PolicyEntry, access: Access, sourceIp: string): boolean {
@@ -95,6 +111,11 @@ export function withoutEntry(policies: Policies, type: PolicyType, resource: Res
 }
 
 /** @throws MqError invalidParameter */
+export function parseAction(text: string): Action {
+  return wordOf('action', ACTIONS, text)
+}
+
+/** @throws MqError invalidParameter */
 export function parsePolicyType(text: string | undefined): PolicyType {
   return text === undefined || text === '' ? 'Custom' : wordOf('policy type', POLICY_TYPES, text)
 }
@@ -126,7 +147,7 @@ function readEntry(fields: JsonFields): PolicyEntry {
       ? value.split(',').map((text) => text.trim())
       : fields.list(name, readText)
   }
-  const actions = texts('actions').map((text) => wordOf('action', ACTIONS, text))
+  const actions = texts('actions').map(parseAction)
   if (actions.length === 0) throw new MqError('invalidParameter', 'a policy entry must have actions')
   const sourceIps = texts('sourceIps').filter((text) => text !== '')
   const wrong = sourceIps.find((text) => !isAddressRange(text))

@@ -8,8 +8,19 @@ export interface Peer {
   readonly isLocal?: boolean
   /** Whether another member of a Raft group passes the requests on. Default: false. */
   readonly isRelayed?: boolean
+  /** Set if the client is a tool that has introduced itself. */
+  readonly origin?: StatedOrigin | undefined
   /** For a request that takes several turns: later requests of the client wait until the work has ended. */
   exclusive?<T>(work: Promise<T>): Promise<T>
+}
+
+/** What a tool has said about itself. Nothing of it is checked yet. */
+export interface StatedOrigin {
+  /** Name of the tool. */
+  readonly via: string
+  /** IP address of the user for whom it acts. */
+  readonly address?: string | undefined
+  readonly proof?: string | undefined
 }
 
 /** A client whose requests may wait for a message or for the disk. */
@@ -54,6 +65,11 @@ export function keptBytesOf(textLength: number): number {
 export function keep(peer: WaitingPeer, bytes: number): () => void {
   peer.countKept?.(bytes)
   return () => peer.countKept?.(-bytes)
+}
+
+/** Returns the address of a client for a text, or that of the user for whom it acts. */
+export function shownAddressOf({ address, origin }: Peer): string {
+  return origin?.address ?? address
 }
 
 /** Returns IP address and port of a peer. `address` has an IPv6 address without brackets. */

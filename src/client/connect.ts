@@ -18,6 +18,7 @@ import { Client } from './client.ts'
 import { ClientError, clientErrorOf } from './client-error.ts'
 import { ClientInstance } from './cluster/client-instance.ts'
 import { namesrvAddresses } from './cluster/namesrv-list.ts'
+import type { ToolOrigin } from './cluster/tool-origin.ts'
 import type { Instrumentation } from './instrumentation/instrumentation.ts'
 import { MessageTrace } from './producer/message-trace.ts'
 
@@ -153,7 +154,18 @@ export function connectOptionsOf(
  * @throws ClientError connectionLost when no NameServer can be reached, invalidParameter for an
  *   invalid option or address
  */
-export async function connect(options?: ConnectOptions | string): Promise<Client> {
+export function connect(options?: ConnectOptions | string): Promise<Client> {
+  return connectAs(undefined, options)
+}
+
+/**
+ * Like `connect`, for the tools of TernMQ. Their sends and pulls are written to the audit log. Not published.
+ * @param origin undefined for an application
+ */
+export async function connectAs(
+  origin: ToolOrigin | undefined,
+  options?: ConnectOptions | string,
+): Promise<Client> {
   const checked = connectOptionsOf(options)
   try {
     const credentials = credentialsOf(checked)
@@ -161,7 +173,7 @@ export async function connect(options?: ConnectOptions | string): Promise<Client
     const plain = checked.host ?? realHost(checked.log ?? silent)
     const host = checked.tls ? { ...plain, net: securedNet(plain.net, checked.tls) } : plain
     const { instanceName, signal, trace = false, instrumentation = [] } = checked
-    const opening = ClientInstance.open({ host, namesrv, instanceName, instrumentation, credentials })
+    const opening = ClientInstance.open({ host, namesrv, instanceName, instrumentation, credentials, origin })
     const instance = await abortable(opening, signal).catch((error: unknown) => {
       // close the instance if it opens after the abort
       if (signal?.aborted) opening.then((late) => late.close()).catch(() => undefined)

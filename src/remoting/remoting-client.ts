@@ -28,6 +28,8 @@ export interface RemotingClientOptions {
   readonly language?: number | undefined
   /** Signs all requests. Default: none. */
   readonly signer?: RequestSigner | undefined
+  /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
+  readonly greet?: ((connection: RemotingConnection) => Promise<void>) | undefined
   /** Called for each new connection. */
   readonly onConnected?: (address: string) => void
   /**
@@ -49,6 +51,7 @@ export interface RemotingClientOptions {
 export class RemotingClient {
   readonly #net: Net
   readonly #parts: RemotingParts
+  readonly #greet: RemotingClientOptions['greet']
   readonly #onConnected: (address: string) => void
   readonly #onClosed: (address: string) => void
   readonly #connections = new Map<string, Promise<RemotingConnection>>()
@@ -65,6 +68,7 @@ export class RemotingClient {
   constructor(options: RemotingClientOptions) {
     const { clock, net, log, turn, dispatcher } = options
     this.#net = net
+    this.#greet = options.greet
     this.#onSilentClosed = options.onSilentClosed ?? (() => undefined)
     this.#silentKeptMs = options.silentKeptMs ?? 0
     this.#onConnected = options.onConnected ?? (() => undefined)
@@ -148,6 +152,7 @@ export class RemotingClient {
       connection,
       onClosed,
     })
+    if (this.#greet) await greeted(remoting, this.#greet)
     remoting.whenSilent(() => this.#replace(address, remoting))
     this.#open.set(address, remoting)
     this.#onConnected(address)
@@ -177,4 +182,19 @@ export class RemotingClient {
   #forget(address: string, connection: Promise<RemotingConnection>): void {
     if (this.#connections.get(address) === connection) this.#connections.delete(address)
   }
+}
+
+/** @throws the error of `greet`; MqError connectionLost */
+async function greeted(
+  connection: RemotingConnection,
+  greet: (connection: RemotingConnection) => Promise<void>,
+): Promise<void> {
+  try {
+    await greet(connection)
+  } catch (error) {
+    connection.destroy()
+    throw error
+  }
+  if (connection.isClosed)
+    throw new MqError('connectionLost', `the connection to ${connection.address} is closed`)
 }

@@ -1,7 +1,9 @@
 import { MqError } from '../base/errors.ts'
+import type { StatedOrigin } from '../base/peer.ts'
 import { FRAME_LENGTH_MAX, FrameReader, HEADER_BYTES_MAX, SerializeType } from '../protocol/frame/frame.ts'
 import type { HeaderScan } from '../protocol/frame/header-scan.ts'
 import { Language } from '../protocol/frame/language.ts'
+import { statedOriginOf } from '../protocol/frame/origin.ts'
 import {
   type CommandParts,
   commandOf,
@@ -9,6 +11,7 @@ import {
   type RemotingCommand,
 } from '../protocol/frame/remoting-command.ts'
 import type { Response } from '../protocol/frame/request.ts'
+import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import { PeerConnection } from '../transport/peer-connection.ts'
@@ -73,6 +76,8 @@ export class RemotingConnection extends PeerConnection {
   version = 0
   /** State that a gateway keeps for this peer. */
   attachment: object | undefined
+  /** See `Peer.origin`. */
+  origin: StatedOrigin | undefined
   readonly #parts: RemotingParts
   readonly #reader: FrameReader
   readonly #pending: PendingRequests
@@ -202,9 +207,19 @@ export class RemotingConnection extends PeerConnection {
     this.language = scan.language
     this.version = scan.version
     const bytes = reader.bodyEnd - reader.headerAt
-    dispatcher.dispatch(this, scan, reader.headerEnd, reader.bodyEnd)
+    if (scan.code === RequestCode.TERN_STATE_ORIGIN) this.#takeOrigin(scan)
+    else dispatcher.dispatch(this, scan, reader.headerEnd, reader.bodyEnd)
     this.countRequest(bytes)
     return true
+  }
+
+  /**
+   * Nothing may refuse or delay this request: later ones would count as those of the tool's own address. It
+   * needs no signature, because an origin without a proof gives no rights.
+   */
+  #takeOrigin(header: HeaderScan): void {
+    this.origin = statedOriginOf(header)
+    if (!header.isOneway) this.respond(header.opaque, {})
   }
 
   /** The frame that is being handled. */

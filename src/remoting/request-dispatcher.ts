@@ -53,12 +53,28 @@ export interface Throttle {
   holds(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean
 }
 
+/** Learns the outcome of one request. One of its methods is called, before the response is sent. */
+export interface Watch {
+  /** Reads a large body, before the checks of the guard that depend on it. */
+  readonly reading: BodyCheck | undefined
+  /** For a frequent request this is called when its handler has accepted it, without the real response. */
+  responded(response: Response): void
+  failed(error: unknown): void
+}
+
+/** Sees each request first. */
+export interface Watcher {
+  /** @returns undefined if the outcome is of no interest */
+  watch(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): Watch | undefined
+}
+
 /** Passes requests to their handlers, and converts all errors to responses. */
 export class RequestDispatcher implements RequestSink {
   /** Header fields for error responses by request code, as Java brokers send them. */
   errorFields: Readonly<Record<number, Readonly<Record<string, string>>>> = {}
   /** Permission checks. Without a guard, everything is allowed. */
   guard: Guard | undefined
+  watcher: Watcher | undefined
   /** Runs the checks of large bodies. Without it, they run in one turn. */
   longRequests: LongRequests | undefined
   /** Without a role, the server handles all requests. */
@@ -103,6 +119,7 @@ export class RequestDispatcher implements RequestSink {
   /** Dispatches the request whose header was just scanned. */
   dispatch(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const fast = this.#fastHandlers.get(header.code)
+    const watch = this.watcher?.watch(connection, header, bodyAt, bodyEnd)
     try {
       if (this.isShuttingDown && header.version > ClientVersion.V5_3_1) {
         throw new MqError('shuttingDown', 'please go away')
@@ -111,9 +128,12 @@ export class RequestDispatcher implements RequestSink {
       if (check && fast) runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       if (this.role !== undefined) this.role.check(header.code)
       if (this.throttle?.holds(connection, header, bodyAt, bodyEnd)) return
-      if (fast) fast(connection, header, bodyAt, bodyEnd)
-      else this.#dispatchSlow(connection, header, bodyAt, bodyEnd, check)
+      if (fast) {
+        fast(connection, header, bodyAt, bodyEnd)
+        watch?.responded({})
+      } else this.#dispatchSlow(connection, header, bodyAt, bodyEnd, { check, watch })
     } catch (error) {
+      watch?.failed(error)
       // the stream cannot be parsed any further, so the connection is closed
       if (error instanceof MqError && (error.kind === 'badFrame' || error.kind === 'badHeader')) throw error
       this.refuse(connection, header.code, header, error)
@@ -125,7 +145,7 @@ export class RequestDispatcher implements RequestSink {
     header: HeaderScan,
     bodyAt: number,
     bodyEnd: number,
-    check: BodyCheck | undefined,
+    { check, watch }: { readonly check: BodyCheck | undefined; readonly watch: Watch | undefined },
   ): void {
     const { code, opaque, isOneway, at } = header
     const handler = this.#handlers.get(code)
@@ -140,8 +160,8 @@ export class RequestDispatcher implements RequestSink {
     const body = Buffer.from(header.buffer.subarray(bodyAt, bodyEnd))
     const request = new Request(commandOf(header, body), connection)
     connection.countSlowRequest()
-    const checked =
-      check && (this.longRequests ? this.longRequests.run(request, check(body)) : runToEnd(check(body)))
+    const steps = check || watch?.reading ? inOrder([watch?.reading, check], body) : undefined
+    const checked = steps && (this.longRequests ? this.longRequests.run(request, steps) : runToEnd(steps))
     const result =
       checked instanceof Promise
         ? connection.exclusive(checked.then(() => handler(request)))
@@ -149,8 +169,12 @@ export class RequestDispatcher implements RequestSink {
     if (result instanceof Promise) {
       const keptBytes = bodyEnd - at
       connection.countKept(keptBytes)
-      void this.respondLater(connection, code, { opaque, isOneway, keptBytes }, result)
-    } else if (!isOneway) connection.respond(opaque, result)
+      const ended = watch ? watched(result, watch) : result
+      void this.respondLater(connection, code, { opaque, isOneway, keptBytes }, ended)
+      return
+    }
+    watch?.responded(result)
+    if (!isOneway) connection.respond(opaque, result)
   }
 
   /** Responds with the result of a request, or with its error. Never rejects. */
@@ -203,4 +227,21 @@ export class RequestDispatcher implements RequestSink {
       throw new MqError('internal', `request code ${code} has two handlers`)
     }
   }
+}
+
+function* inOrder(checks: readonly (BodyCheck | undefined)[], body: Buffer): Steps {
+  for (const check of checks) if (check) yield* check(body)
+}
+
+function watched(result: Promise<Response>, watch: Watch): Promise<Response> {
+  return result.then(
+    (response) => {
+      watch.responded(response)
+      return response
+    },
+    (error: unknown) => {
+      watch.failed(error)
+      throw error
+    },
+  )
 }

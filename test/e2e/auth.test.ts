@@ -14,17 +14,9 @@ import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { freePorts } from '../free-ports.ts'
 import { GroupBroker } from './broker-group.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 import { type CliRun, TestCli } from './test-cli.ts'
 import { TestSystem, until } from './test-system.ts'
-
-const ROOT: Credentials = { accessKey: 'root', secretKey: 'root-secret' }
-
-const guarded = {
-  authenticationEnabled: 'true',
-  authorizationEnabled: 'true',
-  initAuthenticationUser: '{"username":"root","password":"root-secret"}',
-  innerClientAuthenticationCredentials: '{"accessKey":"inner","secretKey":"inner-secret"}',
-}
 
 /** Sends requests with or without a signature, like an admin tool. */
 class Tool {
@@ -81,7 +73,7 @@ const subOrders = [
 
 describe('a system with users', () => {
   it('allows what the policies of a user allow, and refuses unsigned requests', async (t) => {
-    const system = await TestSystem.start(t, { settings: guarded })
+    const system = await TestSystem.start(t, { settings: GUARDED })
     const { host, port } = system.brokerAddress
     const broker = `${host}:${port}`
     const root = new Tool(t, ROOT)
@@ -116,7 +108,7 @@ describe('a system with users', () => {
   })
 
   it('keeps users and policies after a restart, and returns no secrets (R25)', async (t) => {
-    const system = await TestSystem.start(t, { onDisk: true, settings: guarded })
+    const system = await TestSystem.start(t, { onDisk: true, settings: GUARDED })
     const { host, port } = system.brokerAddress
     const broker = `${host}:${port}`
     const root = new Tool(t, ROOT)
@@ -156,7 +148,7 @@ describe('a system with users', () => {
   })
 
   it('lets only super users create, change and delete super users', async (t) => {
-    const system = await TestSystem.start(t, { settings: guarded })
+    const system = await TestSystem.start(t, { settings: GUARDED })
     const { host, port } = system.brokerAddress
     const broker = `${host}:${port}`
     await addUser(new Tool(t, ROOT), [broker], 'operator', [
@@ -218,7 +210,7 @@ describe('the secret of a user', () => {
   async function brokerWith(t: TestContext, settings: Record<string, string> = {}): Promise<GroupBroker> {
     const ports = await freePorts()
     const place = { listenPort: String(ports.broker), namesrvPort: String(ports.namesrv) }
-    const broker = new GroupBroker({ ...guarded, ...place, storePathRootDir: '/store', ...settings })
+    const broker = new GroupBroker({ ...GUARDED, ...place, storePathRootDir: '/store', ...settings })
     t.after(() => broker.stop())
     await broker.start()
     const readCluster = { resource: 'Cluster:DefaultCluster', actions: ['Get'], decision: 'Allow' }

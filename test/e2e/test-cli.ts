@@ -7,7 +7,8 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Clock, Endpoint } from '#ternmq/base/host.ts'
-import { type AdminRequest, connect } from '#ternmq/client/index.ts'
+import { connectAs } from '#ternmq/client/connect.ts'
+import type { AdminRequest } from '#ternmq/client/index.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
 
@@ -87,8 +88,8 @@ export class TestCli {
         this.files.set(path, content)
       },
       storeTool: async () => storeTool(realHost(new FaultLog())),
-      connect: async (namesrv) => {
-        const client = await connect({ namesrv, ...this.credentials })
+      connect: async (namesrv, origin) => {
+        const client = await connectAs(origin, { namesrv, ...this.credentials })
         const ask = client.admin.ask.bind(client.admin)
         client.admin.ask = async (address, request, options) => {
           this.onRequest?.(request)

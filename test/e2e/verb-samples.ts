@@ -12,6 +12,7 @@ const samples: Readonly<Record<string, string>> = {
   '<id>': '7F000001000000000000000000000000',
   '<offsetId>': '7F00000100000001000000000000FFFF',
   '<subject>': 'User:shop',
+  '<resource>': 'Topic:orders',
   '<identity>': 'c:b:0',
   '<folder>': '/nowhere',
 }

@@ -1,3 +1,4 @@
+import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { StoreTool } from '../store-tool.ts'
@@ -53,7 +54,7 @@ export interface CliEnvironment extends Terminal {
   writeFile(path: string, content: string): void
   /** Loads what works in store directories. */
   storeTool(): Promise<StoreTool>
-  connect(namesrv: string): Promise<Client>
+  connect(namesrv: string, origin: ToolOrigin | undefined): Promise<Client>
   /**
    * Opens a connection to an address, and closes it.
    * @throws MqError connectionLost, timeout

@@ -54,8 +54,10 @@ export async function runVerb(
   try {
     const input = typedInput(verb, given, options)
     const name = options.isSure ? undefined : nameToConfirm(verb, input, environment)
+    // a benchmark measures what applications get
+    const origin = verb.noun === '' && verb.name === 'bench' ? undefined : { via: 'ternmq' }
     const client =
-      verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv)
+      verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv, origin)
     try {
       const printer = new Printer(environment, options, { progress, empty: verb.empty?.(input) })
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined

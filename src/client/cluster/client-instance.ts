@@ -17,6 +17,7 @@ import { NamesrvList } from './namesrv-list.ts'
 import { PendingReplies } from './pending-replies.ts'
 import { type GroupListener, pushHandlers, type TransactionChecker } from './push-handlers.ts'
 import { RouteCache } from './route-cache.ts'
+import { stateOrigin, type ToolOrigin } from './tool-origin.ts'
 
 /**
  * Limits of a client's connections. Producers limit the unsent data themselves, so this limit only
@@ -33,6 +34,8 @@ export interface InstanceOptions {
   readonly instrumentation: readonly Instrumentation[]
   /** Account for signing all requests. */
   readonly credentials?: Credentials | undefined
+  /** Set if the client is that of a tool. */
+  readonly origin?: ToolOrigin | undefined
 }
 
 /**
@@ -211,7 +214,7 @@ class Network {
   readonly namesrv: NamesrvList
   onConnected: (address: string) => void = () => undefined
 
-  constructor({ host, namesrv, credentials }: InstanceOptions) {
+  constructor({ host, namesrv, credentials, origin }: InstanceOptions) {
     const { clock, net, log } = host
     this.turn = new Turn(clock)
     this.dispatcher = new RequestDispatcher(log)
@@ -227,6 +230,7 @@ class Network {
       limits: LIMITS,
       language: CLIENT_LANGUAGE,
       signer,
+      greet: origin && ((connection) => stateOrigin(connection, origin)),
       onConnected: (address) => {
         events.emit('connected', { address })
         this.onConnected(address)

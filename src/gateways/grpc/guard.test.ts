@@ -10,7 +10,8 @@ function user(name: string, ...rights: string[]): Principal {
     ...{ name, secret: `${name}-secret`, isSuper: false },
     mayDo: ({ anyOf, resource }) =>
       anyOf.some((action) => rights.includes(`${action} ${resource.type}:${resource.name}`)),
-    refusal: () => (rights.includes('disabled') ? `User:${name} is disabled` : undefined),
+    verdict: () => assert.fail('only for people'),
+  refusal: () => (rights.includes('disabled') ? `User:${name} is disabled` : undefined),
   }
 }
 

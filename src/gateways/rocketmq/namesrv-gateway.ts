@@ -10,28 +10,38 @@ import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+import { auditLogHandlers } from './audit/history-requests.ts'
+import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
+import type { Sources } from './guard/sources.ts'
 import { RequestGuard } from './guard/request-guard.ts'
+
+/** A NameServer has no messages. */
+const topicOfRecord = (): undefined => undefined
 
 /** Serves a NameServer on a socket. */
 export class NamesrvGateway {
   readonly #nameServer: NameServer
   readonly #host: Host
   readonly #clusterName: string
+  readonly #sources: Sources
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
 
   /** @param parts its budget is shared by all listeners of the process */
   constructor(
     nameServer: NameServer,
-    parts: { host: Host; turn: Turn; budget: ConnectionBudget; clusterName: string },
+    parts: { host: Host; turn: Turn; budget: ConnectionBudget; clusterName: string; audit: AuditParts },
   ) {
     this.#clusterName = parts.clusterName
-    const { host, turn, budget } = parts
+    const { audit, host, turn, budget, clusterName } = parts
+    this.#sources = audit.sources
     this.#nameServer = nameServer
     const { clock, net, log } = host
     const dispatcher = new RequestDispatcher(new SparseLog(log, clock))
     this.#host = host
     this.#dispatcher = dispatcher
+    dispatcher.watcher = new RequestAudit({ ...audit, clusterName, topicOfRecord, log })
+    dispatcher.add(auditLogHandlers(audit.auditLog))
     // a registration contains all topics of a broker
     dispatcher.bodyBytesMax = (code) =>
       code === RequestCode.REGISTER_BROKER ? Number.POSITIVE_INFINITY : CLIENT_BODY_BYTES_MAX
@@ -69,9 +79,9 @@ export class NamesrvGateway {
   /** Enables authorization: from now on, only requests allowed by the authority are handled. */
   protect(authority: Authority): void {
     const { clock, log } = this.#host
-    const topicOfRecord = (): undefined => undefined
     this.#dispatcher.guard = new RequestGuard({
       authority,
+      sources: this.#sources,
       clusterName: this.#clusterName,
       topicOfRecord,
       clock,

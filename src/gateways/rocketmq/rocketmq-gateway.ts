@@ -42,6 +42,9 @@ import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
 import { QuotaThrottle } from './guard/quota-throttle.ts'
+import { auditLogHandlers } from './audit/history-requests.ts'
+import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
+import type { Sources } from './guard/sources.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import { NameClaim } from './name-claim.ts'
@@ -88,6 +91,7 @@ export interface RocketmqGatewayParts {
   readonly onNameLost?: (holder: string) => void
   /** Called when another broker wants the name of this one, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
+  readonly audit: AuditParts
   /** Fields of the runtime info about gRPC. Default: none. */
   readonly grpcFacts?: Readonly<Record<string, string>>
   /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
@@ -107,6 +111,7 @@ export class RocketmqGateway {
   readonly #server: RemotingServer
   readonly #client: RemotingClient
   readonly #claim: NameClaim
+  readonly #sources: Sources
   readonly #statics: StaticTopics
   readonly #registrationSettings: RegistrationSettings | undefined
   #registration: BrokerRegistration | undefined
@@ -152,6 +157,8 @@ export class RocketmqGateway {
       routes: this.clusterQueues,
       dispatcher: this.#dispatcher,
     })
+    this.#sources = parts.audit.sources
+    this.#audit(parts.audit)
     this.#addHandlers(parts)
     this.#quotasChanged()
   }
@@ -169,6 +176,7 @@ export class RocketmqGateway {
     const { host, messages, settings } = this.#broker
     this.#dispatcher.guard = new RequestGuard({
       authority,
+      sources: this.#sources,
       clusterName: settings.brokerClusterName,
       topicOfRecord: (physicalOffset) => messages.topicAt(physicalOffset),
       clock: host.clock,
@@ -258,6 +266,17 @@ export class RocketmqGateway {
     this.#broker.refuseWaiting()
     await this.#server.close()
     await this.#client.close()
+  }
+
+  #audit(parts: AuditParts): void {
+    const { host, messages, settings } = this.#broker
+    this.#dispatcher.watcher = new RequestAudit({
+      ...parts,
+      clusterName: settings.brokerClusterName,
+      topicOfRecord: (physicalOffset) => messages.topicAt(physicalOffset),
+      log: host.log,
+    })
+    this.add(auditLogHandlers(parts.auditLog))
   }
 
   #quotasChanged(): void {

@@ -1,4 +1,3 @@
-import type { RemotingCommand } from './remoting-command.ts'
 import type { Response } from './request.ts'
 
 const IS_IGNORED = 'isIgnored'
@@ -14,6 +13,6 @@ export function ignoredChange(what: string): Response {
 }
 
 /** Why a slave has ignored the change; undefined if it was applied. */
-export function reasonIfIgnored({ extFields, remark }: RemotingCommand): string | undefined {
-  return extFields[IS_IGNORED] === 'true' ? remark : undefined
+export function reasonIfIgnored({ extFields, remark }: Pick<Response, 'extFields'> & { readonly remark?: string | undefined }): string | undefined {
+  return extFields?.[IS_IGNORED] === 'true' ? remark : undefined
 }

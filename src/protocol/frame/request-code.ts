@@ -195,6 +195,10 @@ export const RequestCode = {
   TERN_CHECK_GROUP_LIST: 31_022,
   TERN_GET_GRPC_ROUTE: 31_023,
   TERN_FORWARD_GRPC_CALL: 31_024,
+  TERN_STATE_ORIGIN: 31_030,
+  TERN_GET_AUDIT_LOG: 31_031,
+  TERN_TEST_PERMISSION: 31_032,
+  TERN_GET_LEADER_CHANGES: 31_033,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

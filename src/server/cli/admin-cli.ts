@@ -91,10 +91,10 @@ function processEnvironment(): CliEnvironment {
       replaceFileSync(disk, path, Buffer.from(content))
     },
     storeTool: async () => (await import('./server-parts.ts')).storeTool(host),
-    connect: async (namesrv) => {
-      const { connect } = await import('../../client/connect.ts')
+    connect: async (namesrv, origin) => {
+      const { connectAs } = await import('../../client/connect.ts')
       const instanceName = `ternmq-cli-${process.pid}`
-      return connect({ namesrv, instanceName, log: SILENT, ...securityOf(process.env) })
+      return connectAs(origin, { namesrv, instanceName, log: SILENT, ...securityOf(process.env) })
     },
   }
 }

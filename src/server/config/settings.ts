@@ -552,6 +552,11 @@ export const settings = {
   ),
   // operation
   logLevel: word('info', ['debug', 'info', 'warn', 'error', 'silent'], 'lowest level that is logged'),
+  auditLogBytesMax: integer(
+    48 * MIB,
+    { min: MIB, max: GIB, unit: 'bytes' },
+    'size of the audit log of a broker or NameServer. The oldest entries are deleted',
+  ),
   logFormat: word(
     'auto',
     ['auto', 'json', 'text'],

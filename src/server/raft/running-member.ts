@@ -306,6 +306,7 @@ export class RunningMember {
     const peer = own.isServing ? undefined : this.#view.leader
     const term = peer?.report?.term ?? 0
     this.#remote = peer && this.#updatedRemote(peer, term)
+    if (isNew) this.#noteLeader(own, peer)
     if (isNew && peer) {
       this.#parts.host.log.info({ leader: peer.name, term }, 'another member is the leader')
       this.#registration.successorServes()
@@ -313,6 +314,14 @@ export class RunningMember {
     const leader = own.isServing ? 'self' : this.#remote
     this.#port.route(leader)
     this.#grpc.route(leader)
+  }
+
+  /** @param peer undefined if this member is the leader */
+  #noteLeader(own: MemberReport, peer: Peer | undefined): void {
+    const { config, histories, host } = this.#parts
+    const { address, term } = peer?.report ?? own
+    const atMs = host.clock.nowMs() - (peer?.report?.servedMs ?? 0)
+    histories.leaders.add({ atMs, term, leader: peer?.name ?? config.values.dLegerSelfId, address })
   }
 
   #updatedRemote(peer: Peer, term: number): Remote {

@@ -10,6 +10,7 @@ import type { Turn } from '../../base/turn.ts'
 import { Metadata } from '../../broker/metadata/metadata.ts'
 import { authAdminHandlers, withoutAuthHandlers } from '../../gateways/rocketmq/admin/auth-admin.ts'
 import { SecretReads } from '../../gateways/rocketmq/admin/secret-reads.ts'
+import { originKeyOf } from '../../protocol/frame/origin.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../../protocol/frame/signature.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -23,6 +24,8 @@ export class Auth {
   readonly authority: Authority | undefined
   /** Signs the requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
+  /** With it, the dashboard proves the addresses of its users. Undefined if requests need no signature. */
+  readonly originKey: string | undefined
   /** Handlers for requests that manage users and policies. */
   readonly handlers: HandlerFamily
   /** Accounts of ACL 1.0, if they are enabled. */
@@ -64,6 +67,7 @@ export class Auth {
     }
     const inner = given ?? temporaryCredentials(host.random)
     this.signer = new RequestSigner(inner)
+    this.originKey = originKeyOf(inner.secretKey)
     const authorities: Authority[] = [new InnerAuthority(inner)]
     if (plainAcl) authorities.push(plainAcl)
     this.authority = new Authorities(authorities)
@@ -117,6 +121,7 @@ class InnerAuthority implements Authority {
       secret: secretKey,
       isSuper: true,
       mayDo: () => true,
+      verdict: () => ({ isAllowed: true, reason: `${accessKey} is the user of the brokers themselves` }),
       refusal: () => undefined,
     }
   }

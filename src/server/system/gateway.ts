@@ -8,6 +8,7 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
 import type { Auth } from '../security/auth.ts'
+import type { Histories } from './histories.ts'
 import { listenFor, type PortUse } from './listening.ts'
 
 /** Serves the clients of one protocol. */
@@ -34,6 +35,7 @@ export interface SharedParts {
   readonly budget: ConnectionBudget
   readonly config: LiveConfig
   readonly auth: Auth
+  readonly histories: Histories
   /** It is open before a broker starts, unless gRPC is off. */
   readonly grpcPort: GrpcPort
   readonly registrationHistory: RegistrationHistory

@@ -1,4 +1,10 @@
 import type { Host } from '../../base/host.ts'
+import type { AuditLog } from '../../broker/audit/audit-log.ts'
+import { permissionTestHandlers } from '../../gateways/rocketmq/admin/permission-test.ts'
+import { leaderHistoryHandlers } from '../../gateways/rocketmq/audit/history-requests.ts'
+import type { AuditParts } from '../../gateways/rocketmq/audit/request-audit.ts'
+import { Sources } from '../../gateways/rocketmq/guard/sources.ts'
+import type { Auth } from '../security/auth.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -9,7 +15,7 @@ import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
-import { type Config, settingNames, settingOf } from '../config/settings.ts'
+import { type Config, isSettingName, settingNames, settingOf } from '../config/settings.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */
@@ -37,7 +43,9 @@ export const rocketmqGateway = {
       parts
     const { advertised } = broker.settings
     const { brokerIP2, haListenPort, registerNameServerPeriod } = config.values
+    const audit = auditPartsOf(auth, parts.histories.brokerAudit)
     const gateway = new RocketmqGateway(broker, {
+      audit,
       turn,
       budget,
       connections,
@@ -64,6 +72,8 @@ export const rocketmqGateway = {
       },
     })
     for (const family of authFamilies(parts)) gateway.add(family)
+    gateway.add(permissionTestHandlers(auth.authority, audit.sources))
+    gateway.add(leaderHistoryHandlers(parts.histories.leaders))
     return gateway
   },
 } satisfies GatewayKind
@@ -76,6 +86,11 @@ export function brokerPorts(listenPort: number, port: number): GatewayPort[] {
   const main = { what: 'the broker', setting: 'listenPort', port } as const
   if (listenPort <= VIP_DISTANCE) return [main]
   return [main, { ...main, what: "the broker's VIP listener", port: listenPort - VIP_DISTANCE }]
+}
+
+function auditPartsOf({ authority, originKey }: Auth, auditLog: AuditLog): AuditParts {
+  const showsSetting = (name: string): boolean => isSettingName(name) && !settingOf(name).isSecret
+  return { auditLog, authority, sources: new Sources(originKey), showsSetting }
 }
 
 function grpcFactsOf({ grpcPort: { advertised, offReason = '' } }: SharedParts): Record<string, string> {
@@ -96,6 +111,7 @@ export function makeNamesrvGateway({
   budget,
   config,
   hasOwnBrokers,
+  histories,
   host,
   mayChangeSettings,
   turn,
@@ -111,7 +127,8 @@ export function makeNamesrvGateway({
     startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),
     facts: { listenPort: String(namesrvPort), bindAddress },
   })
-  const namesrv = new NamesrvGateway(nameServer, { host, turn, budget, clusterName })
+  const audit = auditPartsOf(auth, histories.namesrvAudit)
+  const namesrv = new NamesrvGateway(nameServer, { audit, host, turn, budget, clusterName })
   if (auth.authority) {
     namesrv.add(auth.handlers)
     namesrv.protect(auth.authority)

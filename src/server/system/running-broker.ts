@@ -129,6 +129,7 @@ export class RunningBroker {
       return this.start({ rival: ahead })
     }
     broker.begin()
+    if (!isSlave && note.wasSlave) this.#noteNewMaster(endpointText(advertised), known?.former)
     if (!rival) note.settled()
     note.began(isSlave)
     this.broker = broker
@@ -143,6 +144,11 @@ export class RunningBroker {
     const context = { replication, cut, note, former: known?.former }
     const gateway = await this.#openGateways({ ...this.#parts, broker }, context)
     this.#connect(replication, gateway)
+  }
+
+  #noteNewMaster(address: string, before: string | undefined): void {
+    const { histories, host } = this.#parts
+    histories.leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })
   }
 
   #connect(replication: BrokerReplication, gateway: RocketmqGateway): void {

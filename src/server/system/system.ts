@@ -1,7 +1,7 @@
 import { isDiskFull, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
-import type { Peer } from '../../base/peer.ts'
+import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -20,6 +20,7 @@ import { Auth } from '../security/auth.ts'
 import { securedNet } from '../security/secured-net.ts'
 import { TlsFiles } from '../security/tls-files.ts'
 import { type Gateway, type GatewayKind, openPort, type SharedParts } from './gateway.ts'
+import { Histories } from './histories.ts'
 import { fileSharesOf } from './open-files.ts'
 import { makeNamesrvGateway } from './rocketmq-gateways.ts'
 import { type KnownMasters, RunningBroker } from './running-broker.ts'
@@ -58,6 +59,7 @@ export class System {
   readonly #budget: ConnectionBudget
   #storeDisk: LockedDisk | undefined
   #auth: Auth | undefined
+  #histories: Histories | undefined
   #running: RunningBroker | undefined
   /** Runs instead of `#running` in a Raft group. */
   #member: RunningMember | undefined
@@ -172,6 +174,7 @@ export class System {
     await this.grpcPort.close()
     this.#member = undefined
     await this.#namesrv?.close()
+    await this.#histories?.close()
     await this.#auth?.close()
     this.#storeDisk?.release()
   }
@@ -321,13 +324,15 @@ export class System {
   }
 
   #sharedParts(auth: Auth): SharedParts {
-    const { config } = this.#options
+    const { config, host } = this.#options
+    this.#histories = new Histories(host, this.#turn, config.values)
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,
       budget: this.#budget,
       config,
       auth,
+      histories: this.#histories,
       grpcPort: this.grpcPort,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },
@@ -345,6 +350,9 @@ export class System {
   }
 }
 
+/** A tool that acts for a user on another machine is not local. */
 function isLocalPeer(peer: Peer): boolean {
-  return peer.isLocal === true || isLoopback(peer.address.slice(0, peer.address.lastIndexOf(':')))
+  const { ip } = remoteOf(peer)
+  const stated = peer.origin?.address ?? ip
+  return (peer.isLocal === true || isLoopback(ip)) && (stated === ip || isLoopback(stated))
 }

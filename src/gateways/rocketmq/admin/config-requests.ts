@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import type { Peer } from '../../../base/peer.ts'
+import { type Peer, shownAddressOf } from '../../../base/peer.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
@@ -66,7 +66,7 @@ export function checkChange(config: BrokerConfigPort, { body, peer }: Pick<Reque
   if (!config.mayChange(peer)) {
     throw new MqError(
       'noPermission',
-      `without users, settings can only be changed on the machine of the broker, not from ${peer.address}: run the command there`,
+      `without users, settings can only be changed on the machine of the broker, not from ${shownAddressOf(peer)}: run the command there`,
     )
   }
   if (body.length > TEXT_BYTES_MAX)

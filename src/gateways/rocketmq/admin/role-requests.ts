@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import { remoteOf } from '../../../base/peer.ts'
+import { remoteOf, shownAddressOf } from '../../../base/peer.ts'
 import type { RoleChanges } from '../../../broker/replication/role-changes.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -45,7 +45,7 @@ export function roleCheck(mayChange: (request: Request) => boolean): (request: R
     if (mayChange(request)) return
     throw new MqError(
       'noPermission',
-      `without users, roles can only be changed on the machine of the broker, not from ${request.peer.address}: run the command there`,
+      `without users, roles can only be changed on the machine of the broker, not from ${shownAddressOf(request.peer)}: run the command there`,
     )
   }
 }

@@ -19,6 +19,7 @@ import { RequestCode, type RequestCodeName, requestCodeName } from '../../../pro
 import { RequestSigner } from '../../../protocol/frame/signature.ts'
 import { RequestGuard } from './request-guard.ts'
 import { rightOf } from './rights.ts'
+import { Sources } from './sources.ts'
 
 interface Entry {
   readonly resource: string
@@ -67,6 +68,7 @@ class Bench {
     const note = (fields: object, text: string): number => this.logged.push([text, fields])
     this.guard = new RequestGuard({
       authority: new UserAuthority(users, acls, true),
+      sources: new Sources('key'),
       clusterName: 'c',
       topicOfRecord,
       clock: new VirtualClock(0),
@@ -436,15 +438,12 @@ describe('RequestGuard', () => {
     assert.equal(other, 'a field is duplicated or escaped')
   })
 
-  it('logs each change with its user, and rejected requests once per second', () => {
+  it('logs rejected requests once per second', () => {
     const bench = new Bench()
-    bench.mayDo('admin', { code: RequestCode.DELETE_TOPIC_IN_BROKER, extFields: { topic: 't' } })
     bench.mayDo('writer', send)
-    bench.mayDo('admin', { code: RequestCode.REGISTER_BROKER })
     for (let i = 0; i < 100; i++) bench.mayDo('writer', { code: RequestCode.UPDATE_BROKER_CONFIG })
-    assert.equal(bench.logged.length, 2)
-    const [audit, refused] = bench.logged.map((entry) => JSON.stringify(entry))
-    assert.match(audit ?? '', /"user":"admin","request":"DELETE_TOPIC_IN_BROKER"/)
+    assert.equal(bench.logged.length, 1)
+    const [refused] = bench.logged.map((entry) => JSON.stringify(entry))
     assert.match(refused ?? '', /requests refused.*Cluster:c/)
   })
 })

@@ -6,22 +6,16 @@ import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
-import { RequestCode, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ACCESS_KEY, isSigned } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../remoting/request-dispatcher.ts'
 import { rightOf } from './rights.ts'
+import type { SourcePeer, Sources } from './sources.ts'
 
 /** Maximum length of an access key. */
 const ACCESS_KEY_LENGTH_MAX = 256
 
-/** Frequent requests of brokers, which are not added to the audit log. */
-const routine: ReadonlySet<number> = new Set([
-  ...[RequestCode.REGISTER_BROKER, RequestCode.QUERY_DATA_VERSION, RequestCode.BROKER_HEARTBEAT],
-  RequestCode.TERN_FORWARD_GRPC_CALL,
-])
-
-type GuardedConnection = Pick<RemotingConnection, 'address' | 'remote'>
+type GuardedConnection = Pick<RemotingConnection, 'address'> & SourcePeer
 
 /** The user who has sent a request with this code. */
 interface Asker {
@@ -33,6 +27,7 @@ interface Asker {
 /** Dependencies of the guard. */
 export interface RequestGuardParts {
   readonly authority: Authority
+  readonly sources: Sources
   readonly clusterName: string
   /**
    * Returns the original topic of the record at an offset of the log. Undefined if there is none,
@@ -45,8 +40,7 @@ export interface RequestGuardParts {
 
 /**
  * Checks that each request has a valid signature, and that its user has the right declared for its
- * request code. Requests that change the cluster, topics, groups or permissions are written to the
- * audit log with their user.
+ * request code, from the address that the connection acts for.
  */
 export class RequestGuard implements Guard {
   readonly #parts: RequestGuardParts
@@ -83,32 +77,22 @@ export class RequestGuard implements Guard {
       throw this.#refusal(connection, header, `${principal.name} has no right to request ${code}`)
     const asker = { connection, code, principal }
     for (const access of accesses) this.#require(asker, access)
-    this.#audit(asker, accesses)
     return undefined
   }
 
   *#checkBody(asker: Asker, reading: Steps<readonly Access[]>): Steps {
     const accesses = yield* reading
     yield* forEachInSteps(accesses, (access) => this.#require(asker, access))
-    this.#audit(asker, accesses)
   }
 
   #require(asker: Asker, access: Access): void {
     const { connection, principal } = asker
-    const { host } = connection.remote
-    if (principal.mayDo(access, host)) return
+    const { claimed, ip } = this.#parts.sources.of(connection)
+    const host = principal.mayDo(access, ip) ? claimed : ip
+    if (host === undefined || (host === claimed && principal.mayDo(access, host))) return
     const { type, name } = access.resource
     const text = `User:${principal.name} has no permission to access ${type}:${name} from ${host}`
     throw this.#refusal(connection, asker, text)
-  }
-
-  #audit({ code, connection, principal }: Asker, accesses: readonly Access[]): void {
-    if (routine.has(code) || !accesses.some(isChange)) return
-    const request = requestCodeName(code)
-    this.#parts.log.info(
-      { user: principal.name, request, resources: accesses, peer: connection.address },
-      'audit',
-    )
   }
 
   #authenticate(
@@ -126,7 +110,8 @@ export class RequestGuard implements Guard {
     const isRight = isSigned(header, bodyAt, bodyEnd, principal?.secret ?? '')
     // the response does not reveal whether the access key exists
     if (!principal || !isRight) throw this.#refusal(connection, header, 'check signature failed')
-    const refusal = principal.refusal(connection.remote.host)
+    const { claimed, ip } = this.#parts.sources.of(connection)
+    const refusal = principal.refusal(ip) ?? (claimed === undefined ? undefined : principal.refusal(claimed))
     if (refusal !== undefined) throw this.#refusal(connection, header, refusal)
     return principal
   }
@@ -135,9 +120,4 @@ export class RequestGuard implements Guard {
     this.#refusals.warn({ peer: address, code, reason: text }, 'requests refused')
     return new MqError('noPermission', text)
   }
-}
-
-/** Whether the request changes more than messages. */
-function isChange({ anyOf }: Access): boolean {
-  return !anyOf.includes('Sub') && anyOf.some((action) => ['Create', 'Update', 'Delete'].includes(action))
 }

@@ -304,6 +304,11 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   GET_BROKER_CLUSTER_ACL_INFO: cluster('Get'),
   GET_BROKER_CLUSTER_ACL_CONFIG: cluster('Get'),
   AUTH_GET_ACL: cluster('Get'),
+  TERN_TEST_PERMISSION: cluster('Get'),
+  TERN_GET_AUDIT_LOG: cluster('Get'),
+  TERN_GET_LEADER_CHANGES: cluster('Get'),
+  // its connection handles it, so it does not get here
+  TERN_STATE_ORIGIN: forbidden,
 
   UPDATE_BROKER_CONFIG: cluster('Update'),
   TRIGGER_DELETE_FILES: cluster('Update'),

@@ -69,7 +69,8 @@ export const slaveRules = {
     ...['UPDATE_GLOBAL_WHITE_ADDRS_CONFIG', 'GET_BROKER_CLUSTER_ACL_INFO'],
     ...['UPDATE_COLD_DATA_FLOW_CTR_CONFIG', 'REMOVE_COLD_DATA_FLOW_CTR_CONFIG'],
     ...['GET_COLD_DATA_FLOW_CTR_INFO', 'SET_COMMITLOG_READ_MODE'],
-    ...['GET_BROKER_CLUSTER_ACL_CONFIG'],
+    ...['GET_BROKER_CLUSTER_ACL_CONFIG', 'TERN_TEST_PERMISSION'],
+    ...['TERN_GET_AUDIT_LOG', 'TERN_GET_LEADER_CHANGES'],
   ],
 } as const satisfies Readonly<Record<string, readonly RequestCodeName[]>>
 

@@ -14,7 +14,7 @@ import {
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { type Gate, GatedConnection } from './gated-connection.ts'
 import { Relay, type RemoteLeader } from './relay.ts'
-import { hasPassingCommit, kindOf } from './request-kinds.ts'
+import { hasPassingCommit, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 
 /** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
 export const HOLD_MS_MAX = 2000
@@ -27,8 +27,6 @@ const INTRODUCTION_BYTES_MAX = 256 * 1024
 
 /** Maximum number of requests that wait for a leader. */
 const HELD_MAX = CONNECTION_LIMITS.inFlightMax
-
-const ONEWAY_FLAG = 2
 
 const liveScan = new HeaderScan()
 const heldScan = new HeaderScan()

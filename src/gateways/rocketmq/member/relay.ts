@@ -1,10 +1,12 @@
 import type { Connection } from '../../../base/host.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { LEADER_LOST } from '../../../protocol/frame/leader-lost.ts'
+import { originRequest } from '../../../protocol/frame/origin.ts'
+import { encodeCommand } from '../../../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
-import { isLongPoll } from './request-kinds.ts'
+import { isLongPoll, ONEWAY_FLAG } from './request-kinds.ts'
 import { Upstream } from './upstream.ts'
 
 /** The leader, if it is another member. */
@@ -46,6 +48,11 @@ export class Relay {
       this.#upstream = new Upstream({ ...link, connection, onClosed }, client, (header, frame) =>
         this.#received(header, frame),
       )
+      // each leader checks the proof itself
+      if (client.origin) {
+        const request = { ...originRequest(client.origin), opaque: 0, flag: ONEWAY_FLAG }
+        this.#upstream.send(encodeCommand(request, client.serializeType))
+      }
       onChange()
     })
   }

@@ -3,6 +3,8 @@ import { commandOf } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 
+export const ONEWAY_FLAG = 2
+
 /** How a member of a Raft group treats a request. */
 export type RequestKind =
   /** About the member itself: it responds, whatever its role is. */
@@ -23,6 +25,8 @@ const names: Readonly<Record<Exclude<RequestKind, 'table'>, readonly RequestCode
     'GET_BROKER_MEMBER_GROUP',
     'GET_BROKER_HA_STATUS',
     'TERN_GET_REPLICATION',
+    'TERN_GET_AUDIT_LOG',
+    'TERN_GET_LEADER_CHANGES',
     'CLEAN_EXPIRED_CONSUMEQUEUE',
     'DELETE_EXPIRED_COMMITLOG',
     'VIEW_BROKER_STATS_DATA',

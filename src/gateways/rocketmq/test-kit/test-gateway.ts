@@ -7,6 +7,9 @@ import {
   type RemotingCommand,
 } from '../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../transport/connection-budget.ts'
+import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
+import { AuditLog } from '../../../broker/audit/audit-log.ts'
+import { Sources } from '../guard/sources.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
 
 const HOST = '10.0.0.1'
@@ -32,16 +35,26 @@ interface Asked {
 export class TestGateway {
   readonly test: BrokerFixture
   readonly rocketmq: RocketmqGateway
+  readonly #auditLog: AuditLog
   readonly #connections: TestConnection[] = []
 
   private constructor(test: BrokerFixture) {
     this.test = test
     const budget = new ConnectionBudget(test.clock)
+    // a disk of its own keeps it apart from the faults that tests plan
+    const host = { ...test.host, disk: new MemoryDisk({ clock: test.clock }) }
+    this.#auditLog = new AuditLog({ host, turn: test.turn, dir: '/audit', bytesMax: 1024 * 1024 })
     this.rocketmq = new RocketmqGateway(test.broker, {
       turn: test.turn,
       config: NO_CONFIG,
       budget,
       signer: undefined,
+      audit: {
+        auditLog: this.#auditLog,
+        sources: new Sources(''),
+        authority: undefined,
+        showsSetting: () => false,
+      },
     })
   }
 
@@ -63,6 +76,7 @@ export class TestGateway {
   async close(): Promise<void> {
     for (const connection of this.#connections) connection.destroy()
     await this.#within(this.rocketmq.close())
+    await this.#within(this.#auditLog.close())
     await this.#within(this.test.close())
   }
 

@@ -1,0 +1,31 @@
+import { ClientError } from '../../client/client-error.ts'
+import type { VerbContext } from '../verb.ts'
+import { mapTogether } from './many-requests.ts'
+import type { BrokerAddress } from './servers.ts'
+
+export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
+
+/**
+ * Collects the lists of several servers. Warns of each server that is down or refuses.
+ * @throws ClientError if all do
+ */
+export async function askAll<Item>(
+  context: VerbContext,
+  servers: readonly Server[],
+  ask: (server: Server) => Promise<readonly Item[]>,
+): Promise<{ readonly server: Server; readonly item: Item }[]> {
+  const failures: (readonly [Server, ClientError])[] = []
+  const lists = await mapTogether(servers, async (server) => {
+    try {
+      return (await ask(server)).map((item) => ({ server, item }))
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      failures.push([server, error])
+      return []
+    }
+  })
+  if (failures[0] && failures.length === servers.length) throw failures[0][1]
+  for (const [{ address, brokerName }, { message }] of failures)
+    context.warn(`${brokerName} at ${address} is left out: ${message}`)
+  return lists.flat()
+}

@@ -1,0 +1,39 @@
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { askAll } from '../cluster/ask-all.ts'
+import { oneOf, required, text } from '../option.ts'
+import { table, type Verb, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as const
+
+const test = verb('acl', 'test', {
+  about: 'ask the brokers whether a user may do something, and which policy decides',
+  needs: 'Only brokers of TernMQ have this. For those of RocketMQ, read the policies: ternmq acl list',
+  options: {
+    user: required('name', 'name of a user, or access key of an account of plain_acl.yml'),
+    resource: required('resource', 'a single resource: Topic:name, Group:name or Cluster:name'),
+    action: { ...oneOf('Pub', actions, 'what the user does'), isRequired: true, fallback: undefined },
+    sourceIp: text('ip', 'address from which the user connects (default: yours)'),
+    ...choice,
+  },
+  positional: ['user', 'resource', 'action'],
+  async run(context, { action, resource, sourceIp, user, ...chosen }) {
+    const { cluster } = context
+    const fields = { username: user.replace(/^User:/, ''), resource, action, sourceIp }
+    const found = await askAll(context, await cluster.readable(chosen), async ({ address }) => {
+      const { body } = await cluster.broker(address, RequestCode.TERN_TEST_PERMISSION, fields)
+      return [JsonFields.ofBody(body, 'result of the test')]
+    })
+    const rows = found.map(({ item, server }) => ({
+      broker: server.brokerName,
+      isAllowed: item.flag('isAllowed'),
+      reason: item.text('reason'),
+      policy: item.optionalText('policy'),
+      sourceIp: item.text('sourceIp'),
+    }))
+    return { ...table(rows), isProse: true, spare: ['sourceIp'] }
+  },
+})
+
+export const aclTestVerbs: readonly Verb[] = [test]

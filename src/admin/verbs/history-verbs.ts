@@ -1,0 +1,96 @@
+import { askAll, type Server } from '../cluster/ask-all.ts'
+import { auditEntriesAt } from '../cluster/audit-entries.ts'
+import type { BrokerChoice } from '../cluster/cluster.ts'
+import { leaderChangesAt, mergedChanges } from '../cluster/leader-changes.ts'
+import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { integer, moment, text, timeMs } from '../option.ts'
+import { timeCells } from '../output/rows.ts'
+import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const needs = 'Only brokers of TernMQ have this. Those of RocketMQ write such events to their own log files.'
+
+const audit = verb('broker', 'audit', {
+  about: 'show who has changed something or read messages, newest first',
+  empty: 'The audit log has no such entries.',
+  needs,
+  options: {
+    user: text('name', 'only requests of this user'),
+    request: text('text', 'only requests whose name contains this, such as DELETE'),
+    grep: text('text', 'only entries that contain this anywhere, such as Topic:orders or refused'),
+    from: moment('only entries since this time'),
+    to: moment('only entries until this time'),
+    max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
+    ...choice,
+  },
+  async run(context, { broker, cluster, from, grep, max, request, to, user }) {
+    const { clock } = context
+    const msOf = (time: string | undefined): number | undefined =>
+      time === undefined ? undefined : timeMs(time, clock.nowMs())
+    const filter = { user, request, grep, fromMs: msOf(from), toMs: msOf(to) }
+    const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
+    const servers = [
+      ...(await brokersOf(context, { broker, cluster })),
+      ...namesrvs.map((address) => ({ address, brokerName: 'NameServer' })),
+    ]
+    // one more shows whether there are more
+    const found = await askAll(context, servers, ({ address }) =>
+      auditEntriesAt(context, address, filter, max + 1),
+    )
+    const sorted = found.sort((one, other) => other.item.atMs - one.item.atMs)
+    const rows = sorted.slice(0, max).map(
+      ({ item, server }): Row => ({
+        ...timeCells('at', item.atMs, clock),
+        broker: server.brokerName,
+        user: item.user || undefined,
+        address: item.address || undefined,
+        via: item.via || undefined,
+        request: item.request,
+        subject: item.subject,
+        outcome: item.outcome,
+        count: item.count,
+        details: item.details,
+        lastMs: new JsonOnly(item.lastMs),
+        brokerAddress: new JsonOnly(server.address),
+      }),
+    )
+    const note = sorted.length > max ? 'There are more entries. Use --max, or a filter.' : undefined
+    return { ...table(rows, undefined, note), spare: ['details', 'via', 'broker', 'count'] }
+  },
+})
+
+const leaders = verb('broker', 'leaders', {
+  about: 'show the changes of masters and of Raft leaders, newest first',
+  empty: 'No master or leader has changed.',
+  needs,
+  options: choice,
+  async run(context, input) {
+    const brokers = await brokersOf(context, input)
+    const found = await askAll(context, brokers, ({ address }) => leaderChangesAt(context.cluster, address))
+    const changes = [...new Set(brokers.map(({ brokerName }) => brokerName))].flatMap((broker) =>
+      mergedChanges(found.filter(({ server }) => server.brokerName === broker).map(({ item }) => item)).map(
+        (change) => ({ ...change, broker }),
+      ),
+    )
+    const rows = changes
+      .reverse()
+      .sort((one, other) => other.atMs - one.atMs)
+      .map(({ address, atMs, before, broker, leader, term }) => ({
+        ...timeCells('at', atMs, context.clock),
+        ...{ broker, term, leader, address, before },
+      }))
+    return { ...table(rows), spare: ['address'] }
+  },
+})
+
+export const historyVerbs: readonly Verb[] = [audit, leaders]
+
+/** The chosen brokers with their replicas, including former masters that are kept out. */
+async function brokersOf(
+  { cluster }: VerbContext,
+  chosen: BrokerChoice,
+): Promise<Server[]> {
+  const registered = await cluster.chosen(chosen)
+  const all = [...registered, ...(await unregisteredMembers(cluster, registered))]
+  return [...new Map(all.map((broker) => [broker.address, broker])).values()]
+}

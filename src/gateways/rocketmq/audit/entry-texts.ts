@@ -1,0 +1,97 @@
+// Subject and details of an entry. They have only the values that are named here, so no secret and no body.
+
+import { type Access, decodeAcl, policyText } from '../../../auth/policy.ts'
+import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../../protocol/json/json-fields.ts'
+
+type Fields = Readonly<Record<string, string>>
+
+const HIDDEN = '***'
+
+/** Fields that name what a request is about, with their type. */
+const SUBJECT_FIELDS = Object.entries({
+  topic: 'Topic:',
+  username: 'User:',
+  subject: '',
+  accessKey: 'Account:',
+  brokerName: 'Broker:',
+  name: 'Member:',
+})
+
+/** Fields of headers and of JSON bodies whose values are shown. */
+const SHOWN = [
+  ...['readQueueNums', 'writeQueueNums', 'perm', 'order', 'attributes', 'force'],
+  ...['queueId', 'queueOffset', 'offset', 'commitOffset', 'timestamp', 'id', 'msgId', 'key', 'namespace'],
+  ...['srcGroup', 'destGroup', 'readable', 'cleanOffset', 'clientId', 'mode', 'popShareQueueNum'],
+  ...['consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly', 'retryMaxTimes', 'retryQueueNums'],
+  ...['isForced', 'slaveAddress', 'successor', 'userType', 'userStatus', 'resource', 'policyType'],
+  ...['admin', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm', 'topicPerms', 'groupPerms'],
+]
+
+/** Only their presence is shown. */
+const SECRET = ['password', 'secretKey']
+
+/** A request as the audit log keeps it until it has its response. */
+export interface SeenRequest {
+  readonly code: number
+  readonly fields: Fields
+  /** Empty if it is large, or has messages. */
+  readonly body: Buffer
+}
+
+/** `Topic:orders Group:billing` */
+export function subjectText({ fields }: SeenRequest, accesses: readonly Access[]): string {
+  const named = accesses
+    .filter(({ resource }) => resource.type !== 'Cluster')
+    .map(({ resource }) => `${resource.type}:${resource.name}`)
+  // the right to a retry topic is that to its group
+  const ofFields = SUBJECT_FIELDS.flatMap(([name, type]) => (fields[name] ? [type + fields[name]] : []))
+  return [...new Set([...(fields.b ? [`Topic:${fields.b}`] : []), ...ofFields, ...named])].join(' ')
+}
+
+export function fieldDetails(fields: Readonly<Record<string, unknown>>): string[] {
+  const isPlain = (name: string): boolean =>
+    fields[name] !== undefined && fields[name] !== '' && typeof fields[name] !== 'object'
+  return [
+    ...SHOWN.filter(isPlain).map((name) => `${name}=${fields[name]}`),
+    ...SECRET.filter(isPlain).map((name) => `${name}=${HIDDEN}`),
+  ]
+}
+
+/**
+ * @param showsSetting whether the value of a setting may be shown
+ * @throws MqError if the body is not valid
+ */
+export function bodyDetails({ body, code }: SeenRequest, showsSetting: (name: string) => boolean): string[] {
+  if (body.length === 0) return []
+  switch (code) {
+    case RequestCode.UPDATE_BROKER_CONFIG:
+    case RequestCode.UPDATE_NAMESRV_CONFIG:
+      return propertyDetails(body, (name, value) => showsSetting(name) || /^(true|false)$/.test(value))
+    case RequestCode.UPDATE_COLD_DATA_FLOW_CTR_CONFIG:
+      return propertyDetails(body, () => true)
+    case RequestCode.REMOVE_COLD_DATA_FLOW_CTR_CONFIG:
+      return [`group=${body}`]
+    case RequestCode.AUTH_CREATE_ACL:
+    case RequestCode.AUTH_UPDATE_ACL: {
+      const { policies, subject } = decodeAcl(body, '')
+      const texts = [...policies].flatMap(([type, entries]) => entries.map((each) => policyText(type, each)))
+      return [`${subject}: ${texts.join('; ')}`.replace(/^: /, '')]
+    }
+    case RequestCode.AUTH_CREATE_USER:
+    case RequestCode.AUTH_UPDATE_USER:
+    case RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP:
+    case RequestCode.SET_MESSAGE_REQUEST_MODE: {
+      const json = JsonFields.ofBody(body, 'body')
+      return fieldDetails(Object.fromEntries([...SHOWN, ...SECRET].map((name) => [name, json.raw(name)])))
+    }
+    default:
+      return []
+  }
+}
+
+function propertyDetails(body: Buffer, shows: (name: string, value: string) => boolean): string[] {
+  const properties = [...parseJavaProperties(body.toString())]
+  return properties.map(([name, value]) => `${name}=${shows(name, value) ? value : HIDDEN}`)
+}

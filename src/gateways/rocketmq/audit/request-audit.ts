@@ -1,0 +1,187 @@
+import type { Authority } from '../../../auth/authority.ts'
+import type { Access } from '../../../auth/policy.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
+import type { Logger } from '../../../base/host.ts'
+import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
+import { runToEnd, type Steps } from '../../../base/steps.ts'
+import type { AuditLog } from '../../../broker/audit/audit-log.ts'
+import type { AuditOutcome } from '../../../protocol/body/audit-entries.ts'
+import { KEPT_OUT_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
+import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
+import { reasonIfIgnored } from '../../../protocol/frame/ignored-change.ts'
+import type { Response } from '../../../protocol/frame/request.ts'
+import { RequestCode, requestCodeName } from '../../../protocol/frame/request-code.ts'
+import { ResponseCode, responseCodeName } from '../../../protocol/frame/response-code.ts'
+import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
+import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
+import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
+import { rightOf } from '../guard/rights.ts'
+import type { Sources } from '../guard/sources.ts'
+import { type AuditRule, auditRuleOf } from './audited.ts'
+import { bodyDetails, fieldDetails, type SeenRequest, subjectText } from './entry-texts.ts'
+import { isPullOfTool, isSendOfTool } from './tool-marks.ts'
+
+const NO_BODY = Buffer.alloc(0)
+
+const INCOMPLETE = 'an entry of the audit log lacks details'
+
+/** What a server gives its gateway for the audit log. */
+export type AuditParts = Omit<RequestAuditParts, 'clusterName' | 'log' | 'topicOfRecord'>
+
+interface RequestAuditParts {
+  readonly auditLog: AuditLog
+  readonly sources: Sources
+  /** Undefined without authentication. */
+  readonly authority: Authority | undefined
+  readonly clusterName: string
+  /** See `RightsRequest`. */
+  readonly topicOfRecord: (physicalOffset: number) => string | undefined
+  /** Whether the value of a setting is known to be no secret. */
+  readonly showsSetting: (name: string) => boolean
+  readonly log: Logger
+}
+
+/** Writes the requests that `audited` names to the audit log, when their outcome is known. */
+export class RequestAudit implements Watcher {
+  readonly #parts: RequestAuditParts
+  /** Connections that have asked for the progress of a group. mqadmin does so before it commits offsets. */
+  readonly #inspecting = new WeakSet<RemotingConnection>()
+
+  constructor(parts: RequestAuditParts) {
+    this.#parts = parts
+  }
+
+  watch(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): Watch | undefined {
+    if (connection.origin === undefined && !this.#mayBeOfTool(connection, header)) return undefined
+    const { code } = header
+    const rule = auditRuleOf(code)
+    if (rule === 'none') return undefined
+    const fields = header.fields()
+    if (code === RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN && fields.readable === undefined) return undefined
+    const isLarge = bodyEnd - bodyAt > SMALL_BODY_BYTES
+    const isKept = rule === 'changes' && !isLarge
+    const body = isKept ? Buffer.from(header.buffer.subarray(bodyAt, bodyEnd)) : NO_BODY
+    return new WatchedRequest(this.#parts, connection, { code, fields, body, rule, isLarge })
+  }
+
+  /** For a connection that has not said that it is one of a tool. */
+  #mayBeOfTool(connection: RemotingConnection, header: HeaderScan): boolean {
+    switch (header.code) {
+      case RequestCode.SEND_MESSAGE_V2:
+      case RequestCode.SEND_BATCH_MESSAGE:
+      case RequestCode.SEND_MESSAGE:
+        return isSendOfTool(header)
+      case RequestCode.PULL_MESSAGE:
+        return isPullOfTool(header)
+      case RequestCode.UPDATE_CONSUMER_OFFSET:
+        return this.#inspecting.has(connection)
+      case RequestCode.GET_CONSUME_STATS:
+        this.#inspecting.add(connection)
+        return false
+      case RequestCode.PUT_KV_CONFIG:
+      case RequestCode.DELETE_KV_CONFIG:
+        // brokers write there
+        return header.optionalText('namespace') !== KEPT_OUT_NAMESPACE
+      default:
+        return auditRuleOf(header.code) !== 'ofTools'
+    }
+  }
+}
+
+interface Watched extends SeenRequest {
+  readonly rule: AuditRule
+  readonly isLarge: boolean
+}
+
+class WatchedRequest implements Watch {
+  readonly reading: BodyCheck | undefined
+  readonly #parts: RequestAuditParts
+  readonly #connection: RemotingConnection
+  readonly #request: Watched
+  /** Only a name that exists: another one may be a secret in the wrong field. */
+  readonly #user: string | undefined
+  #ofLargeBody: readonly Access[] = []
+
+  constructor(parts: RequestAuditParts, connection: RemotingConnection, request: Watched) {
+    this.#parts = parts
+    this.#connection = connection
+    this.#request = request
+    this.#user = parts.authority?.principal(request.fields[ACCESS_KEY] ?? '')?.name
+    const right = request.isLarge && request.rule === 'changes' ? rightOf(request.code) : undefined
+    this.reading = typeof right === 'object' ? (body) => this.#read(right.ofBody(body)) : undefined
+  }
+
+  responded(response: Response): void {
+    const { code = ResponseCode.SUCCESS, body, remark } = response
+    const ignored = reasonIfIgnored(response)
+    if (this.#request.rule === 'secrets') {
+      if (body?.includes('"password":')) this.#end('ok')
+    } else if (ignored !== undefined) this.#end('failed', ignored)
+    else if (code === ResponseCode.NO_PERMISSION) this.#end('refused', remark)
+    else if (code === ResponseCode.SUCCESS || code === ResponseCode.QUERY_NOT_FOUND) this.#end('ok')
+    else this.#end('failed', responseCodeName(code))
+  }
+
+  failed(error: unknown): void {
+    const { rule } = this.#request
+    if (rule === 'secrets') return
+    if (!(error instanceof MqError)) this.#end('failed', 'internal')
+    else if (error.kind === 'noPermission') this.#end('refused', error.message)
+    else if (error.kind === 'notFound' && rule === 'reads') this.#end('ok')
+    // the text of an error can quote the body
+    else this.#end('failed', error.kind)
+  }
+
+  *#read(reading: Steps<readonly Access[]>): Steps {
+    this.#ofLargeBody = yield* reading
+  }
+
+  #end(outcome: AuditOutcome, reason?: string): void {
+    const { auditLog, log, showsSetting, sources } = this.#parts
+    const { code, fields, rule } = this.#request
+    const [user, connection] = [this.#user, this.#connection]
+    const { claimed, ip } = sources.of(connection)
+    const isChange = rule === 'changes' || rule === 'secrets'
+    const request = requestCodeName(code) ?? String(code)
+    const resources = this.#orNothing(() => this.#accesses())
+    const secretOf = rule === 'secrets' ? fields.username : undefined
+    const details = [
+      // retries at other offsets would each get an entry
+      ...(isChange || outcome === 'ok' ? fieldDetails(fields) : []),
+      ...this.#orNothing(() => bodyDetails(this.#request, showsSetting)),
+      ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
+      ...(claimed === undefined ? [] : [`claimedAddress=${claimed}`]),
+    ]
+    auditLog.add(
+      {
+        ...{ user: user ?? '', address: ip, via: connection.origin?.via ?? '', request, outcome },
+        subject: subjectText(this.#request, resources),
+        details: [...(reason === undefined ? [] : [`(${reason})`]), ...details].join(' '),
+      },
+      isChange ? 'changes' : 'messages',
+    )
+    if (isChange && user !== undefined && outcome !== 'refused')
+      log.info({ user, request, resources, peer: connection.address, address: ip, outcome, secretOf }, 'audit')
+  }
+
+  #accesses(): readonly Access[] {
+    const { authority, clusterName } = this.#parts
+    const { body, code, fields, isLarge, rule } = this.#request
+    const right = rightOf(code)
+    if (typeof right === 'object')
+      return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
+    // strangers must not cause reads of the log
+    const topicOfRecord = authority && this.#user === undefined ? () => undefined : this.#parts.topicOfRecord
+    return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []
+  }
+
+  /** A request that is not valid gets an entry too. Its handler has told the client what is wrong. */
+  #orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
+    try {
+      return read()
+    } catch (error) {
+      this.#parts.log.debug({ error: error instanceof MqError ? error.kind : messageOf(error) }, INCOMPLETE)
+      return []
+    }
+  }
+}

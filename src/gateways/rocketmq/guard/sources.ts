@@ -1,0 +1,43 @@
+import type { Endpoint } from '../../../base/host.ts'
+import type { Peer, StatedOrigin } from '../../../base/peer.ts'
+import { isLoopback } from '../../../base/written/address.ts'
+import { isProven } from '../../../protocol/frame/origin.ts'
+
+export type SourcePeer = Pick<Peer, 'isLocal' | 'origin'> & { readonly remote: Endpoint }
+
+/** Where the requests of a connection come from. */
+export interface Source {
+  /** IP address for policies and for the audit log. */
+  readonly ip: string
+  /** An address that the connection has stated without a valid proof. Policies must allow it too. */
+  readonly claimed?: string | undefined
+}
+
+/** Decides whether a connection counts as the address that it has stated (docs/audit-log.md#addresses). */
+export class Sources {
+  readonly #key: string | undefined
+  readonly #known = new WeakMap<StatedOrigin, Source>()
+
+  /** @param key for proofs. Undefined without authentication */
+  constructor(key: string | undefined) {
+    this.#key = key
+  }
+
+  of(peer: SourcePeer): Source {
+    const { origin } = peer
+    if (origin?.address === undefined) return { ip: peer.remote.host }
+    const source = this.#known.get(origin) ?? this.#sourceOf(peer, origin, origin.address)
+    this.#known.set(origin, source)
+    return source
+  }
+
+  #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): Source {
+    const isHere = isLocal === true || isLoopback(remote.host)
+    // that is the loopback of the other machine
+    if (isLoopback(stated) && !isHere) return { ip: remote.host }
+    // without authentication there are no policies, and programs of this machine are believed
+    const isBelieved = this.#key === undefined ? isHere : isProven(origin, this.#key, remote)
+    if (isBelieved || stated === remote.host) return { ip: stated }
+    return { ip: remote.host, claimed: stated }
+  }
+}

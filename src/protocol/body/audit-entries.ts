@@ -1,0 +1,79 @@
+// Entries of the audit log, and TERN_GET_AUDIT_LOG (docs/audit-log.md).
+
+import { JsonFields } from '../json/json-fields.ts'
+
+/** Each part has its own files, so that many entries of one do not push out those of another. */
+export const AUDIT_PARTS = ['changes', 'messages', 'refusals'] as const
+export type AuditPart = (typeof AUDIT_PARTS)[number]
+
+const OUTCOMES = ['ok', 'refused', 'failed'] as const
+export type AuditOutcome = (typeof OUTCOMES)[number]
+
+/** A request with its sender and its outcome. Unknown texts are empty. */
+export interface AuditEvent {
+  readonly user: string
+  /** IP address. */
+  readonly address: string
+  /** The program, as it has named itself. */
+  readonly via: string
+  /** Name of the request code. */
+  readonly request: string
+  /** `Topic:orders Group:billing` */
+  readonly subject: string
+  readonly details: string
+  readonly outcome: AuditOutcome
+}
+
+/** An event and its repeats. Of several lines with the same id, the last one counts. */
+export interface AuditEntry extends AuditEvent {
+  readonly id: string
+  readonly atMs: number
+  /** Time of the last repeat. */
+  readonly lastMs: number
+  readonly count: number
+}
+
+/** Selects entries. All given conditions must be met. */
+export interface AuditFilter {
+  readonly user?: string | undefined
+  /** Part of the request's name, in any case. */
+  readonly request?: string | undefined
+  /** Part of any text, in any case. */
+  readonly grep?: string | undefined
+  readonly fromMs?: number | undefined
+  readonly toMs?: number | undefined
+}
+
+/** Entries of one part, the last written first. */
+export interface AuditPage {
+  readonly entries: readonly AuditEntry[]
+  /** Where the search continues. Undefined at the end. */
+  readonly cursor?: string | undefined
+}
+
+export function encodeAuditPage(page: AuditPage): Buffer {
+  return Buffer.from(JSON.stringify(page))
+}
+
+/** @throws MqError badBody */
+export function decodeAuditPage(body: Buffer): AuditPage {
+  const fields = JsonFields.ofBody(body, 'audit log')
+  return { entries: fields.objects('entries', readAuditEntry), cursor: fields.optionalText('cursor') }
+}
+
+/** @throws MqError badBody */
+export function readAuditEntry(fields: JsonFields): AuditEntry {
+  return {
+    id: fields.text('id'),
+    atMs: fields.integer('atMs'),
+    lastMs: fields.integer('lastMs'),
+    count: fields.integer('count'),
+    user: fields.text('user'),
+    address: fields.text('address'),
+    via: fields.text('via'),
+    request: fields.text('request'),
+    subject: fields.text('subject'),
+    details: fields.text('details'),
+    outcome: fields.word('outcome', OUTCOMES),
+  }
+}

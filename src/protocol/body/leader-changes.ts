@@ -1,0 +1,36 @@
+// The response to TERN_GET_LEADER_CHANGES.
+
+import { JsonFields } from '../json/json-fields.ts'
+
+/** A new master, or a new leader of a Raft group. */
+export interface LeaderChange {
+  readonly atMs: number
+  /** Only in a Raft group. */
+  readonly term?: number | undefined
+  /** dLegerSelfId in a Raft group; otherwise the address. */
+  readonly leader: string
+  /** `host:port` for clients. */
+  readonly address: string
+  /** The master before it, if that is known. */
+  readonly before?: string | undefined
+}
+
+export function encodeLeaderChanges(changes: readonly LeaderChange[]): Buffer {
+  return Buffer.from(JSON.stringify({ changes }))
+}
+
+/** @throws MqError badBody */
+export function decodeLeaderChanges(body: Buffer): LeaderChange[] {
+  return JsonFields.ofBody(body, 'changes of leader').objects('changes', readLeaderChange)
+}
+
+/** @throws MqError badBody */
+export function readLeaderChange(fields: JsonFields): LeaderChange {
+  return {
+    atMs: fields.integer('atMs'),
+    term: fields.optionalInteger('term'),
+    leader: fields.text('leader'),
+    address: fields.text('address'),
+    before: fields.optionalText('before'),
+  }
+}

@@ -1,0 +1,43 @@
+// TERN_STATE_ORIGIN: the first request of a tool on a connection (docs/audit-log.md#addresses).
+
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import type { Endpoint } from '../../base/host.ts'
+import type { StatedOrigin } from '../../base/peer.ts'
+import type { HeaderScan } from './header-scan.ts'
+import type { CommandParts } from './remoting-command.ts'
+import { RequestCode } from './request-code.ts'
+
+const TEXT_LENGTH_MAX = 64
+
+/** Returns the key for proofs. All processes with the same inner credentials have the same one. */
+export function originKeyOf(innerSecret: string): string {
+  return createHmac('sha256', innerSecret).update('origin of a connection').digest('base64')
+}
+
+/**
+ * Returns the proof that a connection acts for an address.
+ * @param from the client's end of the connection. So a proof is of no use on another connection
+ */
+export function originProof(key: string, address: string, from: Endpoint): string {
+  return createHmac('sha256', key).update(`${address} ${from.host} ${from.port}`).digest('base64')
+}
+
+/** Whether the proof was made with this key. The comparison takes constant time. */
+export function isProven({ address, proof }: StatedOrigin, key: string, from: Endpoint): boolean {
+  if (address === undefined || proof === undefined) return false
+  const [given, expected] = [Buffer.from(proof), Buffer.from(originProof(key, address, from))]
+  return given.length === expected.length && timingSafeEqual(given, expected)
+}
+
+export function originRequest({ address, proof, via }: StatedOrigin): Pick<CommandParts, 'code' | 'extFields'> {
+  return {
+    code: RequestCode.TERN_STATE_ORIGIN,
+    extFields: { via, ...(address !== undefined && { address }), ...(proof !== undefined && { proof }) },
+  }
+}
+
+/** Accepts any texts: an address that is not valid matches no policy. */
+export function statedOriginOf(header: HeaderScan): StatedOrigin {
+  const text = (name: string): string | undefined => header.optionalText(name)?.slice(0, TEXT_LENGTH_MAX)
+  return { via: text('via') ?? '', address: text('address'), proof: text('proof') }
+}

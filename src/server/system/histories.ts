@@ -1,0 +1,27 @@
+import type { Host } from '../../base/host.ts'
+import type { Turn } from '../../base/turn.ts'
+import { AuditLog } from '../../broker/audit/audit-log.ts'
+import { LeaderHistory } from '../../broker/audit/leader-history.ts'
+import type { Config } from '../config/settings.ts'
+
+/**
+ * What a process notes about its past. It lasts while the broker starts again in another role. A file exists
+ * only after its first entry.
+ */
+export class Histories {
+  readonly brokerAudit: AuditLog
+  /** In a folder of its own, because a NameServer may share the store with the broker of another process. */
+  readonly namesrvAudit: AuditLog
+  readonly leaders: LeaderHistory
+
+  constructor(host: Host, turn: Turn, { auditLogBytesMax: bytesMax, storePathRootDir }: Config) {
+    const dir = `${storePathRootDir}/ternmq/audit`
+    this.brokerAudit = new AuditLog({ host, turn, bytesMax, dir })
+    this.namesrvAudit = new AuditLog({ host, turn, bytesMax, dir: `${storePathRootDir}/namesrv/audit` })
+    this.leaders = new LeaderHistory({ host, turn, dir })
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.brokerAudit.close(), this.namesrvAudit.close(), this.leaders.close()])
+  }
+}
