@@ -20,6 +20,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     const system = await TestSystem.start(t)
     const cli = new TestCli(system)
     const client = await system.client()
+    const brokerName = system.broker?.settings.brokerName ?? ''
     await cli.json('topic', 'create', 'orders', '--queues', '1')
     await untilTopic(client, 'orders')
     await client.producer({ group: 'thirteen-long' }).send({ topic: 'orders', body: 'of an application' })
@@ -34,15 +35,15 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       '- | 127.0.0.1 | ternmq | UPDATE_AND_CREATE_TOPIC | Topic:orders | ok',
     ])
 
-    await cli.json('message', 'send', 'orders', '--body', 'confidential')
-    for (const offset of ['0', '1']) await cli.json('message', 'at', 'orders', '--queue', '0', '--offset', offset)
+    await cli.json('message', 'send', 'orders', 'confidential')
+    for (const offset of ['0', '1']) await cli.json('message', 'at', 'orders', brokerName, '0', offset)
     await cli.run('broker', 'set', 'haSecret', 'confidential')
     await cli.run('broker', 'set', 'fileReservedTime', 'never')
     await system.stopBroker()
     await system.startBroker()
     await cli.json('topic', 'delete', 'orders', '--yes')
     const columns = ['request', 'subject', 'outcome', 'count']
-    assert.deepEqual((await lines(cli, columns, '--broker', system.broker?.settings.brokerName ?? '')).slice(1, 6), [
+    assert.deepEqual((await lines(cli, columns, '--broker', brokerName)).slice(1, 6), [
       'SEND_MESSAGE_V2 | Topic:orders | ok | 1',
       'PULL_MESSAGE | Topic:orders Group:TOOLS_CONSUMER | ok | 2',
       'UPDATE_BROKER_CONFIG |  | refused | 1',
@@ -88,7 +89,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     const broker = ['--broker', `127.0.0.1:${system.brokerAddress.port}`]
     root.credentials = ROOT
     await root.json('acl', 'create-user', 'shop', '--password', 'confidential')
-    await root.json('acl', 'grant', 'User:shop', '--resources', 'Topic:orders', '--actions', 'Pub')
+    await root.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub')
     await root.json('acl', 'users', '--username', 'shop')
     for (const credentials of [
       { accessKey: 'confidential', secretKey: 'shop' },
@@ -116,12 +117,12 @@ describe('acl test (TERN_TEST_PERMISSION)', () => {
       const [row] = await cli.json<Row[]>('acl', 'test', ...words)
       return `${row?.isAllowed}: ${row?.policy ?? row?.reason}`
     }
-    const grant = (...words: string[]) => cli.json('acl', 'grant', 'User:shop', '--resources', ...words)
+    const grant = (...words: string[]) => cli.json('acl', 'grant', 'User:shop', ...words)
     assert.equal(await test('shop', 'Topic:orders', 'Pub'), 'false: there is no user shop')
     await cli.json('acl', 'create-user', 'shop', '--password', 'shop-secret')
     assert.equal(await test('shop', 'Topic:orders', 'Pub'), 'false: shop has no policies')
-    await grant('Topic:ord*,Group:billing', '--actions', 'Pub,Sub')
-    await grant('Topic:orders', '--actions', 'Pub', '--decision', 'Deny', '--source-ips', '10.0.0.0/8')
+    await grant('Topic:ord*,Group:billing', 'Pub,Sub')
+    await grant('Topic:orders', 'Pub', '--decision', 'Deny', '--source-ips', '10.0.0.0/8')
     assert.equal(await test('shop', 'Topic:orders', 'pub'), 'true: Allow Pub,Sub on Topic:ord*')
     assert.equal(
       await test('shop', 'Topic:orders', 'Pub', '--source-ip', '10.1.2.3'),
@@ -158,7 +159,7 @@ describe('broker leaders (TERN_GET_LEADER_CHANGES)', () => {
     await until(() => master.status?.slaves[0]?.isInSync === true)
     const cli = new TestCli(system)
     assert.deepEqual(await changes(cli), [])
-    await cli.json('broker', 'promote', slave.address)
+    await cli.json('broker', 'promote', slave.address, '--force')
     assert.deepEqual(await changes(cli), [`${master.address} > ${slave.address}`])
     assert.ok((await lines(cli, ['brokerAddress'], '--request', 'PROMOTE')).includes(slave.address))
   })

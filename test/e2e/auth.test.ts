@@ -184,7 +184,7 @@ describe('a system with accounts of ACL 1.0', () => {
     admin: true
 `,
     )
-    const { innerClientAuthenticationCredentials } = guarded
+    const { innerClientAuthenticationCredentials } = GUARDED
     const settings = { aclEnable: 'true', plainAclFile, innerClientAuthenticationCredentials }
     const system = await TestSystem.start(t, { onDisk: true, settings })
     const client = await system.client({ accessKey: 'RocketMQ', secretKey: '12345678' })

@@ -1,6 +1,4 @@
-import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
-
-export const ROOT: Credentials = { accessKey: 'root', secretKey: 'root-secret' }
+export const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
 
 export const INNER_SECRET = 'inner-secret'
 

@@ -8,11 +8,12 @@ import { originKeyOf } from '#ternmq/protocol/frame/origin.ts'
 import { decodeCommand, encodeCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
-import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
 import { GUARDED, INNER_SECRET, ROOT } from './guarded.ts'
 import { RaftGroup } from './raft-group.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem } from './test-system.ts'
+
+type Credentials = typeof ROOT
 
 /** Only stated; nothing connects to it. */
 const OFFICE = '192.0.2.7'
@@ -33,7 +34,7 @@ async function toolOf(t: TestContext, namesrv: string, origin: Omit<ToolOrigin, 
 
 async function addUser(cli: TestCli, accessKey: string, from: string): Promise<Credentials> {
   await cli.json('acl', 'create-user', accessKey, '--password', 'a-secret')
-  await cli.json('acl', 'grant', `User:${accessKey}`, '--resources', '*', '--actions', 'All', '--source-ips', from)
+  await cli.json('acl', 'grant', `User:${accessKey}`, '*', 'All', '--source-ips', from)
   return { accessKey, secretKey: 'a-secret' }
 }
 

@@ -2,7 +2,8 @@ import { askAll, type Server } from '../cluster/ask-all.ts'
 import { auditEntriesAt } from '../cluster/audit-entries.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { leaderChangesAt, mergedChanges } from '../cluster/leader-changes.ts'
-import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { integer, moment, text, timeMs } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -85,12 +86,14 @@ const leaders = verb('broker', 'leaders', {
 
 export const historyVerbs: readonly Verb[] = [audit, leaders]
 
-/** The chosen brokers with their replicas, including former masters that are kept out. */
-async function brokersOf(
-  { cluster }: VerbContext,
-  chosen: BrokerChoice,
-): Promise<Server[]> {
+/** The chosen brokers with their replicas, also those that are not registered now: each has its own past. */
+async function brokersOf({ cluster }: VerbContext, chosen: BrokerChoice): Promise<Server[]> {
   const registered = await cluster.chosen(chosen)
-  const all = [...registered, ...(await unregisteredMembers(cluster, registered))]
+  if (chosen.broker?.includes(':')) return registered
+  const members = await mapTogether(registered, async ({ address, brokerName }) => {
+    const known = (await statusAt(cluster, address))?.raft?.members ?? []
+    return known.flatMap((member) => (member.address === '' ? [] : [{ address: member.address, brokerName }]))
+  })
+  const all = [...registered, ...members.flat(), ...(await unregisteredMembers(cluster, registered))]
   return [...new Map(all.map((broker) => [broker.address, broker])).values()]
 }

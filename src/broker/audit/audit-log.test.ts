@@ -65,7 +65,7 @@ describe('the audit log', () => {
     setup.restart(setup.disk.afterProcessKill())
     await setup.add({ subject: 'b' })
     await setup.clock.advance(2000)
-    setup.restart(setup.disk.afterPowerLoss('none', new SeededRandom(1)))
+    setup.restart(setup.disk.afterPowerLoss('lost', new SeededRandom(1)))
     assert.deepEqual(await setup.subjects(), ['b', 'a'])
   })
 

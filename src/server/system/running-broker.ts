@@ -56,6 +56,8 @@ export interface KnownMasters {
   readonly rival: Rival | undefined
   /** The master that this broker replaces. */
   readonly former?: string | undefined
+  /** The master that this broker has copied until now. */
+  readonly followed?: string | undefined
   /** Whether an operator has made this broker the master. */
   readonly isDecided?: boolean
 }
@@ -129,7 +131,7 @@ export class RunningBroker {
       return this.start({ rival: ahead })
     }
     broker.begin()
-    if (!isSlave && note.wasSlave) this.#noteNewMaster(endpointText(advertised), known?.former)
+    if (!isSlave && note.wasSlave) this.#noteNewMaster(endpointText(advertised), known)
     if (!rival) note.settled()
     note.began(isSlave)
     this.broker = broker
@@ -146,8 +148,9 @@ export class RunningBroker {
     this.#connect(replication, gateway)
   }
 
-  #noteNewMaster(address: string, before: string | undefined): void {
+  #noteNewMaster(address: string, known: KnownMasters | undefined): void {
     const { histories, host } = this.#parts
+    const before = known?.former ?? known?.followed
     histories.leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })
   }
 

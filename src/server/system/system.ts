@@ -213,6 +213,7 @@ export class System {
     const restart = async (): Promise<void> => {
       this.isReady = false
       try {
+        const followed = this.broker?.replication?.status().masterAddress || undefined
         const isCopied = await this.#closeBroker(handTo)
         if (isCopied && role) config.changeRole(role)
         if (!isCopied && handTo !== undefined)
@@ -222,7 +223,7 @@ export class System {
           )
         if (this.#isClosing) return
         const isDecided = role !== undefined && role.brokerRole !== 'SLAVE'
-        await this.#startBroker(parts, searches || !isCopied ? undefined : { rival, former, isDecided })
+        await this.#startBroker(parts, searches || !isCopied ? undefined : { rival, former, followed, isDecided })
         this.#started()
         host.log.info({ role: config.values.brokerRole }, 'the broker has started again')
       } catch (error) {

@@ -317,6 +317,7 @@ describe('the rights to requests', () => {
       'RAFT_BROKER_HEART_BEAT_EVENT_REQUEST',
       'RESET_CONSUMER_CLIENT_OFFSET',
       'RESET_CONSUMER_OFFSET_IN_CONSUMER',
+      'TERN_STATE_ORIGIN',
     ])
     assert.deepEqual(
       all.filter(
