@@ -87,7 +87,8 @@ class UserPrincipal implements Principal {
   verdict(access: Access, sourceIp: string): Verdict {
     const isAllowed = this.mayDo(access, sourceIp)
     if (this.isSuper) return { isAllowed, reason: `${this.name} is a super user` }
-    if (!this.#acls) return { isAllowed, reason: 'authorizationEnabled is off, so each user may do everything' }
+    if (!this.#acls)
+      return { isAllowed, reason: 'authorizationEnabled is off, so each user may do everything' }
     const policies = this.#acls.get(this.name)
     if (!policies) return { isAllowed, reason: `${this.name} has no policies` }
     const found = decidingEntry(policies, access, sourceIp)

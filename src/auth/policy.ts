@@ -70,7 +70,10 @@ export function decidingEntry(
 }
 
 /** `Allow Pub,Sub on Topic:orders from 10.0.0.0/8` */
-export function policyText(type: PolicyType, { actions, decision, resource, sourceIps }: PolicyEntry): string {
+export function policyText(
+  type: PolicyType,
+  { actions, decision, resource, sourceIps }: PolicyEntry,
+): string {
   const from = sourceIps.length > 0 ? ` from ${sourceIps.join(',')}` : ''
   const text = `${decision} ${actions.join(',')} on ${resourcePatternText(resource)}${from}`
   return type === 'Default' ? `${text} (Default)` : text

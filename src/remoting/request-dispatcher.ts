@@ -65,7 +65,12 @@ export interface Watch {
 /** Sees each request first. */
 export interface Watcher {
   /** @returns undefined if the outcome is of no interest */
-  watch(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): Watch | undefined
+  watch(
+    connection: RemotingConnection,
+    header: HeaderScan,
+    bodyAt: number,
+    bodyEnd: number,
+  ): Watch | undefined
 }
 
 /** Passes requests to their handlers, and converts all errors to responses. */

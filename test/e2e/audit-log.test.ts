@@ -50,11 +50,13 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       'UPDATE_BROKER_CONFIG |  | failed | 1',
       'DELETE_TOPIC_IN_BROKER | Topic:orders | ok | 1',
     ])
-    assert.deepEqual(await lines(cli, ['details'], '--request', 'config'), [
+    assert.deepEqual(await lines(cli, ['details'], '--request', 'broker_config'), [
       '(haSecret can only be set at the start) haSecret=***',
       '(badSetting) fileReservedTime=never',
     ])
-    assert.deepEqual(await lines(cli, ['broker', 'subject'], '--request', 'in_namesrv'), ['NameServer | Topic:orders'])
+    assert.deepEqual(await lines(cli, ['broker', 'subject'], '--request', 'in_namesrv'), [
+      'NameServer | Topic:orders',
+    ])
     assert.deepEqual(await lines(cli, columns, '--grep', 'confidential'), [])
     assert.match((await cli.run('broker', 'audit', '--max', '1')).out, /There are more entries/)
   })

@@ -53,13 +53,17 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     const cli = new TestCli(system)
     cli.credentials = ROOT
     const [office, local] = [await addUser(cli, 'office', OFFICE), await addUser(cli, 'local', '127.0.0.1')]
-    const tool = (origin: Omit<ToolOrigin, 'via'>, user: Credentials) => toolOf(t, system.namesrv, origin, user)
+    const tool = (origin: Omit<ToolOrigin, 'via'>, user: Credentials) =>
+      toolOf(t, system.namesrv, origin, user)
     const proven = await tool({ address: OFFICE, key, isRequired: true }, office)
     assert.equal(await proven(broker), 'ok')
     await system.stopBroker()
     await system.startBroker()
     assert.equal(await proven(broker), 'ok')
-    assert.match(await (await tool({ address: OFFICE, key }, local))(broker), /no permission .* from 192.0.2.7/)
+    assert.match(
+      await (await tool({ address: OFFICE, key }, local))(broker),
+      /no permission .* from 192.0.2.7/,
+    )
     const other = { address: OFFICE, key: originKeyOf('a-secret') }
     assert.match(await (await tool(other, office))(broker), /no permission .* from 127.0.0.1/)
     assert.match(await (await tool(other, local))(broker), /no permission .* from 192.0.2.7/)
@@ -80,7 +84,10 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     const change = async (address: string) => (await toolOf(t, system.namesrv, { address }))(broker)
     assert.match(await change(OFFICE), /only be changed on the machine of the broker, not from 192.0.2.7/)
     assert.equal(await change('127.0.0.2'), 'ok')
-    assert.deepEqual(await logged(new TestCli(system)), ['- dashboard 127.0.0.2 ok', '- dashboard 192.0.2.7 refused'])
+    assert.deepEqual(await logged(new TestCli(system)), [
+      '- dashboard 127.0.0.2 ok',
+      '- dashboard 192.0.2.7 refused',
+    ])
   })
 
   it('reaches each leader through a follower', async (t) => {
@@ -92,7 +99,10 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     await group.transfer(next)
     await group.settled()
     assert.match(await change(via.address), /not from 192.0.2.7/)
-    assert.deepEqual(await logged(group.cli), ['- dashboard 192.0.2.7 refused', '- dashboard 192.0.2.7 refused'])
+    assert.deepEqual(await logged(group.cli), [
+      '- dashboard 192.0.2.7 refused',
+      '- dashboard 192.0.2.7 refused',
+    ])
   })
 
   it('is the only request to a server that does not know it, if it is required', async (t) => {
@@ -109,7 +119,10 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     await once(server, 'listening')
     const system = await TestSystem.start(t)
     const change = await toolOf(t, system.namesrv, { address: OFFICE, isRequired: true })
-    assert.match(await change(`127.0.0.1:${(server.address() as AddressInfo).port}`), /your rights depend on your address/)
+    assert.match(
+      await change(`127.0.0.1:${(server.address() as AddressInfo).port}`),
+      /your rights depend on your address/,
+    )
     assert.deepEqual(codes, [RequestCode.TERN_STATE_ORIGIN])
   })
 })

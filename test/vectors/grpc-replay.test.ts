@@ -155,7 +155,8 @@ describe('the recorded gRPC calls', () => {
       name,
       secret,
       isSuper: true,
-      mayDo: () => true, verdict: () => assert.fail('only for people'),
+      mayDo: () => true,
+      verdict: () => assert.fail('only for people'),
       refusal: () => undefined,
     })
     const grpc = await TestGrpc.open(t, { authority: { principal } })

@@ -1,5 +1,5 @@
-import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
+import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import type { StoreTool } from '../store-tool.ts'
 

@@ -2,6 +2,7 @@ import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { terminalMessage } from '../../base/written/terminal-text.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
@@ -54,10 +55,10 @@ export async function runVerb(
   try {
     const input = typedInput(verb, given, options)
     const name = options.isSure ? undefined : nameToConfirm(verb, input, environment)
-    // a benchmark measures what applications get
-    const origin = verb.noun === '' && verb.name === 'bench' ? undefined : { via: 'ternmq' }
     const client =
-      verb.isLocal || verb.worksOffline?.(input) ? undefined : await environment.connect(options.namesrv, origin)
+      verb.isLocal || verb.worksOffline?.(input)
+        ? undefined
+        : await environment.connect(options.namesrv, originOf(verb))
     try {
       const printer = new Printer(environment, options, { progress, empty: verb.empty?.(input) })
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
@@ -307,4 +308,9 @@ async function confirm(
 
 function isResponse(error: MqError): boolean {
   return error instanceof ClientError && error.responseCode !== undefined
+}
+
+/** A benchmark connects as an application, so that it measures no audit log. */
+function originOf({ name, noun }: Verb): ToolOrigin | undefined {
+  return noun === '' && name === 'bench' ? undefined : { via: 'ternmq' }
 }

@@ -25,7 +25,9 @@ export async function auditEntriesAt(
     do {
       signal.throwIfAborted()
       const fields = { ...filter, part, cursor, max: end - found.size }
-      const page = decodeAuditPage((await cluster.broker(address, RequestCode.TERN_GET_AUDIT_LOG, fields)).body)
+      const page = decodeAuditPage(
+        (await cluster.broker(address, RequestCode.TERN_GET_AUDIT_LOG, fields)).body,
+      )
       for (const entry of page.entries) if (!found.has(entry.id)) found.set(entry.id, entry)
       cursor = page.cursor
     } while (cursor !== undefined && found.size < end)

@@ -37,7 +37,10 @@ class Setup {
     const entries: AuditEntry[] = []
     let cursor: string | undefined
     do {
-      const page = await this.clock.advanceUntilSettled(this.log.page({ ...filter, part, cursor, countMax: 1 }), 1000)
+      const page = await this.clock.advanceUntilSettled(
+        this.log.page({ ...filter, part, cursor, countMax: 1 }),
+        1000,
+      )
       entries.push(...page.entries.filter(({ id }) => !entries.some((known) => known.id === id)))
       cursor = page.cursor
     } while (cursor !== undefined)
@@ -52,7 +55,12 @@ class Setup {
     const { clock, disk } = this
     const warn = (_: object, text: string): void => void this.warnings.push(text)
     const log = { debug() {}, info() {}, warn, error: warn }
-    return new AuditLog({ host: { clock, disk, log }, turn: new Turn(clock), dir: '/audit', bytesMax: BYTES_MAX })
+    return new AuditLog({
+      host: { clock, disk, log },
+      turn: new Turn(clock),
+      dir: '/audit',
+      bytesMax: BYTES_MAX,
+    })
   }
 }
 
@@ -101,7 +109,9 @@ describe('the audit log', () => {
     }
     await setup.add({ user: 'other' }, 'messages')
     const counts = async () =>
-      (await setup.entries('messages')).map(({ count, details, user }) => `${user} ${count} ${details}`).sort()
+      (await setup.entries('messages'))
+        .map(({ count, details, user }) => `${user} ${count} ${details}`)
+        .sort()
     assert.deepEqual(await counts(), ['other 1 ', 'root 300 offset=0'])
     await setup.clock.advance(120_000)
     await setup.add({}, 'messages')
@@ -123,10 +133,16 @@ describe('the audit log', () => {
     assert.deepEqual(await setup.subjects(), ['change'])
     const refusals = await setup.entries('refusals')
     assert.equal(refusals.length, 201)
-    assert.deepEqual([refusals[0]?.request, refusals[0]?.count, refusals.at(-1)?.subject], ['*', 3801, 'first'])
+    assert.deepEqual(
+      [refusals[0]?.request, refusals[0]?.count, refusals.at(-1)?.subject],
+      ['*', 3801, 'first'],
+    )
     const numbers = (await setup.entries('messages')).map(({ subject }) => Number.parseInt(subject, 10))
     assert.ok(numbers.length > 500)
-    assert.deepEqual(numbers, numbers.map((_, index) => 3999 - index))
+    assert.deepEqual(
+      numbers,
+      numbers.map((_, index) => 3999 - index),
+    )
     const sizes = setup.disk
       .listSync('/audit')
       .filter((name) => name.startsWith('messages'))

@@ -186,7 +186,8 @@ export class LineFiles {
       }
       if (numbers.length > 0) await host.disk.syncDir(dir)
     } catch (error) {
-      if (!this.#isFailing) this.#warn(error, 'cannot sync the audit log: a power loss may take its last entries')
+      if (!this.#isFailing)
+        this.#warn(error, 'cannot sync the audit log: a power loss may take its last entries')
     }
   }
 

@@ -11,7 +11,7 @@ function user(name: string, ...rights: string[]): Principal {
     mayDo: ({ anyOf, resource }) =>
       anyOf.some((action) => rights.includes(`${action} ${resource.type}:${resource.name}`)),
     verdict: () => assert.fail('only for people'),
-  refusal: () => (rights.includes('disabled') ? `User:${name} is disabled` : undefined),
+    refusal: () => (rights.includes('disabled') ? `User:${name} is disabled` : undefined),
   }
 }
 

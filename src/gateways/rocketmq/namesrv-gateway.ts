@@ -12,8 +12,8 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
-import type { Sources } from './guard/sources.ts'
 import { RequestGuard } from './guard/request-guard.ts'
+import type { Sources } from './guard/sources.ts'
 
 /** A NameServer has no messages. */
 const topicOfRecord = (): undefined => undefined

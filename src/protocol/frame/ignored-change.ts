@@ -13,6 +13,9 @@ export function ignoredChange(what: string): Response {
 }
 
 /** Why a slave has ignored the change; undefined if it was applied. */
-export function reasonIfIgnored({ extFields, remark }: Pick<Response, 'extFields'> & { readonly remark?: string | undefined }): string | undefined {
+export function reasonIfIgnored({
+  extFields,
+  remark,
+}: Pick<Response, 'extFields'> & { readonly remark?: string | undefined }): string | undefined {
   return extFields?.[IS_IGNORED] === 'true' ? remark : undefined
 }

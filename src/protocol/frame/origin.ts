@@ -29,7 +29,11 @@ export function isProven({ address, proof }: StatedOrigin, key: string, from: En
   return given.length === expected.length && timingSafeEqual(given, expected)
 }
 
-export function originRequest({ address, proof, via }: StatedOrigin): Pick<CommandParts, 'code' | 'extFields'> {
+export function originRequest({
+  address,
+  proof,
+  via,
+}: StatedOrigin): Pick<CommandParts, 'code' | 'extFields'> {
   return {
     code: RequestCode.TERN_STATE_ORIGIN,
     extFields: { via, ...(address !== undefined && { address }), ...(proof !== undefined && { proof }) },

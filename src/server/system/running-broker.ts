@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { Broker } from '../../broker/broker.ts'
+import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { roleHandlers } from '../../gateways/rocketmq/admin/role-requests.ts'
 import { GroupRequests } from '../../gateways/rocketmq/group-requests.ts'
 import { forgetRefusal } from '../../gateways/rocketmq/refusal-note.ts'
@@ -131,9 +132,8 @@ export class RunningBroker {
       return this.start({ rival: ahead })
     }
     broker.begin()
-    if (!isSlave && note.wasSlave) this.#noteNewMaster(endpointText(advertised), known)
     if (!rival) note.settled()
-    note.began(isSlave)
+    this.#noteRole(note, settings, known)
     this.broker = broker
     this.#replication = replication
     noteBrokerName(host, values.storePathRootDir, values.brokerName)
@@ -148,7 +148,12 @@ export class RunningBroker {
     this.#connect(replication, gateway)
   }
 
-  #noteNewMaster(address: string, known: KnownMasters | undefined): void {
+  #noteRole(note: GroupNote, settings: BrokerSettings, known: KnownMasters | undefined): void {
+    const isSlave = settings.isSlave === true
+    const isNewMaster = note.wasSlave && !isSlave
+    note.began(isSlave)
+    if (!isNewMaster) return
+    const address = endpointText(settings.advertised)
     const { histories, host } = this.#parts
     const before = known?.former ?? known?.followed
     histories.leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })

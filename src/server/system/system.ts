@@ -223,7 +223,10 @@ export class System {
           )
         if (this.#isClosing) return
         const isDecided = role !== undefined && role.brokerRole !== 'SLAVE'
-        await this.#startBroker(parts, searches || !isCopied ? undefined : { rival, former, followed, isDecided })
+        await this.#startBroker(
+          parts,
+          searches || !isCopied ? undefined : { rival, former, followed, isDecided },
+        )
         this.#started()
         host.log.info({ role: config.values.brokerRole }, 'the broker has started again')
       } catch (error) {

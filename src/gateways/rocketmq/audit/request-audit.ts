@@ -51,7 +51,12 @@ export class RequestAudit implements Watcher {
     this.#parts = parts
   }
 
-  watch(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): Watch | undefined {
+  watch(
+    connection: RemotingConnection,
+    header: HeaderScan,
+    bodyAt: number,
+    bodyEnd: number,
+  ): Watch | undefined {
     if (connection.origin === undefined && !this.#mayBeOfTool(connection, header)) return undefined
     const { code } = header
     const rule = auditRuleOf(code)
@@ -161,7 +166,10 @@ class WatchedRequest implements Watch {
       isChange ? 'changes' : 'messages',
     )
     if (isChange && user !== undefined && outcome !== 'refused')
-      log.info({ user, request, resources, peer: connection.address, address: ip, outcome, secretOf }, 'audit')
+      log.info(
+        { user, request, resources, peer: connection.address, address: ip, outcome, secretOf },
+        'audit',
+      )
   }
 
   #accesses(): readonly Access[] {

@@ -25,6 +25,8 @@ describe('an address that another machine states', () => {
   })
 
   it('is that machine, if it is a loopback address', () => {
-    assert.deepEqual(sourceOf('key', '127.0.0.1', originProof('key', '127.0.0.1', remote)), { ip: '10.0.0.1' })
+    assert.deepEqual(sourceOf('key', '127.0.0.1', originProof('key', '127.0.0.1', remote)), {
+      ip: '10.0.0.1',
+    })
   })
 })

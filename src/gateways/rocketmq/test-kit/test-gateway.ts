@@ -1,4 +1,6 @@
+import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
 import type { Connection } from '../../../base/host.ts'
+import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { FrameReader, SerializeType } from '../../../protocol/frame/frame.ts'
 import {
@@ -7,8 +9,6 @@ import {
   type RemotingCommand,
 } from '../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../transport/connection-budget.ts'
-import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
-import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { Sources } from '../guard/sources.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
 
