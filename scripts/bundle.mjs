@@ -23,6 +23,7 @@ import {
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { GRPC_ENTRY, grpcSplit } from './bundle-grpc.mjs'
+import { MCP_ENTRY, mcpWhenNeeded, withoutValidator } from './bundle-mcp.mjs'
 import { copyTypes } from './types.mjs'
 
 const { dependencies, exports: published } = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -73,6 +74,7 @@ async function bundleProgram(folder) {
       plugins: [
         { name: 'server-when-needed', setup: loadServer },
         { name: 'classes-when-used', setup: loadClasses },
+        mcpWhenNeeded,
       ],
       metafile: true,
     }),
@@ -85,8 +87,16 @@ async function bundleProgram(folder) {
       metafile: true,
     }),
     bundleGrpc(folder, grpc),
+    build({
+      ...cached,
+      entryPoints: [MCP_ENTRY],
+      outfile: `${folder}/mcp.cjs`,
+      external,
+      plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator],
+      metafile: true,
+    }),
   ])
-  for (const name of ['cli', 'server']) inAscii(`${folder}/${name}.cjs`)
+  for (const name of ['cli', 'server', 'mcp']) inAscii(`${folder}/${name}.cjs`)
   // as CommonJS, which Node.js loads faster; in old syntax, so that an old Node.js can print that it
   // is too old
   await build({
@@ -235,7 +245,7 @@ function keepCode(what, folder) {
 
 /** Returns the licences of the bundled packages. */
 function licences(files) {
-  const roots = files.flatMap((file) => /^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? [])
+  const roots = files.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? [])
   return [...new Set(roots)]
     .sort()
     .map((root) => {

@@ -22,10 +22,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
   'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
   admin: ['base', 'protocol', 'auth', 'client'],
+  mcp: ['base', 'client', 'admin'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
-    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'replication'],
+    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'mcp', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
 }

@@ -56,7 +56,11 @@ export function loadBundledProgram(folder: URL): Program {
     return load('server', { 'node:tls': tls, 'ternmq:errors': errors, 'ternmq:bundles': { load } })
   }
   const rare = RARE_MODULES.map((id) => [id, loadedWhenUsed(() => require(id))])
-  const { runCli } = load<Cli>('cli', { ...Object.fromEntries(rare), 'ternmq:server': { loadServer } })
+  const { runCli } = load<Cli>('cli', {
+    ...Object.fromEntries(rare),
+    'ternmq:server': { loadServer },
+    'ternmq:bundles': { load },
+  })
   return { runCli, scripts }
 }
 

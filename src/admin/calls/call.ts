@@ -34,7 +34,14 @@ export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>)
   return { offer, given, input, isPreview, isChange: changes && !isPreview, confirm }
 }
 
-function textsOf(offer: Offer, options: Readonly<Record<string, unknown>>): Record<string, string> {
+/**
+ * The values of options as a command line would have them.
+ * @throws MqError invalidParameter for an unknown option, a list or an object
+ */
+export function textsOf(
+  offer: Pick<Offer, 'words' | 'options'>,
+  options: Readonly<Record<string, unknown>>,
+): Record<string, string> {
   const texts: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
     if (!Object.hasOwn(offer.options, name)) throw unknownOption(offer, name)
@@ -46,7 +53,7 @@ function textsOf(offer: Offer, options: Readonly<Record<string, unknown>>): Reco
   return texts
 }
 
-function unknownOption({ words, options }: Offer, name: string): MqError {
+function unknownOption({ words, options }: Pick<Offer, 'words' | 'options'>, name: string): MqError {
   const known = Object.keys(options).join(', ') || 'none'
   return new MqError(
     'invalidParameter',

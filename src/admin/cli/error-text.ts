@@ -4,7 +4,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { NothingDeletedError, type Verb } from '../verb.ts'
 
 /** The verb that failed. */
-interface FailedVerb {
+export interface FailedVerb {
   readonly verb: Verb
   /** Texts of its options. */
   readonly given: Readonly<Record<string, string>>

@@ -15,6 +15,7 @@ import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from './home-dir.ts'
+import { addMcpCommand } from './mcp-command.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 
 /** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
@@ -43,9 +44,11 @@ export async function addAdminCli(
 ): Promise<void> {
   const verbs = word === 'completion' ? (await import('../../admin/verbs.ts')).verbs : await verbsOf(word)
   const add = isAlone ? addCalledVerbs : addAdminCommands
-  add(program, processEnvironment(), verbs, (exitCode) => {
+  const environment = processEnvironment()
+  add(program, environment, verbs, (exitCode) => {
     process.exitCode = exitCode
   })
+  if (!isAlone) addMcpCommand(program, environment, () => securityOf(process.env))
 }
 
 function processEnvironment(): CliEnvironment {

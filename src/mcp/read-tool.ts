@@ -1,0 +1,74 @@
+import { callOf } from '../admin/calls/call.ts'
+import { inputOf } from '../admin/option.ts'
+import type { ToolCall } from './tool-call.ts'
+import { boundedResult } from './tool-result.ts'
+import { type Fields, fieldsOf } from './tool-row.ts'
+import { bodyOptions, pageOptions, searchOptions } from './tools.ts'
+
+/** A verb with `max` reads all rows before those of a page, so pages end here. */
+const SOUGHT_ROWS_MAX = 1000
+
+const labelOf = (name: string): string => name
+
+/** Runs a tool that only reads. */
+export async function runRead(call: ToolCall): Promise<Fields> {
+  const { tool, given, own } = call
+  if (tool.paging === 'skip') return readPage(call)
+  if (tool.paging === 'cursor') return readFromCursor(call)
+  const { bodyFrom } = inputOf(bodyOptions, own, labelOf) as { bodyFrom: number }
+  const result = await call.run(callOf(tool.offer, given))
+  return boundedResult({ result, rows: result.rows?.map(fieldsOf), bodyFrom })
+}
+
+function pageOf({ own }: ToolCall): { max: number; skip: number; contains?: string } {
+  return inputOf({ ...pageOptions, ...searchOptions }, own, labelOf) as { max: number; skip: number }
+}
+
+async function readPage(call: ToolCall): Promise<Fields> {
+  const { offer, keepsMax, rank } = call.tool
+  const { contains, max, skip } = pageOf(call)
+  // one more shows whether there is a next page
+  const sought = 'max' in offer.options && !keepsMax ? Math.min(skip + max + 1, SOUGHT_ROWS_MAX) : undefined
+  const result = await call.run(callOf(offer, { ...call.given, ...(sought && { max: sought }) }))
+  const found = (result.rows ?? []).map(fieldsOf)
+  const all = contains === undefined ? found : found.filter((row) => hasText(row, contains.toLowerCase()))
+  if (rank) all.sort((a, b) => rank(b) - rank(a))
+  const isAll = all.length < (sought ?? Number(offer.options.max?.fallback ?? Number.POSITIVE_INFINITY))
+  const head = (rowCount: number): Fields => {
+    const next = skip + rowCount
+    if (next < all.length)
+      return {
+        ...(isAll && { total: all.length }),
+        more: `There are more rows. Call again with skip: ${next}.`,
+      }
+    return isAll
+      ? { total: all.length }
+      : { more: 'There may be more rows. To get them, choose narrower filters.' }
+  }
+  return boundedResult({ result, rows: all.slice(skip, skip + max), head })
+}
+
+function hasText(value: unknown, text: string): boolean {
+  if (typeof value === 'string') return value.toLowerCase().includes(text)
+  return (
+    typeof value === 'object' && value !== null && Object.values(value).some((each) => hasText(each, text))
+  )
+}
+
+async function readFromCursor(call: ToolCall): Promise<Fields> {
+  for (let { max } = pageOf(call); ; ) {
+    const { record, ...result } = await call.run(callOf(call.tool.offer, { ...call.given, max }))
+    const { cursor, ...counts } = fieldsOf(record ?? {})
+    const more = 'There can be more messages. Call again with the same arguments and this cursor.'
+    const rows = (result.rows ?? []).map(fieldsOf)
+    const shown = boundedResult({
+      result,
+      rows,
+      head: () => ({ ...counts, ...(Boolean(cursor) && { cursor, more }) }),
+    })
+    const shownCount = (shown.rows as readonly Fields[]).length
+    if (shownCount === rows.length) return shown
+    // the cursor would skip the rows that did not fit
+    max = shownCount
+  }
+}

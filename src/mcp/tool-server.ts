@@ -1,0 +1,131 @@
+import { type CallToolResult, McpServer, type ServerContext } from '@modelcontextprotocol/server'
+import { type CallEvent, callVerb } from '../admin/calls/call-verb.ts'
+import type { FailedVerb } from '../admin/cli/error-text.ts'
+import type { Row } from '../admin/verb.ts'
+import { messageOf } from '../base/errors.ts'
+import type { Endpoint, Host } from '../base/host.ts'
+import type { Client } from '../client/index.ts'
+import { runChange } from './change-tool.ts'
+import { Previews } from './previews.ts'
+import { runRead } from './read-tool.ts'
+import { argumentsOf, type ToolCall } from './tool-call.ts'
+import { definitionOf, instructionsOf } from './tool-definition.ts'
+import { cutText } from './tool-row.ts'
+import { type Tool, toolsOf } from './tools.ts'
+
+const ERROR_CHARACTERS_MAX = 2000
+const PROGRESS_INTERVAL_MS = 500
+
+/** Who calls the tools. All requests to the cluster have this user's rights. */
+export interface Caller {
+  readonly user: string | undefined
+  /** @throws ClientError when the cluster cannot be reached */
+  client(): Promise<Client>
+  /** The text of an error, with the hints that this caller can follow. */
+  errorText(error: unknown, failed: FailedVerb): string
+}
+
+export interface ToolServerParts {
+  readonly host: Pick<Host, 'clock' | 'random' | 'log'>
+  readonly version: string
+  readonly allowsChanges: boolean
+  /** As in `VerbContext`. */
+  readonly reach: (to: Endpoint) => Promise<void>
+}
+
+/** The tools of one process. The SDK needs a server of its own for each connection or HTTP request. */
+export class ToolServer {
+  readonly #parts: ToolServerParts
+  readonly #previews: Previews
+  readonly #tools: readonly Tool[]
+
+  constructor(parts: ToolServerParts) {
+    this.#parts = parts
+    this.#previews = new Previews(parts.host)
+    this.#tools = toolsOf(parts)
+  }
+
+  serverFor(caller: Caller): McpServer {
+    const server = new McpServer(
+      { name: 'ternmq', title: 'TernMQ', version: this.#parts.version },
+      { instructions: instructionsOf(this.#parts), capabilities: { tools: { listChanged: false } } },
+    )
+    for (const tool of this.#tools)
+      server.registerTool(tool.name, definitionOf(tool), (values, { mcpReq }) =>
+        this.#call(tool, values, { caller, request: mcpReq }),
+      )
+    return server
+  }
+
+  async #call(
+    tool: Tool,
+    values: Readonly<Record<string, unknown>>,
+    asking: Asking,
+  ): Promise<CallToolResult> {
+    let given: ToolCall['given'] = {}
+    try {
+      const texts = argumentsOf(tool, values)
+      given = texts.given
+      const { user } = asking.caller
+      const call: ToolCall = {
+        ...texts,
+        tool,
+        user,
+        clock: this.#parts.host.clock,
+        run: this.#runner(asking),
+      }
+      const result = tool.offer.changes ? await runChange(call, this.#previews) : await runRead(call)
+      // a check that finds problems has done its job
+      const isError = tool.offer.changes && result.failure !== undefined
+      return { content: [{ type: 'text', text: JSON.stringify(result) }], structuredContent: result, isError }
+    } catch (error) {
+      const text = cutText(
+        asking.caller.errorText(error, { verb: tool.offer.verb, given }),
+        ERROR_CHARACTERS_MAX,
+      )
+      return { content: [{ type: 'text', text }], isError: true }
+    }
+  }
+
+  #runner({ caller, request }: Asking): ToolCall['run'] {
+    const { host, reach } = this.#parts
+    return async (call, onRow) => {
+      const onEvent = onRow && this.#listener(request, onRow)
+      const client = await caller.client()
+      return callVerb(call, {
+        client,
+        user: caller.user,
+        clock: host.clock,
+        signal: request.signal,
+        reach,
+        onEvent,
+      })
+    }
+  }
+
+  /** Passes rows on, and reports progress if the client has asked for it. */
+  #listener(request: Asking['request'], onRow: (row: Row) => void): (event: CallEvent) => void {
+    const { clock, log } = this.#parts.host
+    const progressToken = request._meta?.progressToken
+    let last = { done: -1, monoMs: Number.NEGATIVE_INFINITY }
+    return (event) => {
+      if (event.type === 'row') onRow(event.row)
+      if (event.type !== 'progress' || progressToken === undefined) return
+      const { about, done, total } = event
+      // the protocol requires growing numbers
+      if (done <= last.done || clock.monoMs() - last.monoMs < PROGRESS_INTERVAL_MS) return
+      last = { done, monoMs: clock.monoMs() }
+      request
+        .notify({
+          method: 'notifications/progress',
+          params: { progressToken, progress: done, total, message: about },
+        })
+        .catch((error: unknown) => log.debug({ error: messageOf(error) }, 'could not report progress'))
+    }
+  }
+}
+
+interface Asking {
+  readonly caller: Caller
+  readonly request: ServerContext['mcpReq']
+}

@@ -1,0 +1,139 @@
+/** How an offered verb appears as a tool. */
+export interface ToolTerms {
+  /** For a model that chooses between tools: what it returns, when to use it, and what to do next. */
+  readonly about: string
+  /**
+   * How a caller gets more rows. `skip`: by the number of rows that it has. `cursor`: by the verb's own cursor.
+   * Default: the result is no list, or that of a change.
+   */
+  readonly paging?: 'skip' | 'cursor'
+  /** The verb's own `max` has a small limit, so it keeps its default. */
+  readonly keepsMax?: boolean
+  /** Rows with a higher rank come first. Default: the order of the verb. */
+  readonly rank?: (row: Readonly<Record<string, unknown>>) => number
+  /** Whether the result is one message, whose body can be read in parts. */
+  readonly isMessage?: boolean
+  /** Whether a change only adds something, and replaces nothing. */
+  readonly onlyAdds?: boolean
+}
+
+const list = (about: string, more: Partial<ToolTerms> = {}): ToolTerms => ({ about, paging: 'skip', ...more })
+
+const byLag: Partial<ToolTerms> = { rank: ({ lag }) => Number(lag ?? 0) }
+
+/**
+ * The tools, by the words of their verbs. Each description costs a model's attention, so verbs that repeat
+ * others are left out, and so are those that stream (`tail`, `message export`).
+ */
+export const toolTable: Readonly<Record<string, ToolTerms>> = {
+  'cluster problems': list(
+    'Start here. Lists what is wrong now, worst first: stuck groups, slow members, dead letters, brokers that are down or behind, full disks. Each row has a finding, and the command that fixes or explains it. No rows: no known problem.',
+  ),
+  doctor: list(
+    'Checks NameServers, brokers, addresses, clocks, disks, replication and backlogs. Failed checks come first, each with what to do. Use it when clients cannot connect or send. It sends no test message.',
+    { rank: ({ isOk }) => (isOk ? 0 : 1) },
+  ),
+  'group summary': list(
+    'Consumer groups, largest lag first: unread messages (lag), age of the oldest one (lagSeconds), members, dead letters and state.',
+    byLag,
+  ),
+  'group queues': list(
+    'The lag of one group in each queue, largest first, with the committed offset and the member that has the queue.',
+    byLag,
+  ),
+  'group members': list(
+    'The connected members of one group with their lag and filters. Shows who is slow, and whose subscriptions contradict each other.',
+    byLag,
+  ),
+  'group config': list(
+    'The settings of one group on each broker, such as whether it may consume, and its retries.',
+  ),
+  'topic summary': list(
+    'Topics, largest lag first, with their queues, number of messages, rate, and the groups that read them.',
+    byLag,
+  ),
+  'topic status': list(
+    'The first and last offset of each queue of one topic, and the time of its last message.',
+  ),
+  'message find': list('Finds the messages of a topic that have a key, such as an order number.', {
+    keepsMax: true,
+  }),
+  'message browse': {
+    about:
+      'Reads the messages of a topic, newest first, without changing any group. Filters by time, tag, SQL92 or text. A page can be short or empty although more messages match: continue while there is a cursor.',
+    paging: 'cursor',
+  },
+  'message get': { about: 'One message with all its fields, by its id.', isMessage: true },
+  'message at': { about: 'One message with all its fields, by broker, queue and offset.', isMessage: true },
+  'message explain': list(
+    'Says for each group whether it has consumed a message, and if not, why. Take broker, queue and offset from message_find or message_browse.',
+  ),
+  'trace show': list(
+    'What clients with message trace have reported about one message: its send and its deliveries.',
+  ),
+  'dlq list': list(
+    'The dead letters of a group: messages that it failed to handle too often, with their first topic, and whether they were redriven.',
+  ),
+  'offset changes': list(
+    'Recent changes of the offsets of groups, with the id and broker that offset_undo needs.',
+  ),
+  'delay list': list('Delayed and timer messages that are not due yet, those due first.'),
+  'transaction pending': list('Transactional messages whose producer has neither committed nor rolled back.'),
+  'transaction parked': list(
+    'Transactional messages that the broker has stopped checking, after too many checks.',
+  ),
+  'client list': list('Connected producers and consumers with their group, address, language and version.'),
+  'broker summary': list('All brokers with role, version, rates and disk usage, also those that are down.'),
+  'broker replication': list('How far each slave or member of a Raft group is behind its master or leader.'),
+  'broker config': list('The settings of brokers. Give name for one setting.'),
+  'broker audit': list(
+    'The audit log, newest first: who changed something or read message bodies, and from where.',
+  ),
+  'acl users': list('The users of each broker, without their secrets.'),
+  'acl list': list('The permissions of users on each broker.'),
+  'acl test': list('Says whether a user may do an action on a resource, and which policy decides that.'),
+
+  'offset reset': {
+    about:
+      'Moves a group in a topic: back to consume messages again, or forward to skip them. In each row, a positive number of messages is consumed again, a negative one skipped. offset_undo reverses it.',
+  },
+  'offset undo': {
+    about: 'Restores the offsets before a change on one broker. offset_changes lists the changes.',
+  },
+  'offset skip': {
+    about: 'Moves a group to the end of a topic. It never gets the messages that it has not read.',
+  },
+  'offset clone': { about: 'Replaces the offsets of a group in a topic by those of another group.' },
+  'dlq redrive': {
+    about:
+      'Delivers dead letters of a group again. Fix the cause of their failure first. Those that were sent before are skipped, so an interrupted call can be repeated.',
+    onlyAdds: true,
+  },
+  'group rescue': {
+    about:
+      'Moves the unread messages of a group to a topic with more queues, so that more members can work on them. The group must then subscribe to that topic too.',
+  },
+  'group create': {
+    about: 'Creates a consumer group, or changes its settings. Settings that you leave out stay.',
+  },
+  'group readable': { about: 'Allows or forbids a group to read a topic.' },
+  'group delete': {
+    about: 'Deletes a consumer group with its retries and dead letters. This cannot be undone.',
+  },
+  'topic create': { about: 'Creates a topic, or changes its queues. Settings that you leave out stay.' },
+  'topic perm': { about: 'Allows or forbids all clients to read or write a topic.' },
+  'topic delete': { about: 'Deletes a topic with all its messages. This cannot be undone.' },
+  'message send': { about: 'Sends one message. All groups of the topic get it.', onlyAdds: true },
+  'transaction resume': { about: 'Lets the broker check a parked transaction again.', onlyAdds: true },
+  'broker set': { about: 'Changes a setting of running brokers. It stays after a restart.' },
+  'broker promote': {
+    about:
+      'Makes a slave the master of its group, or a member of a Raft group its leader. With force, messages can be lost.',
+  },
+  'acl create-user': { about: 'Creates a user. Its password stays in this conversation.' },
+  'acl update-user': { about: 'Enables or disables a user, or changes its type or password.' },
+  'acl delete-user': { about: 'Deletes a user and its permissions.' },
+  'acl grant': { about: 'Allows or denies a user actions on resources.' },
+  'acl change': { about: 'Replaces the permissions of a user for these resources.' },
+  'acl revoke': { about: 'Removes the permissions of a user for one resource, or all of them.' },
+}

@@ -1,0 +1,2 @@
+// What only `ternmq mcp` needs. scripts/bundle-mcp.mjs puts it into a bundle of its own, with the SDK.
+export { serveMcp } from './serve-mcp.ts'
