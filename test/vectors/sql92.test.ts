@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { compileSql } from '#ternmq/broker/filter/sql/compiled-sql.ts'
+import { compileSql } from '#ternmq/protocol/sql/compiled-sql.ts'
 import { propertiesText } from '#ternmq/protocol/message/message-properties.ts'
 import { PropertyScan } from '#ternmq/protocol/message/property-scan.ts'
 import { vectorLines } from './vectors.ts'

@@ -4,7 +4,7 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { Broker } from '../broker.ts'
-import { STEPS_MAX } from '../filter/sql/sql-evaluation.ts'
+import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 
 /** Maximum number of entries per response. */

@@ -18,7 +18,7 @@ import {
   readingConsumerFilters,
 } from './consumer-filter-data.ts'
 import { SqlMessageFilter } from './message-filter.ts'
-import { compileSql, EXPRESSION_LENGTH_MAX } from './sql/compiled-sql.ts'
+import { compileSql, EXPRESSION_LENGTH_MAX } from '../../protocol/sql/compiled-sql.ts'
 
 /** How long an unused filter is kept (filterDataCleanTimeSpan). */
 const DEAD_MS_MAX = 24 * 3600 * 1000

@@ -5,7 +5,7 @@ import { tagCodesOf } from '../../protocol/model/tag-expression.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { ConsumerFilters } from './consumer-filters.ts'
 import { ExactTagFilter, RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
-import { compileSql } from './sql/compiled-sql.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Settings for SQL92 filters. */
 export interface FilterSettings {

@@ -6,7 +6,7 @@ import { PROPERTIES_MAX, PropertyScan } from '../../protocol/message/property-sc
 import { RecordDraft } from '../../protocol/message/record-draft.ts'
 import { RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
 import { readRecordProperties } from './record-properties.ts'
-import { compileSql } from './sql/compiled-sql.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Offset of the records in their buffers. Other bytes are before and after them. */
 const AT = 7

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { propertiesText } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { compileSql } from './sql/compiled-sql.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** A number with its Java type. */
 type JavaNumber =

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { MqError } from '../../../base/errors.ts'
+import { MqError } from '../../base/errors.ts'
 import { NESTING_MAX, parseSql } from './sql-parser.ts'
 
 /** Returns the parser's error message. */

@@ -1,5 +1,5 @@
-import { MqError } from '../../../base/errors.ts'
-import type { PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { MqError } from '../../base/errors.ts'
+import type { PropertyScan } from '../message/property-scan.ts'
 import { SqlCompiler } from './sql-compiler.ts'
 import { SqlEvaluation, type SqlTest, Truth } from './sql-evaluation.ts'
 import { parseSql } from './sql-parser.ts'

@@ -1,4 +1,4 @@
-import { keptBytes } from '../../../base/own-memory.ts'
+import { keptBytes } from '../../base/own-memory.ts'
 import { negated } from './java-number.ts'
 import { longSearch } from './long-search.ts'
 import { equalTest, isAt, orderTest, type SqlOperand } from './sql-comparison.ts'

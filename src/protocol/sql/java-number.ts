@@ -1,4 +1,4 @@
-import { byteAt } from '../../../protocol/bytes/big-endian.ts'
+import { byteAt } from '../bytes/big-endian.ts'
 
 /**
  * Java's type of a number in an SQL expression. Text that is compared with the number is read as

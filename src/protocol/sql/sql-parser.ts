@@ -1,5 +1,5 @@
-import { MqError } from '../../../base/errors.ts'
-import { pushAll } from '../../../base/lists.ts'
+import { MqError } from '../../base/errors.ts'
+import { pushAll } from '../../base/lists.ts'
 import { compareNumbers, type JavaNumber, javaInteger } from './java-number.ts'
 import {
   compareKinds,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { propertiesText } from '../../../protocol/message/message-properties.ts'
-import { PROPERTIES_MAX, PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { propertiesText } from '../message/message-properties.ts'
+import { PROPERTIES_MAX, PropertyScan } from '../message/property-scan.ts'
 import { compileSql, EXPRESSION_LENGTH_MAX } from './compiled-sql.ts'
 
 function scanOf(properties: Readonly<Record<string, string>>): PropertyScan {

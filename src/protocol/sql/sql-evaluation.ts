@@ -1,4 +1,4 @@
-import { PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { PropertyScan } from '../message/property-scan.ts'
 
 /** Result of a condition: one of three values, or a fault, which no operator can change. */
 export const Truth = { FALSE: 0, TRUE: 1, NULL: 2, FAULT: 3 } as const

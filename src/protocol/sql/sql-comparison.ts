@@ -1,5 +1,5 @@
-import { keptBytes } from '../../../base/own-memory.ts'
-import { byteAt } from '../../../protocol/bytes/big-endian.ts'
+import { keptBytes } from '../../base/own-memory.ts'
+import { byteAt } from '../bytes/big-endian.ts'
 import { compareDoubles, compareNumbers, compareText, doubleAt, type JavaNumber } from './java-number.ts'
 import { type SqlEvaluation, type SqlTest, Truth } from './sql-evaluation.ts'
 import type { SqlOrder } from './sql-node.ts'

@@ -1,4 +1,4 @@
-import { MqError } from '../../../base/errors.ts'
+import { MqError } from '../../base/errors.ts'
 
 /** Keywords and symbols, in the order in which errors list the expected tokens. */
 const wordKinds = [
