@@ -62,6 +62,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/message-verbs.ts')).messageVerbs,
   },
   {
+    words: ['message'],
+    load: async () => (await import('./verbs/browse-verbs.ts')).browseVerbs,
+  },
+  {
     words: ['audit'],
     load: async () => (await import('./verbs/audit-verbs.ts')).auditVerbs,
   },

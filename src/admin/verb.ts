@@ -25,6 +25,15 @@ export class JsonOnly {
 /** One line, or several. A line break inside of a line is shown as an escape: it may come from a client. */
 export type Lines = string | readonly string[]
 
+/** A part of a file format. It is printed unchanged, unless standard output is a terminal. */
+export class Verbatim {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
+}
+
 /** Result of a verb: a table, the fields of one record, a text or the state of a check. */
 export type Output = Result & {
   /** What failed although there is a result. It is printed as an error, and sets the exit code. */
@@ -80,7 +89,7 @@ export interface VerbContext {
   /** Aborted when the user interrupts the verb. */
   readonly signal: AbortSignal
   /** Prints a row while the verb runs: `text`, or the row as JSON. */
-  print(row: Row, text?: Lines): void
+  print(row: Row, text?: Lines | Verbatim): void
   /** Prints a result in place of the previous one. */
   redraw(output: Output): void
   /** Prints a hint for people on standard error, if that is a terminal. */

@@ -1,3 +1,4 @@
+import { browseVerbs } from './verbs/browse-verbs.ts'
 import { controllerVerbs } from './rocketmq-only/controller-verbs.ts'
 import { liteVerbs } from './rocketmq-only/lite-verbs.ts'
 import { rocksdbVerbs } from './rocketmq-only/rocksdb-verbs.ts'
@@ -37,6 +38,7 @@ export const verbs: readonly Verb[] = [
   ...groupVerbs,
   ...groupStateVerbs,
   ...messageVerbs,
+  ...browseVerbs,
   ...auditVerbs,
   ...offsetVerbs,
   ...brokerVerbs,

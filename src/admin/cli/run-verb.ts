@@ -15,6 +15,7 @@ import {
   type Output,
   type Row,
   type Verb,
+  Verbatim,
   type VerbContext,
 } from '../verb.ts'
 import { linesText, printOutput } from './command-output.ts'
@@ -218,10 +219,14 @@ class Printer {
     this.#empty = parts.empty
   }
 
-  print(row: Row, text: Lines | undefined): void {
+  print(row: Row, text: Lines | Verbatim | undefined): void {
     this.#progress.clear()
     this.#hasPrinted = true
-    show(this.#environment, `${this.isJson || text === undefined ? JSON.stringify(row) : linesText(text)}\n`)
+    const environment = this.#environment
+    if (this.isJson || text === undefined) show(environment, `${JSON.stringify(row)}\n`)
+    else if (!(text instanceof Verbatim)) show(environment, `${linesText(text)}\n`)
+    else if (environment.isTerminal) show(environment, text.text.replace(/^\ufeff|\r(?=\n)/g, ''))
+    else show(environment, new Styled(text.text))
   }
 
   redraw(output: Output): void {
@@ -237,6 +242,9 @@ class Printer {
   end(output: Output): void {
     this.#progress.clear()
     this.#write(output)
+    // JSON has only the rows, so an empty page would hide that there is a next one
+    if (this.isJson && output.kind === 'table' && output.record?.cursor && output.rows.length === 0)
+      showError(this.#environment, `ternmq: ${linesText(output.note ?? '')}\n`)
     if (output.failure !== undefined)
       showError(this.#environment, `ternmq: ${terminalMessage(output.failure)}\n`)
   }

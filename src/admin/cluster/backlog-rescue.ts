@@ -98,13 +98,17 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   const pace = new Pace(context, order.rate)
   const rows: Row[] = []
   const skipped: Place[] = []
+  // a low rate stays even: at most a tenth of a second's messages are moved together
+  const count = Math.min(Math.ceil((order.rate ?? Number.POSITIVE_INFINITY) / 10), BATCH_COUNT)
   let done = 0
+  context.progress(0, total, `messages of ${order.topic}`)
   for (const backlog of backlogs) {
     const mover = new BacklogMover(context, order, backlog)
-    if (backlog.end > backlog.from) await mover.prepare()
+    if (backlog.end > backlog.from && !context.signal.aborted) await mover.prepare()
     while (!context.signal.aborted && !mover.isDone) {
-      await pace.step(BATCH_COUNT)
-      done += await mover.moveNext()
+      await pace.step(Math.min(count, mover.restCount))
+      if (context.signal.aborted) break
+      done += await mover.moveNext(count)
       context.progress(done, total, `messages of ${order.topic}`)
     }
     rows.push(mover.row)
@@ -159,6 +163,10 @@ class BacklogMover {
     return this.#isAtEnd || this.#reader.offset >= this.#backlog.end
   }
 
+  get restCount(): number {
+    return this.#backlog.end - this.#reader.offset
+  }
+
   get row(): Row {
     const { queue, from } = this.#backlog
     const { brokerName, queueId } = queue
@@ -166,7 +174,7 @@ class BacklogMover {
       broker: brokerName,
       queue: queueId,
       from,
-      to: Math.max(this.#reader.offset, from),
+      to: Math.max(Math.min(this.#reader.offset, this.#backlog.end), from),
       moved: this.#moved,
       skipped: this.skipped.length,
     }
@@ -213,15 +221,15 @@ class BacklogMover {
   }
 
   /** @returns number of messages of the queue that were handled */
-  async moveNext(): Promise<number> {
+  async moveNext(countMax: number): Promise<number> {
     const before = this.#reader.offset
-    const messages = (await this.#reader.next(BATCH_COUNT)).filter(
+    const messages = (await this.#reader.next(countMax)).filter(
       ({ queueOffset }) => queueOffset < this.#backlog.end,
     )
     const last = messages.at(-1)
     if (!last) {
       this.#isAtEnd = true
-      return 0
+      return this.#backlog.end - before
     }
     // ordered messages are moved one by one into one queue, to keep their order
     const isOrdered = messages.some(({ properties }) => properties.has(PropertyName.SHARDING_KEY))
@@ -231,7 +239,9 @@ class BacklogMover {
     await this.#commit(last.queueOffset + 1)
     if (this.#isFirst) await this.#checkCommitted(last.queueOffset + 1)
     this.#isFirst = false
-    this.#mayBeCopied = this.skipped.length > skippedBefore
+    // a run that was killed may have moved any of the messages of a whole batch
+    const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
+    this.#mayBeCopied = isNearStart || this.skipped.length > skippedBefore
     return last.queueOffset + 1 - before
   }
 

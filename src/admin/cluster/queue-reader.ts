@@ -6,7 +6,7 @@ import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
-import { type Cluster, isMaster } from './cluster.ts'
+import { type Cluster, isMaster, isSilence } from './cluster.ts'
 import { mapTogether } from './many-requests.ts'
 
 /** Reads messages of a queue without a consumer group, so that no offsets change. */
@@ -99,11 +99,36 @@ export class QueueReader {
   }
 }
 
+/** Leaves out brokers that do not respond, with one warning for each. */
+export class SilentBrokers {
+  readonly #warn: (text: string) => void
+  readonly #addresses = new Set<string>()
+
+  constructor(warn: (text: string) => void) {
+    this.#warn = warn
+  }
+
+  /** @returns undefined if the broker does not respond, or did not before */
+  async ask<Result>(address: string, request: () => Promise<Result>): Promise<Result | undefined> {
+    try {
+      return this.#addresses.has(address) ? undefined : await request()
+    } catch (error) {
+      if (!isSilence(error)) throw error
+      if (!this.#addresses.has(address)) this.#warn(`the messages of ${address} are left out: ${error.message}`)
+      this.#addresses.add(address)
+      return undefined
+    }
+  }
+}
+
 /** Selects queues, and where to start. */
 interface ReadWhere {
   readonly broker?: string | undefined
   readonly queueId?: number | undefined
   readonly from: { readonly timestampMs: number } | { readonly offset: number } | 'begin' | 'end'
+  /** The offset of a queue that does not start at `from`. */
+  readonly positionOf?: ((queue: MessageQueue) => number | undefined) | undefined
+  readonly silent?: SilentBrokers | undefined
 }
 
 /** Like `readersOf`, but returns no readers for a topic that does not exist yet. */
@@ -142,7 +167,9 @@ export async function readersOf(cluster: Cluster, topic: string, where: ReadWher
   const readers = await mapTogether(queues, async (queue) => {
     const broker = brokers.get(nameOf(queue))
     if (!broker) return []
-    const offset = await offsetOf(cluster, queue, where.from)
+    const ask = (): Promise<number> => offsetOf(cluster, queue, where.from)
+    const offset = where.positionOf?.(queue) ?? (await (where.silent?.ask(broker.address, ask) ?? ask()))
+    if (offset === undefined) return []
     return [new QueueReader(cluster, broker.address, { queue, offset, isSlave: !isMaster(broker) })]
   })
   return readers.flat()

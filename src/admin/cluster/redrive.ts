@@ -1,3 +1,5 @@
+import type { FoundMessage } from '../messages/topic-scan.ts'
+import type { Cluster } from './cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
@@ -54,7 +56,8 @@ interface RedriveResult {
 /** Dead letters that follow each other in a queue. */
 interface Letters {
   readonly messages: readonly MessageExt[]
-  /** Address of their broker. */
+  /** Name and address of their broker. */
+  readonly broker: string
   readonly address: string
 }
 
@@ -79,19 +82,44 @@ export async function* lettersOf(
   const { cluster, signal } = context
   const from = choice.fromMs === undefined ? 'begin' : { timestampMs: choice.fromMs }
   const readers = await readersIfThere(cluster, dlqTopicOf(choice.group), { from })
-  const ends = await mapTogether(readers, ({ queue }) => cluster.client.admin.maxOffset(queue))
-  const total = readers.reduce((sum, { offset }, index) => sum + Math.max((ends[index] ?? 0) - offset, 0), 0)
+  const { admin } = cluster.client
+  const ends = await mapTogether(readers, ({ queue }) =>
+    choice.toMs === undefined ? admin.maxOffset(queue) : admin.searchOffset(queue, choice.toMs),
+  )
+  const all = readers.reduce((sum, { offset }, index) => sum + Math.max((ends[index] ?? 0) - offset, 0), 0)
+  // without a filter, the run ends after `max` of them
+  const total = (choice.key ?? choice.id) === undefined ? Math.min(all, choice.max) : all
   let [left, seen] = [choice.max, 0]
+  context.progress(0, total, 'dead letters')
   for (const [index, reader] of readers.entries())
     for await (const pulled of messagesBefore(reader, ends[index] ?? 0)) {
-      seen += pulled.length
-      context.progress(seen, total, 'dead letters')
       const selected = pulled.filter((message) => isSelected(message, choice)).slice(0, left)
-      for (let at = 0; at < selected.length && !signal.aborted; at += countMax)
-        yield { messages: selected.slice(at, at + countMax), address: reader.address }
+      for (let at = 0; at < selected.length && !signal.aborted; at += countMax) {
+        const messages = selected.slice(at, at + countMax)
+        yield { messages, broker: reader.queue.brokerName, address: reader.address }
+        if (!signal.aborted) context.progress(Math.min(seen + at + messages.length, total), total, 'dead letters')
+      }
+      if (signal.aborted) return
       left -= selected.length
-      if (signal.aborted || left === 0) return
+      seen = left === 0 ? total : Math.min(seen + pulled.length, total)
+      context.progress(seen, total, 'dead letters')
+      if (left === 0) return
     }
+}
+
+/** Whether a dead letter was sent to a target before, which a redrive recognises by its copy. */
+export async function isRedriven(
+  cluster: Cluster,
+  { message, address }: FoundMessage,
+  { group, target }: { readonly group: string; readonly target: RedriveRules['target'] },
+): Promise<boolean> {
+  const topic = targetTopicOf(message, group, target)
+  return topic !== undefined && (await copyOf(cluster, message, { address, topic })) !== undefined
+}
+
+/** Undefined if the dead letter cannot be sent there. */
+export function targetTopicOf(message: MessageExt, group: string, target: RedriveRules['target']): string | undefined {
+  return target === 'retry' ? retryTopicOf(group) : originTopicOf(message)
 }
 
 /**
@@ -167,7 +195,7 @@ class Redrive implements RedriveResult {
     message: MessageExt,
     step: (topic: string) => Promise<Result>,
   ): Promise<Result | undefined> {
-    const topic = this.#rules.target === 'retry' ? retryTopicOf(this.#group) : originTopicOf(message)
+    const topic = targetTopicOf(message, this.#group, this.#rules.target)
     try {
       if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN)
       return await step(topic)
@@ -209,7 +237,8 @@ async function* messagesBefore(reader: QueueReader, end: number): AsyncGenerator
   }
 }
 
-function isSelected(
+/** Whether a dead letter matches all fields of a choice. */
+export function isSelected(
   message: MessageExt,
   { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id }: LetterChoice,
 ): boolean {

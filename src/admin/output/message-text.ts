@@ -1,10 +1,12 @@
-import { messageOf } from '../../base/errors.ts'
+import { isUtf8 } from 'node:buffer'
+import type { FoundMessage } from '../messages/topic-scan.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { JsonOnly, type Row, type Value, type VerbContext } from '../verb.ts'
+import { JsonOnly, type Output, table, type Row, type Value, type VerbContext } from '../verb.ts'
 import { timeCells } from './rows.ts'
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024
@@ -15,41 +17,77 @@ const LIST_BYTES_MAX = BODY_BYTES_MAX
 /** Bodies up to this size are always whole. */
 const SHORT_BODY_BYTES = 1024
 
+/** Bodies of a page are cut at this size. */
+const PAGE_BODY_BYTES = 4096
+
 /** A message as a row: position, properties, and its whole body as text. */
 export function messageRow(message: MessageExt, clock: Clock): Row {
   return rowOf(message, clock, bodyCells(bodyOf(message)))
 }
 
-/** Returns `messageRow` for the messages of one list. If the list is too large, it cuts bodies and warns. */
+/** Returns `messageRecord` for the messages of one list. If the list is too large, it cuts bodies and warns. */
 export function listedRows({
   clock,
   warn,
-}: Pick<VerbContext, 'clock' | 'warn'>): (message: MessageExt) => Row {
+}: Pick<VerbContext, 'clock' | 'warn'>): (found: FoundMessage) => Row {
   let restBytes = LIST_BYTES_MAX
   let isWarned = false
-  return (message) => {
-    const body = bodyOf(message)
+  return (found) => {
+    const body = bodyOf(found.message)
     if (body.length <= Math.max(restBytes, SHORT_BODY_BYTES)) {
       if (body.length > SHORT_BODY_BYTES) restBytes -= body.length
-      return rowOf(message, clock, bodyCells(body))
+      return recordOf(found, clock, bodyCells(body))
     }
     if (!isWarned)
       warn(
         `the bodies have more than ${LIST_BYTES_MAX / 2 ** 20} MiB together, so some are cut. ` +
-          'To get them whole, use `message at` or `tail`',
+          'To get them whole, use `message at` or `message export`',
       )
     isWarned = true
-    // the last character may be incomplete
-    const start = body.toString('utf8', 0, SHORT_BODY_BYTES).replace(/\ufffd$/, '')
-    return rowOf(message, clock, { body: `${start}...`, isBodyCut: new JsonOnly(true) })
+    return recordOf(found, clock, cutCells(body, SHORT_BODY_BYTES))
   }
+}
+
+/** `messageRecord` with the start of a long body. */
+export function shortRow(found: FoundMessage, clock: Clock): Row {
+  const body = bodyOf(found.message)
+  return recordOf(found, clock, body.length > PAGE_BODY_BYTES ? cutCells(body, PAGE_BODY_BYTES) : bodyCells(body))
+}
+
+/** `messageRecord` that loses nothing, and always has the cell `bodyBase64`, as CSV needs its column. */
+export function exportedRow(found: FoundMessage, { clock, warn }: Pick<VerbContext, 'clock' | 'warn'>): Row {
+  const { body, sysFlag, queueId, queueOffset } = found.message
+  try {
+    const bytes = decompressBody(body, sysFlag, BODY_BYTES_MAX)
+    const bodyBase64 = isUtf8(bytes) && !bytes.includes(0) ? undefined : bytes.toString('base64')
+    return recordOf(found, clock, { body: bytes.toString(), bodyBase64 })
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    warn(`${found.broker}/${queueId}@${queueOffset} is exported with its body as stored: ${error.message}`)
+    const cells = { body: `<${error.message}>`, bodyBase64: body.toString('base64') }
+    return recordOf(found, clock, { ...cells, isBodyCompressed: new JsonOnly(true) })
+  }
+}
+
+/** A table of messages. */
+export function messageTable(rows: readonly Row[]): Output & { kind: 'table' } {
+  const hasBrokers = rows.some(({ broker }) => broker !== rows[0]?.broker)
+  const columns = [...(hasBrokers ? ['broker'] : []), 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'body']
+  return { ...table(rows, columns), spare: ['id', 'tag', 'keys'] }
+}
+
+/** The start of a body. It ends before a character that does not fit. */
+function cutCells(bytes: Buffer, bytesMax: number): Row {
+  let end = bytesMax
+  while (end > bytesMax - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
+  const start = bodyCells(bytes.subarray(0, end))
+  return { ...start, body: `${start.body}...`, isBodyCut: new JsonOnly(true), bodyBytes: new JsonOnly(bytes.length) }
 }
 
 /** Bytes that are not UTF-8 are lost in the text, so such a body also comes as Base64. */
 function bodyCells(bytes: Buffer): Row {
   const body = bytes.toString()
-  const isExact = !body.includes('\ufffd') || Buffer.from(body).equals(bytes)
-  return isExact ? { body } : { body, bodyBase64: new JsonOnly(bytes.toString('base64')) }
+  return isUtf8(bytes) ? { body } : { body, bodyBase64: new JsonOnly(bytes.toString('base64')) }
 }
 
 function rowOf(message: MessageExt, clock: Clock, body: Row): Row {
@@ -82,10 +120,16 @@ export function lineOf({ queue, offset, stored, tag, keys, body }: Row, ...more:
 }
 
 /** All fields of a message. */
-export function messageRecord(message: MessageExt, clock: Clock): Row {
+export function messageRecord(found: FoundMessage, clock: Clock): Row {
+  return recordOf(found, clock, bodyCells(bodyOf(found.message)))
+}
+
+function recordOf({ message, broker }: FoundMessage, clock: Clock, body: Row): Row {
   const { bornHost, storeHost, bornTimestamp, properties } = message
   return {
-    ...messageRow(message, clock),
+    topic: message.topic,
+    broker,
+    ...rowOf(message, clock, body),
     offsetId: offsetMessageIdText({ host: storeHost, offset: message.commitLogOffset }),
     ...timeCells('born', bornTimestamp, clock),
     bornHost: `${bornHost.ip}:${bornHost.port}`,
@@ -103,7 +147,8 @@ export function bodyText(message: MessageExt): string {
   return bodyOf(message).toString()
 }
 
-function bodyOf({ body, sysFlag }: MessageExt): Buffer {
+/** The same as bytes. */
+export function bodyOf({ body, sysFlag }: MessageExt): Buffer {
   try {
     return decompressBody(body, sysFlag, BODY_BYTES_MAX)
   } catch (error) {

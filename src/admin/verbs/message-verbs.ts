@@ -1,41 +1,29 @@
-import { MqError } from '../../base/errors.ts'
-import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeConsumeQueueRange } from '../../protocol/body/consume-queue-data.ts'
 import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
-import {
-  type OffsetMessageId,
-  offsetMessageIdText,
-  parseOffsetMessageId,
-} from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
-import type { Cluster } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
-import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
+import { placeOf } from '../cluster/resend.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
-import { logicalPositions } from '../cluster/static-mappings.ts'
-import { integer, moment, oneOf, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
-import { keysOf, listedRows, messageRecord } from '../output/message-text.ts'
-import { type Output, type Row, record, table, type Verb, verb } from '../verb.ts'
+import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
+import { byId, byPosition, queryMessages } from '../messages/message-lookup.ts'
+import { integer, oneOf, optional, required, text } from '../option.ts'
+import { keysOf, listedRows, messageRecord, messageTable } from '../output/message-text.ts'
+import { type Row, record, table, type Verb, verb } from '../verb.ts'
 import { sendVerb } from './send-verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }
 const QUEUE = { min: 0, max: 65_536 }
 const OFFSET = { min: 0, max: Number.MAX_SAFE_INTEGER }
-const ROW_COLUMNS = ['queue', 'offset', 'id', 'tag', 'keys', 'stored', 'body']
-/** The latest time that a date can have. */
-const TIME_MAX = 8_640_000_000_000_000
 
 const topic = required('topic', 'name of the topic')
 
 const get = verb('message', 'get', {
   about: 'show a message by its unique id or its offset id',
   options: {
-    topic,
-    id: required('id', 'unique id, or offset id'),
+    topic: text('topic', 'name of the topic. An offset id needs none'),
+    id: optional(required('id', 'unique id, or offset id')),
     consumer: text('clientId', 'let this client consume the message now'),
     group: text('group', 'with --consumer: its group'),
   },
@@ -68,22 +56,20 @@ const get = verb('message', 'get', {
       },
     },
   ],
-  async run(context, { topic: name, id, consumer, group }) {
-    const { cluster, clock } = context
-    const message = (await byUniqueKey(cluster, name, id)) ?? (await byOffsetId(cluster, name, id))
-    if (!message)
-      throw new ClientError(
-        'notFound',
-        `topic ${name} has no message with id ${id}. To find it by a key, use ternmq message find ${name} ${id}`,
-      )
-    if (consumer === undefined) return record(messageRecord(message, clock))
+  async run({ cluster, clock }, input) {
+    const { consumer, group } = input
+    // a single word is the id
+    const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
+    if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
+    const found = await byId(cluster, name, id)
+    if (consumer === undefined) return record(messageRecord(found, clock))
+    const { address, message } = found
     const fields = {
       consumerGroup: group,
       clientId: consumer,
-      topic: name,
-      msgId: offsetMessageIdText({ host: message.storeHost, offset: message.commitLogOffset }),
+      topic: name ?? message.topic,
+      msgId: placeOf(message),
     }
-    const address = `${message.storeHost.ip}:${message.storeHost.port}`
     const { body } = await cluster.broker(address, RequestCode.CONSUME_MESSAGE_DIRECTLY, fields)
     const { consumeResult, spentTimeMills, remark } = decodeConsumeResult(body)
     return record({ id, client: consumer, result: consumeResult, tookMs: spentTimeMills, remark })
@@ -98,8 +84,7 @@ const byKey = verb('message', 'find', {
     topic,
     key: required('key', 'one of the keys of the messages, or their tag'),
     by: oneOf('key', ['key', 'tag', 'K', 'T'], 'what to search for'),
-    from: moment('only messages stored at or after this time'),
-    to: moment('only messages stored before this time'),
+    ...windowOptions,
     max: integer(64, { min: 1, max: 64 }, 'maximum number of messages per broker'),
   },
   positional: ['topic', 'key'],
@@ -117,16 +102,17 @@ const byKey = verb('message', 'find', {
     },
   },
   async run({ cluster, clock, warn }, input) {
-    const window = windowOf(input, clock.nowMs())
+    const { fromMs = 0, toMs = TIME_MAX } = windowOf(input, clock.nowMs())
     const isTag = isByTag(input.by)
     const found = await queryMessages(cluster, {
-      ...window,
+      from: fromMs,
+      to: toMs,
       topic: input.topic,
       key: input.key,
       max: input.max,
       isTag,
     })
-    const exact = found.filter((message) =>
+    const exact = found.filter(({ message }) =>
       isTag ? message.properties.get(PropertyName.TAGS) === input.key : keysOf(message).includes(input.key),
     )
     return messageTable(exact.map(listedRows({ clock, warn })))
@@ -153,90 +139,8 @@ const at = verb('message', 'at', {
       'r,routeTopic': '',
     },
   },
-  async run({ cluster, clock }, { topic: name, broker, queue, offset }) {
-    const [reader] = await readersOf(cluster, name, { broker, queueId: queue, from: { offset } })
-    const message = (await reader?.next(1))?.[0]
-    if (message?.queueOffset !== offset)
-      throw new ClientError('notFound', `queue ${queue} of ${name} has no message at ${offset}`)
-    return record(messageRecord(message, clock))
-  },
-})
-
-const print = verb('message', 'print', {
-  about: 'print messages of a topic, or of one queue',
-  empty: 'No messages match.',
-  options: {
-    topic,
-    tags: textOr('*', 'expression', 'only messages with these tags, such as A || B'),
-    broker: text('broker', 'only this broker'),
-    queue: optionalInteger(QUEUE, 'only this queue'),
-    from: moment('only messages stored at or after this time'),
-    to: moment('only messages stored before this time'),
-    offset: optionalInteger(OFFSET, 'start at this offset'),
-    max: integer(128, COUNT, 'maximum number of messages'),
-  },
-  positional: ['topic'],
-  mqadmin: [
-    {
-      name: 'printMsg',
-      flags: {
-        't,topic': 'topic',
-        's,subExpression': 'tags',
-        'b,beginTimestamp': 'from',
-        'e,endTimestamp': 'to',
-        'c,charsetName': '',
-        'd,printBody': '',
-        'l,lmqParentTopic': '',
-      },
-    },
-    {
-      name: 'printMsgByQueue',
-      flags: {
-        't,topic': 'topic',
-        'a,brokerName': 'broker',
-        'i,queueId': 'queue',
-        's,subExpression': 'tags',
-        'b,beginTimestamp': 'from',
-        'e,endTimestamp': 'to',
-        'c,charsetName': '',
-        'p,printMsg': '',
-        'd,printBody': '',
-        'f,calculateByTag': '',
-      },
-    },
-    {
-      name: 'consumeMessage',
-      flags: {
-        't,topic': 'topic',
-        'b,brokerName': 'broker',
-        'i,queueId': 'queue',
-        'o,offset': 'offset',
-        's,beginTimestamp': 'from',
-        'e,endTimestamp': 'to',
-        'c,MessageNumber': 'max',
-        'g,consumerGroup': '',
-      },
-    },
-  ],
-  async run({ cluster, clock, signal, warn }, input) {
-    const { from, to } = windowOf(input, clock.nowMs())
-    const begin = input.offset !== undefined ? { offset: input.offset } : { timestampMs: from }
-    const start = input.offset === undefined && input.from === undefined ? 'begin' : begin
-    const readers = await readersOf(cluster, input.topic, {
-      broker: input.broker,
-      queueId: input.queue,
-      from: start,
-    })
-    const tags = parseTagExpression(input.tags)
-    const rows: Row[] = []
-    const rowOf = listedRows({ clock, warn })
-    for (const reader of readers) {
-      for await (const message of messagesOf(reader, signal)) {
-        if (rows.length >= input.max || message.storeTimestamp >= to) break
-        if (matchesTag(tags, message.properties.get(PropertyName.TAGS))) rows.push(rowOf(message))
-      }
-    }
-    return messageTable(rows)
+  async run({ cluster, clock }, input) {
+    return record(messageRecord(await byPosition(cluster, input), clock))
   },
 })
 
@@ -339,121 +243,9 @@ const probe = verb('message', 'probe', {
   },
 })
 
-export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, print, entries, probe]
-
-/** Messages of a reader up to the end of its queue. */
-export async function* messagesOf(reader: QueueReader, signal: AbortSignal): AsyncGenerator<MessageExt> {
-  while (!signal.aborted) {
-    const messages = await reader.next()
-    if (messages.length === 0) return
-    yield* messages
-  }
-}
-
-/** Messages with a key, or a unique id, on all brokers of the topic. */
-export async function queryMessages(
-  cluster: Cluster,
-  query: {
-    topic: string
-    key: string
-    from: number
-    to: number
-    max: number
-    isUnique?: boolean
-    isTag?: boolean
-  },
-): Promise<MessageExt[]> {
-  const found: MessageExt[] = []
-  const placed = await logicalPositions(cluster, query.topic)
-  for (const { address, brokerName } of await cluster.readableOf(query.topic)) {
-    const fields = {
-      topic: query.topic,
-      key: query.key,
-      maxNum: query.max,
-      beginTimestamp: query.from,
-      endTimestamp: query.to,
-      ...(query.isTag && { indexType: 'T' }),
-      ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
-    }
-    try {
-      const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
-      pushAll(
-        found,
-        decodeMessages(body).map((message) => placed(brokerName, message)),
-      )
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
-    }
-  }
-  return found.toSorted((one, other) => one.storeTimestamp - other.storeTimestamp)
-}
-
-async function byUniqueKey(cluster: Cluster, name: string, id: string): Promise<MessageExt | undefined> {
-  const query = { topic: name, key: id, from: 0, to: TIME_MAX, max: 32, isUnique: true }
-  const found = await queryMessages(cluster, query)
-  return found.find(({ properties }) => properties.get(PropertyName.UNIQ_KEY) === id)
-}
-
-/**
- * Finds a message by the address and the offset in its id. If that broker is gone, another one with
- * a copy of its log has the message at the same offset.
- */
-async function byOffsetId(cluster: Cluster, name: string, id: string): Promise<MessageExt | undefined> {
-  const place = placeIn(id)
-  if (!place) return undefined
-  const { host, offset } = place
-  const own = `${host.ip}:${host.port}`
-  const known = await cluster.readableOf(name)
-  const placed = await logicalPositions(cluster, name)
-  const owner = known.find(({ address }) => address === own)
-  for (const { address, brokerName } of owner ? [] : known) {
-    const copy = await messageAt(cluster, address, offset)
-    if (copy?.storeHost.ip === host.ip && copy.storeHost.port === host.port) return placed(brokerName, copy)
-  }
-  const message = await messageAt(cluster, own, offset)
-  return message && owner ? placed(owner.brokerName, message) : message
-}
-
-/** Undefined for unique ids, which have the same format, but contain no valid address. */
-function placeIn(id: string): OffsetMessageId | undefined {
-  try {
-    return parseOffsetMessageId(id)
-  } catch (error) {
-    if (error instanceof MqError) return undefined
-    throw error
-  }
-}
-
-/**
- * Undefined if the broker has no message there.
- * @throws ClientError if it does not respond
- */
-async function messageAt(cluster: Cluster, address: string, offset: number): Promise<MessageExt | undefined> {
-  try {
-    return decodeMessages((await cluster.broker(address, RequestCode.VIEW_MESSAGE_BY_ID, { offset })).body)[0]
-  } catch (error) {
-    const isResponse =
-      error instanceof MqError && !(error instanceof ClientError && error.responseCode === undefined)
-    if (isResponse) return undefined
-    throw error
-  }
-}
+export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, entries, probe]
 
 /** K and T are the words of mqadmin. */
 function isByTag(by: string): boolean {
   return by === 'tag' || by === 'T'
-}
-
-function messageTable(rows: readonly Row[]): Output {
-  return { ...table(rows, ROW_COLUMNS), spare: ['id', 'tag', 'keys'] }
-}
-
-function windowOf(
-  input: { from: string | undefined; to: string | undefined },
-  nowMs: number,
-): { from: number; to: number } {
-  return {
-    from: input.from === undefined ? 0 : timeMs(input.from, nowMs),
-    to: input.to === undefined ? TIME_MAX : timeMs(input.to, nowMs),
-  }
 }

@@ -1,14 +1,22 @@
+import { ClientError } from '../../client/client-error.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { windowOf } from '../messages/message-filter.ts'
+import { type FoundMessage, TopicScan } from '../messages/topic-scan.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
 import { mustExist } from '../cluster/group-progress.ts'
-import { type LetterChoice, lettersOf, originTopicOf, redrive, redriveTargets } from '../cluster/redrive.ts'
-import { flag, integer, moment, oneOf, optionalInteger, required, text, timeMs } from '../option.ts'
-import { lineOf, listedRows, messageRow } from '../output/message-text.ts'
+import { isRedriven, isSelected, targetTopicOf, type LetterChoice, lettersOf, originTopicOf, redrive, redriveTargets } from '../cluster/redrive.ts'
+import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
+import { lineOf, listedRows, messageRecord } from '../output/message-text.ts'
 import { counted } from '../output/rows.ts'
-import { type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }
+
+/** Dead letters of a list whose copies are searched together. */
+const LOOKUPS_TOGETHER = 8
+
 const RATE = { min: 1, max: 1_000_000 }
 
 const letters = {
@@ -26,16 +34,28 @@ function letterRow(message: MessageExt, row: Row): Row {
 const list = verb('dlq', 'list', {
   about: 'list the dead letters of a group',
   empty: ({ group }) => `Group ${group} has no dead letters that match.`,
-  options: { ...letters, max: integer(100, COUNT, 'maximum number of dead letters') },
+  options: {
+    ...letters,
+    max: integer(100, COUNT, 'maximum number of dead letters'),
+    newestFirst: flag('begin with the newest dead letters'),
+  },
   positional: ['group'],
   async run(context, input) {
     const rows: Row[] = []
     const rowOf = listedRows(context)
-    for await (const { messages } of lettersOf(context, choiceOf(context, input)))
-      for (const message of messages) rows.push(letterRow(message, rowOf(message)))
+    const wasSent = redrivenCheck(context, input.group)
+    for await (const part of listedLetters(context, choiceOf(context, input), input.newestFirst)) {
+      const areSent = await mapTogether(part, wasSent)
+      for (const [at, found] of part.entries())
+        rows.push({ ...letterRow(found.message, rowOf(found)), isRedriven: areSent[at] })
+    }
     if (rows.length === 0) await mustExist(context.cluster, input.group, {})
-    const columns = ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'body']
-    return { ...table(rows, columns), spare: ['id', 'queue', 'offset', 'retries', 'tag'] }
+    const columns = ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'isRedriven', 'body']
+    return {
+      ...table(rows, columns),
+      spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
+      shown: { isRedriven: { heading: 'redriven' } },
+    }
   },
 })
 
@@ -51,22 +71,12 @@ const send = verb('dlq', 'redrive', {
     max: integer(1_000_000_000, COUNT, 'maximum number of dead letters'),
     rate: optionalInteger(RATE, 'dead letters per second'),
     again: flag('also send those that were already sent'),
-    dryRun: flag('only list them'),
+    dryRun: flag('only list them, and count those that would be sent'),
   },
   positional: ['group'],
   async run(context, input) {
     const choice = choiceOf(context, input)
-    if (input.dryRun) {
-      let matched = 0
-      for await (const { messages } of lettersOf(context, choice))
-        for (const message of messages) {
-          matched++
-          const row = letterRow(message, messageRow(message, context.clock))
-          context.print(row, `${row.origin} ${lineOf(row, row.id)}`)
-        }
-      if (matched === 0) await mustExist(context.cluster, input.group, {})
-      return record({ matched, redriven: 0, skipped: 0, failed: 0 })
-    }
+    if (input.dryRun) return dryRun(context, choice, input)
     const { target, rate, again } = input
     const { counts, hopeless } = await redrive(context, choice, { target, rate, again })
     if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
@@ -76,6 +86,8 @@ const send = verb('dlq', 'redrive', {
         `Another run cannot help ${hopeless} of them: see the reasons above. Your program can read them from the topic ${dlqTopicOf(input.group)}.`,
       hopeless < counts.failed && `Run the command again${hopeless > 0 ? ' for the others' : ''}.`,
     ]
+    if (context.signal.aborted && counts.failed === 0)
+      context.warn('The redrive was interrupted. Run it again to send the rest.')
     const failure = counts.failed > 0 ? advice.filter(Boolean).join(' ') : undefined
     return { ...record({ ...counts }), failure }
   },
@@ -108,6 +120,8 @@ const move = verb('group', 'rescue', {
     }
     const order = { group, topic, into, queueCount: queues, rate, isForced: force }
     const { rows, consumed } = await rescue(context, order)
+    if (context.signal.aborted)
+      return { ...table(rows, columns), failure: 'The rescue was interrupted. Run it again to move the rest.' }
     const note =
       consumed === 0
         ? movedText(rows, { group, into })
@@ -118,6 +132,69 @@ const move = verb('group', 'rescue', {
 
 /** Verbs for dead letters and backlogs. */
 export const rescueVerbs: readonly Verb[] = [list, send, move]
+
+/** The selected dead letters, a few at a time. */
+async function* listedLetters(
+  context: VerbContext,
+  choice: LetterChoice,
+  isNewestFirst: boolean,
+): AsyncGenerator<FoundMessage[]> {
+  const { group, fromMs, toMs, max } = choice
+  const order = { topic: dlqTopicOf(group), order: isNewestFirst ? 'newest' : 'queues', fromMs, toMs } as const
+  const scan = await TopicScan.open(context, order).catch((error: unknown) => {
+    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+    throw error
+  })
+  const part: FoundMessage[] = []
+  for (let count = 0; count < max; ) {
+    const found = await scan?.next()
+    if (!found) break
+    if (!isSelected(found.message, choice)) continue
+    count++
+    if (part.push(found) === LOOKUPS_TOGETHER) yield part.splice(0)
+  }
+  yield part
+}
+
+/** Returns whether a dead letter was sent again to any target. Undefined if the user may not search there. */
+function redrivenCheck({ cluster }: VerbContext, group: string): (found: FoundMessage) => Promise<boolean | undefined> {
+  let isRefused = false
+  return async (found) => {
+    try {
+      for (const target of isRefused ? [] : redriveTargets)
+        if (await isRedriven(cluster, found, { group, target })) return true
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
+      isRefused = true
+    }
+    return isRefused ? undefined : false
+  }
+}
+
+/** Lists the dead letters, and counts what a redrive would do with them. */
+async function dryRun(
+  context: VerbContext,
+  choice: LetterChoice,
+  { target, again }: { readonly target: (typeof redriveTargets)[number]; readonly again: boolean },
+): Promise<Output> {
+  const { cluster, clock } = context
+  const { group } = choice
+  const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
+  for await (const { messages, broker, address } of lettersOf(context, choice)) {
+    const part = messages.map((message) => ({ message, broker, address }))
+    const areSent = await mapTogether(part, (found) => isRedriven(cluster, found, { group, target }))
+    for (const [at, found] of part.entries()) {
+      const isSent = areSent[at] === true
+      counts.matched++
+      if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
+      else counts[isSent && !again ? 'skipped' : 'wouldSend']++
+      const row: Row = { ...letterRow(found.message, messageRecord(found, clock)), isRedriven: isSent }
+      context.print(row, `${row.origin} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`)
+    }
+  }
+  if (counts.matched === 0) await mustExist(cluster, group, {})
+  return record(counts)
+}
 
 function movedText(rows: readonly Row[], { group, into }: { group: string; into: string }): string {
   const sumOf = (column: string): number => rows.reduce((sum, row) => sum + Number(row[column]), 0)
@@ -139,14 +216,6 @@ function choiceOf(
     readonly max: number
   },
 ): LetterChoice {
-  const { group, from, to, key, id, max } = input
-  const nowMs = clock.nowMs()
-  return {
-    group,
-    key,
-    id,
-    max,
-    fromMs: from === undefined ? undefined : timeMs(from, nowMs),
-    toMs: to === undefined ? undefined : timeMs(to, nowMs),
-  }
+  const { group, key, id, max } = input
+  return { group, key, id, max, ...windowOf(input, clock.nowMs()) }
 }

@@ -1,7 +1,8 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { MessageExt } from '../../protocol/message/message-codec.ts'
+import { byPlace } from '../messages/message-lookup.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
 import {
   type OffsetMessageId,
   offsetMessageIdText,
@@ -27,8 +28,8 @@ const parked = verb('transaction', 'parked', {
   async run(context, { group, max }) {
     const rows = new Map<string, Row>()
     const rowOf = listedRows(context)
-    for await (const message of parkedMessages(context)) {
-      const { properties, storeHost: host, commitLogOffset } = message
+    for await (const found of parkedMessages(context)) {
+      const { properties, storeHost: host, commitLogOffset } = found.message
       const resumed = resumedOffsetOf(properties.get(RESUMED))
       if (resumed !== undefined) {
         // this record follows the message that was resumed
@@ -39,7 +40,7 @@ const parked = verb('transaction', 'parked', {
       if (group !== undefined && group !== producers) continue
       const offsetId = offsetMessageIdText({ host, offset: commitLogOffset })
       const topic = properties.get(PropertyName.REAL_TOPIC) ?? ''
-      rows.set(offsetId, { ...rowOf(message), offsetId, topic, group: producers })
+      rows.set(offsetId, { ...rowOf(found), offsetId, topic, group: producers })
     }
     return table([...rows.values()].slice(0, max), [
       'offsetId',
@@ -58,8 +59,13 @@ const resume = verb('transaction', 'resume', {
   options: { id: required('offsetId', 'offset id of the message, from `transaction parked`') },
   positional: ['id'],
   async run({ cluster }, { id }) {
-    const { host } = offsetIdOf(id)
-    await cluster.broker(`${host.ip}:${host.port}`, RequestCode.RESUME_CHECK_HALF_MESSAGE, { msgId: id })
+    const place = offsetIdOf(id)
+    const masters = await cluster.masters()
+    const owner = masters.find(({ address }) => address === `${place.host.ip}:${place.host.port}`)
+    const found = owner ?? (await byPlace(cluster, place, masters))
+    if (!found)
+      throw new ClientError('notFound', `no broker has a message with the offset id ${id}. ternmq transaction parked lists the offset ids`)
+    await cluster.broker(found.address, RequestCode.RESUME_CHECK_HALF_MESSAGE, { msgId: id })
     return done(`The broker will check ${id} again.`, { id })
   },
 })
@@ -77,11 +83,11 @@ function offsetIdOf(id: string): OffsetMessageId {
 }
 
 /** Messages of the topic on all brokers. None if no broker has ever parked one. */
-async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator<MessageExt> {
+async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator<FoundMessage> {
   for (const reader of await readersIfThere(cluster, PARKED, { from: 'begin' })) {
     for (let messages = await reader.next(); messages.length > 0; messages = await reader.next()) {
       signal.throwIfAborted()
-      yield* messages
+      yield* messages.map((message) => ({ message, broker: reader.queue.brokerName, address: reader.address }))
     }
   }
 }

@@ -1,15 +1,14 @@
-import type { MessageExt } from '../../protocol/message/message-codec.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { filterOf, filterOptions } from '../messages/message-filter.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
-import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { clientCountsText } from '../cluster/client-counts.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import { topicEndsAt } from '../cluster/topic-ends.ts'
-import { integer, moment, optionalInteger, required, text, textOr, timeMs } from '../option.ts'
-import { lineOf, messageRow } from '../output/message-text.ts'
+import { integer, moment, optionalInteger, required, text, timeMs } from '../option.ts'
+import { lineOf, messageRecord } from '../output/message-text.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { systemTopics } from './topic-verbs.ts'
 
@@ -24,8 +23,7 @@ const tail = verb('', 'tail', {
   about: 'print messages of a topic as they arrive, without a group',
   options: {
     topic: required('topic', 'name of the topic'),
-    tags: textOr('*', 'expression', 'only messages with these tags, such as A || B'),
-    grep: text('text', 'only messages whose body or keys contain this'),
+    ...filterOptions,
     from: moment('start with messages stored at this time (default: new messages only)'),
     broker: text('broker', 'only this broker'),
     queue: optionalInteger({ min: 0, max: 65_536 }, 'only this queue'),
@@ -34,23 +32,23 @@ const tail = verb('', 'tail', {
   positional: ['topic'],
   async run(context, input) {
     const { cluster, clock, signal } = context
+    const isWanted = filterOf(input)
     const from = input.from === undefined ? 'end' : { timestampMs: timeMs(input.from, clock.nowMs()) }
     const readers = await readersOf(cluster, input.topic, {
       broker: input.broker,
       queueId: input.queue,
       from,
     })
-    const tags = parseTagExpression(input.tags)
     let shown = 0
     context.notify(`Waiting for messages of ${input.topic}. Press Ctrl+C to stop.`)
     while (!signal.aborted) {
       let isQuiet = true
-      for await (const { brokerName, message } of newMessages(readers)) {
+      for await (const found of newMessages(readers)) {
+        if (signal.aborted) break
         isQuiet = false
-        const row = messageRow(message, clock)
-        if (!matchesTag(tags, message.properties.get(PropertyName.TAGS)) || !contains(row, input.grep))
-          continue
-        context.print(row, `${brokerName}/${lineOf(row)}`)
+        if (!isWanted(found.message)) continue
+        const row = messageRecord(found, clock)
+        context.print(row, `${found.broker}/${lineOf(row)}`)
         if (++shown === input.max) return done('', { messages: shown })
       }
       if (isQuiet) await pause(context, POLL_MS)
@@ -97,17 +95,13 @@ export const watchVerbs: readonly Verb[] = [tail, top]
 /** New messages of each queue since the last call. */
 async function* newMessages(
   readers: readonly QueueReader[],
-): AsyncGenerator<{ brokerName: string; message: MessageExt }> {
+): AsyncGenerator<FoundMessage> {
   for (let at = 0; at < readers.length; at += READERS_TOGETHER) {
     const pages = await mapTogether(readers.slice(at, at + READERS_TOGETHER), async (reader) =>
-      (await reader.next()).map((message) => ({ brokerName: reader.queue.brokerName, message })),
+      (await reader.next()).map((message) => ({ message, broker: reader.queue.brokerName, address: reader.address })),
     )
     yield* pages.flat()
   }
-}
-
-function contains(row: Row, wanted: string | undefined): boolean {
-  return wanted === undefined || String(row.body).includes(wanted) || String(row.keys).includes(wanted)
 }
 
 /** End offsets of topics at one time, as the sum over their queues. */

@@ -1,0 +1,70 @@
+import { MqError } from '../../base/errors.ts'
+import type { MessageExt } from '../../protocol/message/message-codec.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
+import { type InputOf, moment, text, textOr, timeMs } from '../option.ts'
+import { bodyOf, keysOf } from '../output/message-text.ts'
+
+/** The latest time that a date can have. */
+export const TIME_MAX = 8_640_000_000_000_000
+
+/** Options that select messages by their content. */
+export const filterOptions = {
+  tags: textOr('*', 'expression', 'only messages with these tags, such as A || B'),
+  sql: text('expression', "only messages whose properties match, such as price > 5 AND region = 'north'"),
+  grep: text('text', 'only messages whose body or keys contain this'),
+  key: text('key', 'only messages with this key'),
+}
+
+/** Options that select messages by their time. */
+export const windowOptions = {
+  from: moment('only messages stored at or after this time'),
+  to: moment('only messages stored before this time'),
+}
+
+/** Whether a message is wanted. */
+export type MessageFilter = (message: MessageExt) => boolean
+
+/**
+ * The filter runs here, so SQL works with every broker.
+ * @throws MqError invalidParameter for an invalid expression
+ */
+export function filterOf({ tags, sql, grep, key }: Partial<InputOf<typeof filterOptions>>): MessageFilter {
+  const tagged = parsed('--tags', () => parseTagExpression(tags))
+  const compiled = sql === undefined ? undefined : parsed('--sql', () => compileSql(sql))
+  const scan = new PropertyScan()
+  return (message) => {
+    const { properties, propertiesBytes } = message
+    if (!matchesTag(tagged, properties.get(PropertyName.TAGS))) return false
+    if (key !== undefined && !keysOf(message).includes(key)) return false
+    if (compiled) {
+      scan.read(propertiesBytes, 0, propertiesBytes.length)
+      if (!compiled.matches(scan)) return false
+    }
+    return (
+      grep === undefined || properties.get(PropertyName.KEYS)?.includes(grep) || bodyOf(message).includes(grep)
+    )
+  }
+}
+
+/** The times of `windowOptions` in ms since 1970. */
+export function windowOf(
+  { from, to }: InputOf<typeof windowOptions>,
+  nowMs: number,
+): { fromMs: number | undefined; toMs: number | undefined } {
+  return {
+    fromMs: from === undefined ? undefined : timeMs(from, nowMs),
+    toMs: to === undefined ? undefined : timeMs(to, nowMs),
+  }
+}
+
+function parsed<Result>(flag: string, parse: () => Result): Result {
+  try {
+    return parse()
+  } catch (cause) {
+    if (!(cause instanceof MqError)) throw cause
+    throw new MqError('invalidParameter', `${flag} is invalid: ${cause.message}`)
+  }
+}

@@ -1,0 +1,160 @@
+import { MqError } from '../../base/errors.ts'
+import { pushAll } from '../../base/lists.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
+import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { readersOf } from '../cluster/queue-reader.ts'
+import { logicalPositions } from '../cluster/static-mappings.ts'
+import { TIME_MAX } from './message-filter.ts'
+import type { FoundMessage } from './topic-scan.ts'
+
+/** Messages with a key, or a unique id, on all brokers of the topic. */
+export async function queryMessages(
+  cluster: Cluster,
+  query: {
+    topic: string
+    key: string
+    from: number
+    to: number
+    max: number
+    isUnique?: boolean
+    isTag?: boolean
+  },
+): Promise<FoundMessage[]> {
+  const found: FoundMessage[] = []
+  const placed = await positionsIn(cluster, query.topic)
+  for (const { address, brokerName } of await cluster.readableOf(query.topic)) {
+    const fields = {
+      topic: query.topic,
+      key: query.key,
+      maxNum: query.max,
+      beginTimestamp: query.from,
+      endTimestamp: query.to,
+      ...(query.isTag && { indexType: 'T' }),
+      ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
+    }
+    try {
+      const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
+      pushAll(
+        found,
+        decodeMessages(body).map((message) => placed({ address, brokerName }, message)),
+      )
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
+    }
+  }
+  return found.toSorted((one, other) => one.message.storeTimestamp - other.message.storeTimestamp)
+}
+
+/** @throws ClientError notFound */
+export async function byPosition(
+  cluster: Cluster,
+  { topic, broker, queue, offset }: { topic: string; broker: string | undefined; queue: number; offset: number },
+): Promise<FoundMessage> {
+  const [reader, other] = await readersOf(cluster, topic, { broker, queueId: queue, from: { offset } })
+  if (other && broker === undefined)
+    throw new ClientError('invalidParameter', `several brokers have queue ${queue} of ${topic}. Add --broker`)
+  const message = (await reader?.next(1))?.[0]
+  if (!reader || message?.queueOffset !== offset)
+    throw new ClientError('notFound', `queue ${queue} of ${topic} has no message at ${offset}`)
+  return { message, broker: reader.queue.brokerName, address: reader.address }
+}
+
+/**
+ * Finds a message by its unique id or its offset id.
+ * @param topic only a unique id needs it
+ * @throws ClientError notFound
+ */
+export async function byId(cluster: Cluster, topic: string | undefined, id: string): Promise<FoundMessage> {
+  const found =
+    (topic === undefined ? undefined : await byUniqueKey(cluster, topic, id)) ??
+    (await byOffsetId(cluster, topic, id))
+  if (found) return found
+  throw new ClientError(
+    'notFound',
+    topic === undefined
+      ? `no broker has a message with the offset id ${id}. For a unique id, give the topic too: ternmq message get <topic> <id>`
+      : `topic ${topic} has no message with id ${id}. To find it by a key, use ternmq message find ${topic} ${id}`,
+  )
+}
+
+async function byUniqueKey(cluster: Cluster, topic: string, id: string): Promise<FoundMessage | undefined> {
+  const found = await queryMessages(cluster, { topic, key: id, from: 0, to: TIME_MAX, max: 32, isUnique: true })
+  return found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id)
+}
+
+async function byOffsetId(
+  cluster: Cluster,
+  topic: string | undefined,
+  id: string,
+): Promise<FoundMessage | undefined> {
+  const place = placeIn(id)
+  if (!place) return undefined
+  const found = await byPlace(cluster, place, await (topic === undefined ? cluster.readable() : cluster.readableOf(topic)))
+  if (!found) return undefined
+  try {
+    const placed = await positionsIn(cluster, topic ?? found.message.topic)
+    return placed({ address: found.address, brokerName: found.broker }, found.message)
+  } catch (error) {
+    // the log keeps the messages of deleted topics
+    if (error instanceof ClientError && error.code === 'topicNotExist') return found
+    throw error
+  }
+}
+
+/**
+ * Finds a message by the address and the offset in its id. If that broker is gone, another one with
+ * a copy of its log has the message at the same offset. An id can name any address, so only these
+ * brokers are asked.
+ */
+export async function byPlace(
+  cluster: Cluster,
+  { host, offset }: OffsetMessageId,
+  brokers: readonly BrokerAddress[],
+): Promise<FoundMessage | undefined> {
+  const owner = brokers.find(({ address }) => address === `${host.ip}:${host.port}`)
+  for (const { address, brokerName } of owner ? [owner] : brokers) {
+    const message = await messageAt(cluster, address, offset)
+    if (message && (owner || (message.storeHost.ip === host.ip && message.storeHost.port === host.port)))
+      return { message, broker: brokerName, address }
+  }
+  return undefined
+}
+
+/** Returns a function that gives a message of a broker the position that clients see. */
+async function positionsIn(
+  cluster: Cluster,
+  topic: string,
+): Promise<(broker: Pick<BrokerAddress, 'address' | 'brokerName'>, message: MessageExt) => FoundMessage> {
+  const placed = await logicalPositions(cluster, topic)
+  return ({ address, brokerName }, message) => ({ message: placed(brokerName, message), broker: brokerName, address })
+}
+
+/** Undefined for unique ids, which have the same format, but contain no valid address. */
+function placeIn(id: string): OffsetMessageId | undefined {
+  try {
+    return parseOffsetMessageId(id)
+  } catch (error) {
+    if (error instanceof MqError) return undefined
+    throw error
+  }
+}
+
+/**
+ * Undefined if the broker has no message there.
+ * @throws ClientError if it does not respond
+ */
+async function messageAt(cluster: Cluster, address: string, offset: number): Promise<MessageExt | undefined> {
+  try {
+    return decodeMessages((await cluster.broker(address, RequestCode.VIEW_MESSAGE_BY_ID, { offset })).body)[0]
+  } catch (error) {
+    const isResponse =
+      error instanceof MqError && !(error instanceof ClientError && error.responseCode === undefined)
+    if (isResponse && error.kind !== 'noPermission') return undefined
+    throw error
+  }
+}
+
