@@ -7,6 +7,8 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'src/server/grpc/grpc-cluster.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
+  'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
+  'test/e2e/explain.test.ts': ['TERN_GET_MESSAGE_PROGRESS'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
   'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [
     'UPDATE_COLD_DATA_FLOW_CTR_CONFIG',

@@ -4,12 +4,13 @@ import type { Verb } from './verb.ts'
 export const nouns: Readonly<Record<string, string>> = {
   topic: 'create, change, list and delete topics',
   group: 'create, change and delete consumer groups, and show their lag',
-  message: 'send, find and print messages',
+  message: 'send, find, browse and export messages',
   offset: 'show, reset and copy the committed offsets of groups',
   broker: 'manage running brokers: list, settings, statistics',
   cluster: 'list clusters, and measure and watch them',
   namesrv: 'manage running NameServers: settings, keys, write permissions',
-  transaction: 'list parked transactions, and check them again',
+  delay: 'list and count delayed messages that are not due yet',
+  transaction: 'list pending and parked transactions, and check them again',
   dlq: 'list the dead letters of groups and send them again',
   store: 'check, repair and restore stores',
   acl: 'manage users and permissions (ACL 2.0)',
@@ -124,6 +125,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['dlq', 'group'],
     load: async () => (await import('./verbs/rescue-verbs.ts')).rescueVerbs,
+  },
+  {
+    words: ['delay', 'transaction'],
+    load: async () => (await import('./verbs/pending-verbs.ts')).pendingVerbs,
   },
   {
     words: ['transaction'],

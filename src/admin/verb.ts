@@ -90,6 +90,8 @@ export interface VerbContext {
   readonly signal: AbortSignal
   /** Prints a row while the verb runs: `text`, or the row as JSON. */
   print(row: Row, text?: Lines | Verbatim): void
+  /** Waits until the reader has taken enough of the printed rows. */
+  readonly whenRead?: (() => Promise<void>) | undefined
   /** Prints a result in place of the previous one. */
   redraw(output: Output): void
   /** Prints a hint for people on standard error, if that is a terminal. */

@@ -1,4 +1,3 @@
-import { browseVerbs } from './verbs/browse-verbs.ts'
 import { controllerVerbs } from './rocketmq-only/controller-verbs.ts'
 import { liteVerbs } from './rocketmq-only/lite-verbs.ts'
 import { rocksdbVerbs } from './rocketmq-only/rocksdb-verbs.ts'
@@ -9,6 +8,7 @@ import { aclVerbs } from './verbs/acl-verbs.ts'
 import { auditVerbs } from './verbs/audit-verbs.ts'
 import { benchVerbs } from './verbs/bench-verb.ts'
 import { brokerVerbs } from './verbs/broker-verbs.ts'
+import { browseVerbs } from './verbs/browse-verbs.ts'
 import { checkVerbs } from './verbs/check-verbs.ts'
 import { clusterFileVerbs } from './verbs/cluster-file-verbs.ts'
 import { clusterVerbs } from './verbs/cluster-verbs.ts'
@@ -21,6 +21,7 @@ import { memberVerbs } from './verbs/member-verbs.ts'
 import { messageVerbs } from './verbs/message-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
+import { pendingVerbs } from './verbs/pending-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
@@ -54,6 +55,7 @@ export const verbs: readonly Verb[] = [
   ...checkVerbs,
   ...doctorVerbs,
   ...rescueVerbs,
+  ...pendingVerbs,
   ...transactionVerbs,
   ...watchVerbs,
   ...clusterFileVerbs,

@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { callOf } from '#ternmq/admin/calls/call.ts'
+import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
+import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until, untilTopic } from './test-system.ts'
 
@@ -31,6 +34,41 @@ async function withDeadLetters(
   return { system, cli: new TestCli(system) }
 }
 
+describe('a redrive and a rescue', () => {
+  it('report their progress, end when they are interrupted, and continue in the next run', async (t) => {
+    const { system, cli } = await withDeadLetters(t)
+    const client = await system.client()
+    await cli.json('group', 'create', 'audit')
+    const runs = [
+      ['dlq redrive', { group: 'billing' }, '%RETRY%billing'],
+      ['group rescue', { group: 'audit', topic: 'orders', queues: 2 }, 'orders-rescue'],
+    ] as const
+    for (const [words, options, target] of runs) {
+      const stored = (): number =>
+        (system.broker?.topics.get(target)?.queues.queues ?? []).reduce(
+          (sum, queue) => sum + (queue?.maxOffset ?? 0),
+          0,
+        )
+      const before = stored()
+      const run = async (more: object, stopAt: number): Promise<string[]> => {
+        const [stop, steps] = [new AbortController(), [] as string[]]
+        await callVerb(callOf(offerNamed(words) ?? assert.fail(), { ...options, ...more }), {
+          ...{ client, user: undefined, clock: cli.clock, signal: stop.signal, reach: async () => undefined },
+          onEvent: (event) => {
+            if (event.type === 'progress') steps.push(`${event.done}/${event.total}`)
+            if (event.type === 'progress' && event.done === stopAt) stop.abort()
+          },
+        })
+        return steps
+      }
+      assert.deepEqual(await run({ rate: 10 }, 2), ['0/5', '1/5', '2/5'], words)
+      assert.equal(stored() - before, 2)
+      assert.match((await run({}, -1)).at(-1) ?? '', /^(\d)\/\1$/)
+      assert.equal(stored() - before, 5)
+    }
+  })
+})
+
 describe('dead letters', () => {
   it('are sent to their group again, once each and only those that match', async (t) => {
     const { system, cli } = await withDeadLetters(t)
@@ -47,6 +85,18 @@ describe('dead letters', () => {
     assert.match(dry.out, /matched +5/)
     assert.deepEqual(await run('--key', 'k2'), { matched: 1, redriven: 1, skipped: 0, failed: 0 })
     assert.deepEqual(await run('--key', 'k2'), { matched: 1, redriven: 0, skipped: 1, failed: 0 })
+    const again = await cli.run('dlq', 'redrive', 'billing', '--dry-run')
+    assert.match(again.out, /\(redriven\) \[A k2\].*matched +5\s+wouldSend +4\s+redriven +0\s+skipped +1/s)
+    type Letter = { keys: string; offset: number; isRedriven: boolean }
+    const letters = await cli.json<Letter[]>('dlq', 'list', 'billing', '--newest-first')
+    assert.deepEqual(
+      letters.map(({ offset }) => offset),
+      [4, 3, 2, 1, 0],
+    )
+    assert.deepEqual(
+      letters.filter(({ isRedriven }) => isRedriven).map(({ keys }) => keys),
+      ['k2'],
+    )
     assert.deepEqual(await run('--to', 'now-1h'), { matched: 0, redriven: 0, skipped: 0, failed: 0 })
     // like a run that was interrupted: the second one sends the rest
     const [some, rest] = [await run('--max', '3'), await run('--rate', '1000')]

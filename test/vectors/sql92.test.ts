@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { compileSql } from '#ternmq/protocol/sql/compiled-sql.ts'
 import { propertiesText } from '#ternmq/protocol/message/message-properties.ts'
 import { PropertyScan } from '#ternmq/protocol/message/property-scan.ts'
+import { compileSql } from '#ternmq/protocol/sql/compiled-sql.ts'
 import { vectorLines } from './vectors.ts'
 
 /** Results in `evaluates` of the vectors, mapped to TernMQ's. */

@@ -196,6 +196,7 @@ function verbContextOf(context: CallContext, collected: Collected): VerbContext 
     askSecret: async () => undefined,
     listenForQuit: () => () => undefined,
     print: (row) => collected.print(row),
+    whenRead: context.whenRead,
     redraw: () => undefined,
     notify,
     warn: (text) => collected.warn(text),

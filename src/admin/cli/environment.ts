@@ -31,6 +31,8 @@ export interface CliEnvironment extends Terminal {
   /** Commands use this and the next three methods through `screen.ts` only. */
   write(text: string): void
   writeError(text: string): void
+  /** Waits while standard output is full. Default: it never is. */
+  readonly whenRead?: () => Promise<void>
   /** Prints a question and reads a line. */
   ask(question: string): Promise<string>
   /** Like `ask`, but the line is not shown. Undefined if standard input is not a terminal. */

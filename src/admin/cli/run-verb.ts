@@ -154,6 +154,7 @@ function contextOf(
     listenForQuit: () => environment.listenForQuit(),
     reach: (to) => environment.reach(to),
     print: (row, text) => printer.print(row, text),
+    whenRead: environment.whenRead,
     redraw: (output) => printer.redraw(output),
     notify,
     progress: (done, total, about) => printer.progress(done, total, about),

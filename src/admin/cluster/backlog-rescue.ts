@@ -104,11 +104,8 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   context.progress(0, total, `messages of ${order.topic}`)
   for (const backlog of backlogs) {
     const mover = new BacklogMover(context, order, backlog)
-    if (backlog.end > backlog.from && !context.signal.aborted) await mover.prepare()
-    while (!context.signal.aborted && !mover.isDone) {
-      await pace.step(Math.min(count, mover.restCount))
-      if (context.signal.aborted) break
-      done += await mover.moveNext(count)
+    for await (const handled of mover.moveAll(pace, count)) {
+      done += handled
       context.progress(done, total, `messages of ${order.topic}`)
     }
     rows.push(mover.row)
@@ -159,14 +156,6 @@ class BacklogMover {
     this.#reader = new QueueReader(context.cluster, address, { queue, offset: from })
   }
 
-  get isDone(): boolean {
-    return this.#isAtEnd || this.#reader.offset >= this.#backlog.end
-  }
-
-  get restCount(): number {
-    return this.#backlog.end - this.#reader.offset
-  }
-
   get row(): Row {
     const { queue, from } = this.#backlog
     const { brokerName, queueId } = queue
@@ -180,11 +169,23 @@ class BacklogMover {
     }
   }
 
+  /** Moves the messages in parts, until the user interrupts it. Yields the number of messages of each. */
+  async *moveAll(pace: Pace, countMax: number): AsyncGenerator<number> {
+    const { signal } = this.#context
+    const { from, end } = this.#backlog
+    if (end > from && !signal.aborted) await this.#prepare()
+    while (!this.#isAtEnd && this.#reader.offset < end) {
+      await pace.step(Math.min(countMax, end - this.#reader.offset))
+      if (signal.aborted) return
+      yield await this.#moveNext(countMax)
+    }
+  }
+
   /**
    * Creates the target topic if it does not exist, and makes sure that the broker accepts commits
    * for the group.
    */
-  async prepare(): Promise<void> {
+  async #prepare(): Promise<void> {
     await this.#acceptReset()
     const { cluster } = this.#context
     const { into, queueCount } = this.#order
@@ -221,7 +222,7 @@ class BacklogMover {
   }
 
   /** @returns number of messages of the queue that were handled */
-  async moveNext(countMax: number): Promise<number> {
+  async #moveNext(countMax: number): Promise<number> {
     const before = this.#reader.offset
     const messages = (await this.#reader.next(countMax)).filter(
       ({ queueOffset }) => queueOffset < this.#backlog.end,

@@ -114,7 +114,8 @@ export class SilentBrokers {
       return this.#addresses.has(address) ? undefined : await request()
     } catch (error) {
       if (!isSilence(error)) throw error
-      if (!this.#addresses.has(address)) this.#warn(`the messages of ${address} are left out: ${error.message}`)
+      if (!this.#addresses.has(address))
+        this.#warn(`the messages of ${address} are left out: ${error.message}`)
       this.#addresses.add(address)
       return undefined
     }

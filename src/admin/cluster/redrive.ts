@@ -1,11 +1,11 @@
-import type { FoundMessage } from '../messages/topic-scan.ts'
-import type { Cluster } from './cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
 import type { VerbContext } from '../verb.ts'
+import type { Cluster } from './cluster.ts'
 import { mapTogether } from './many-requests.ts'
 import { type QueueReader, readersIfThere } from './queue-reader.ts'
 import { statusAt } from './refused-brokers.ts'
@@ -61,6 +61,12 @@ interface Letters {
   readonly address: string
 }
 
+/** A queue with dead letters, up to an offset. */
+interface LetterQueue {
+  readonly reader: QueueReader
+  readonly end: number
+}
+
 /** How dead letters are sent again. */
 interface RedriveRules {
   readonly target: (typeof redriveTargets)[number]
@@ -79,32 +85,45 @@ export async function* lettersOf(
   choice: LetterChoice,
   countMax = LETTERS_PER_PULL,
 ): AsyncGenerator<Letters> {
-  const { cluster, signal } = context
-  const from = choice.fromMs === undefined ? 'begin' : { timestampMs: choice.fromMs }
-  const readers = await readersIfThere(cluster, dlqTopicOf(choice.group), { from })
-  const { admin } = cluster.client
-  const ends = await mapTogether(readers, ({ queue }) =>
-    choice.toMs === undefined ? admin.maxOffset(queue) : admin.searchOffset(queue, choice.toMs),
-  )
-  const all = readers.reduce((sum, { offset }, index) => sum + Math.max((ends[index] ?? 0) - offset, 0), 0)
-  // without a filter, the run ends after `max` of them
-  const total = (choice.key ?? choice.id) === undefined ? Math.min(all, choice.max) : all
+  const { signal } = context
+  const { queues, total } = await queuesOf(context.cluster, choice)
+  const report = (count: number): void => {
+    if (!signal.aborted) context.progress(Math.min(count, total), total, 'dead letters')
+  }
   let [left, seen] = [choice.max, 0]
-  context.progress(0, total, 'dead letters')
-  for (const [index, reader] of readers.entries())
-    for await (const pulled of messagesBefore(reader, ends[index] ?? 0)) {
-      const selected = pulled.filter((message) => isSelected(message, choice)).slice(0, left)
-      for (let at = 0; at < selected.length && !signal.aborted; at += countMax) {
-        const messages = selected.slice(at, at + countMax)
-        yield { messages, broker: reader.queue.brokerName, address: reader.address }
-        if (!signal.aborted) context.progress(Math.min(seen + at + messages.length, total), total, 'dead letters')
-      }
-      if (signal.aborted) return
-      left -= selected.length
-      seen = left === 0 ? total : Math.min(seen + pulled.length, total)
-      context.progress(seen, total, 'dead letters')
-      if (left === 0) return
+  report(0)
+  for await (const { messages: pulled, ...place } of pullsOf(queues)) {
+    const selected = pulled.filter((message) => isSelected(message, choice)).slice(0, left)
+    for (let at = 0; at < selected.length && !signal.aborted; at += countMax) {
+      yield { ...place, messages: selected.slice(at, at + countMax) }
+      report(seen + Math.min(at + countMax, selected.length))
     }
+    left -= selected.length
+    seen += pulled.length
+    if (signal.aborted || left === 0) break
+    report(seen)
+  }
+  report(total)
+}
+
+/** The queues with dead letters, and how many of them a run reads at most. */
+async function queuesOf(
+  cluster: Cluster,
+  { group, fromMs, toMs, key, id, max }: LetterChoice,
+): Promise<{ queues: LetterQueue[]; total: number }> {
+  const { admin } = cluster.client
+  const from = fromMs === undefined ? 'begin' : { timestampMs: fromMs }
+  const queues = await mapTogether(
+    await readersIfThere(cluster, dlqTopicOf(group), { from }),
+    async (reader) => ({
+      reader,
+      end: await (toMs === undefined
+        ? admin.maxOffset(reader.queue)
+        : admin.searchOffset(reader.queue, toMs)),
+    }),
+  )
+  const all = queues.reduce((sum, { reader, end }) => sum + Math.max(end - reader.offset, 0), 0)
+  return { queues, total: (key ?? id) === undefined ? Math.min(all, max) : all }
 }
 
 /** Whether a dead letter was sent to a target before, which a redrive recognises by its copy. */
@@ -118,7 +137,11 @@ export async function isRedriven(
 }
 
 /** Undefined if the dead letter cannot be sent there. */
-export function targetTopicOf(message: MessageExt, group: string, target: RedriveRules['target']): string | undefined {
+export function targetTopicOf(
+  message: MessageExt,
+  group: string,
+  target: RedriveRules['target'],
+): string | undefined {
   return target === 'retry' ? retryTopicOf(group) : originTopicOf(message)
 }
 
@@ -229,12 +252,14 @@ function printFailure(
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
-async function* messagesBefore(reader: QueueReader, end: number): AsyncGenerator<MessageExt[]> {
-  while (reader.offset < end) {
-    const messages = await reader.next(LETTERS_PER_PULL)
-    if (messages.length === 0) return
-    yield messages.filter(({ queueOffset }) => queueOffset < end)
-  }
+async function* pullsOf(queues: readonly LetterQueue[]): AsyncGenerator<Letters> {
+  for (const { reader, end } of queues)
+    while (reader.offset < end) {
+      const pulled = await reader.next(LETTERS_PER_PULL)
+      if (pulled.length === 0) break
+      const messages = pulled.filter(({ queueOffset }) => queueOffset < end)
+      yield { messages, broker: reader.queue.brokerName, address: reader.address }
+    }
 }
 
 /** Whether a dead letter matches all fields of a choice. */

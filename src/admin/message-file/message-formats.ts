@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { CsvReader, type CsvRow } from '../../base/written/csv.ts'
 import { type Line, LineError } from '../../base/written/lines.ts'
+import { EXPORT_KEY, exportedMessage } from './exported-message.ts'
 import { jsonMembers, jsonText } from './json-members.ts'
 import {
   type Field,
@@ -76,7 +77,9 @@ function jsonMessage(json: string, nowMs: number): FileMessage {
   let properties: [string, string][] = []
   if (/^\s*(\[|\{\s*$)/.test(json))
     throw invalid("each line must be one JSON object. Convert the file with jq -c '.[]', or jq -c .")
-  for (const [name, value] of jsonMembers(json, 'each line')) {
+  const members = jsonMembers(json, 'each line')
+  if (members.some(([name]) => name === EXPORT_KEY)) return exportedMessage(new Map(members))
+  for (const [name, value] of members) {
     const field = fieldOf(name)
     if (!field) throw invalid(`key ${unknownField(name, AS_LINES)}`)
     if (texts.has(field)) throw invalid(`${field} is given twice`)

@@ -141,7 +141,7 @@ class FileWalk {
     const entry = this.#reader.add(line)
     if (!entry || entry.line < fromLine) return undefined
     try {
-      const { hashKey, ...own } = entry.read(this.#context.clock.nowMs())
+      const { hashKey = shared.messageGroup, ...own } = entry.read(this.#context.clock.nowMs())
       return { line: entry.line, hashKey, message: withShared(own, shared) }
     } catch (error) {
       throw error instanceof MqError ? new LineError(entry.line, error.message) : error
@@ -149,10 +149,10 @@ class FileWalk {
   }
 }
 
-function withShared(own: FileMessage, { delayLevel, ...shared }: FileOrder['shared']): Message {
+function withShared(own: FileMessage, all: FileOrder['shared']): Message {
+  const { delayLevel, delayMs, deliverAtMs, ...shared } = all
   return {
-    ...shared,
-    ...(delayLevel !== undefined && !isDelayed({ message: own }) && { delayLevel }),
+    ...(isDelayed({ message: own }) ? shared : all),
     ...own,
     ...(shared.properties && { properties: { ...shared.properties, ...own.properties } }),
   }

@@ -44,7 +44,9 @@ export function filterOf({ tags, sql, grep, key }: Partial<InputOf<typeof filter
       if (!compiled.matches(scan)) return false
     }
     return (
-      grep === undefined || properties.get(PropertyName.KEYS)?.includes(grep) || bodyOf(message).includes(grep)
+      grep === undefined ||
+      properties.get(PropertyName.KEYS)?.includes(grep) ||
+      bodyOf(message).includes(grep)
     )
   }
 }

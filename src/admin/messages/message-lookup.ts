@@ -52,7 +52,12 @@ export async function queryMessages(
 /** @throws ClientError notFound */
 export async function byPosition(
   cluster: Cluster,
-  { topic, broker, queue, offset }: { topic: string; broker: string | undefined; queue: number; offset: number },
+  {
+    topic,
+    broker,
+    queue,
+    offset,
+  }: { topic: string; broker: string | undefined; queue: number; offset: number },
 ): Promise<FoundMessage> {
   const [reader, other] = await readersOf(cluster, topic, { broker, queueId: queue, from: { offset } })
   if (other && broker === undefined)
@@ -82,7 +87,14 @@ export async function byId(cluster: Cluster, topic: string | undefined, id: stri
 }
 
 async function byUniqueKey(cluster: Cluster, topic: string, id: string): Promise<FoundMessage | undefined> {
-  const found = await queryMessages(cluster, { topic, key: id, from: 0, to: TIME_MAX, max: 32, isUnique: true })
+  const found = await queryMessages(cluster, {
+    topic,
+    key: id,
+    from: 0,
+    to: TIME_MAX,
+    max: 32,
+    isUnique: true,
+  })
   return found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id)
 }
 
@@ -93,7 +105,11 @@ async function byOffsetId(
 ): Promise<FoundMessage | undefined> {
   const place = placeIn(id)
   if (!place) return undefined
-  const found = await byPlace(cluster, place, await (topic === undefined ? cluster.readable() : cluster.readableOf(topic)))
+  const found = await byPlace(
+    cluster,
+    place,
+    await (topic === undefined ? cluster.readable() : cluster.readableOf(topic)),
+  )
   if (!found) return undefined
   try {
     const placed = await positionsIn(cluster, topic ?? found.message.topic)
@@ -130,7 +146,11 @@ async function positionsIn(
   topic: string,
 ): Promise<(broker: Pick<BrokerAddress, 'address' | 'brokerName'>, message: MessageExt) => FoundMessage> {
   const placed = await logicalPositions(cluster, topic)
-  return ({ address, brokerName }, message) => ({ message: placed(brokerName, message), broker: brokerName, address })
+  return ({ address, brokerName }, message) => ({
+    message: placed(brokerName, message),
+    broker: brokerName,
+    address,
+  })
 }
 
 /** Undefined for unique ids, which have the same format, but contain no valid address. */
@@ -157,4 +177,3 @@ async function messageAt(cluster: Cluster, address: string, offset: number): Pro
     throw error
   }
 }
-

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer'
-import type { FoundMessage } from '../messages/topic-scan.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
 import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { JsonOnly, type Output, table, type Row, type Value, type VerbContext } from '../verb.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
+import { JsonOnly, type Output, type Row, table, type Value, type VerbContext } from '../verb.ts'
 import { timeCells } from './rows.ts'
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024
@@ -51,7 +51,11 @@ export function listedRows({
 /** `messageRecord` with the start of a long body. */
 export function shortRow(found: FoundMessage, clock: Clock): Row {
   const body = bodyOf(found.message)
-  return recordOf(found, clock, body.length > PAGE_BODY_BYTES ? cutCells(body, PAGE_BODY_BYTES) : bodyCells(body))
+  return recordOf(
+    found,
+    clock,
+    body.length > PAGE_BODY_BYTES ? cutCells(body, PAGE_BODY_BYTES) : bodyCells(body),
+  )
 }
 
 /** `messageRecord` that loses nothing, and always has the cell `bodyBase64`, as CSV needs its column. */
@@ -72,7 +76,16 @@ export function exportedRow(found: FoundMessage, { clock, warn }: Pick<VerbConte
 /** A table of messages. */
 export function messageTable(rows: readonly Row[]): Output & { kind: 'table' } {
   const hasBrokers = rows.some(({ broker }) => broker !== rows[0]?.broker)
-  const columns = [...(hasBrokers ? ['broker'] : []), 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'body']
+  const columns = [
+    ...(hasBrokers ? ['broker'] : []),
+    'queue',
+    'offset',
+    'id',
+    'tag',
+    'keys',
+    'stored',
+    'body',
+  ]
   return { ...table(rows, columns), spare: ['id', 'tag', 'keys'] }
 }
 
@@ -81,7 +94,12 @@ function cutCells(bytes: Buffer, bytesMax: number): Row {
   let end = bytesMax
   while (end > bytesMax - 3 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end--
   const start = bodyCells(bytes.subarray(0, end))
-  return { ...start, body: `${start.body}...`, isBodyCut: new JsonOnly(true), bodyBytes: new JsonOnly(bytes.length) }
+  return {
+    ...start,
+    body: `${start.body}...`,
+    isBodyCut: new JsonOnly(true),
+    bodyBytes: new JsonOnly(bytes.length),
+  }
 }
 
 /** Bytes that are not UTF-8 are lost in the text, so such a body also comes as Base64. */

@@ -130,7 +130,11 @@ const exportAll = verb('message', 'export', {
   options: {
     ...selection,
     max: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'maximum number of messages'),
-    format: oneOf('ndjson', ['ndjson', 'csv'], 'ndjson is exact, and `message send` reads it. csv is for spreadsheets'),
+    format: oneOf(
+      'ndjson',
+      ['ndjson', 'csv'],
+      'ndjson is exact, and `message send` reads it. csv is for spreadsheets',
+    ),
   },
   positional: ['topic'],
   async run(context, input) {
@@ -143,6 +147,7 @@ const exportAll = verb('message', 'export', {
       if (!isWanted(found.message)) continue
       const row = exportedRow(found, context)
       context.print(row, csv && new Verbatim(csv.line(row)))
+      await context.whenRead?.()
       if (++messages === input.max) break
     }
     if (messages === 0) context.notify('No messages match.')

@@ -11,6 +11,7 @@ import { byId, byPosition, queryMessages } from '../messages/message-lookup.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
 import { keysOf, listedRows, messageRecord, messageTable } from '../output/message-text.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
+import { explainVerb } from './explain-verb.ts'
 import { sendVerb } from './send-verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000 }
@@ -243,7 +244,7 @@ const probe = verb('message', 'probe', {
   },
 })
 
-export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, entries, probe]
+export const messageVerbs: readonly Verb[] = [sendVerb, get, byKey, at, explainVerb, entries, probe]
 
 /** K and T are the words of mqadmin. */
 function isByTag(by: string): boolean {

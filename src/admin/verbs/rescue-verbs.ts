@@ -1,12 +1,21 @@
 import { ClientError } from '../../client/client-error.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { windowOf } from '../messages/message-filter.ts'
-import { type FoundMessage, TopicScan } from '../messages/topic-scan.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
 import { mustExist } from '../cluster/group-progress.ts'
-import { isRedriven, isSelected, targetTopicOf, type LetterChoice, lettersOf, originTopicOf, redrive, redriveTargets } from '../cluster/redrive.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import {
+  isRedriven,
+  isSelected,
+  type LetterChoice,
+  lettersOf,
+  originTopicOf,
+  redrive,
+  redriveTargets,
+  targetTopicOf,
+} from '../cluster/redrive.ts'
+import { windowOf } from '../messages/message-filter.ts'
+import { type FoundMessage, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
 import { lineOf, listedRows, messageRecord } from '../output/message-text.ts'
 import { counted } from '../output/rows.ts'
@@ -50,7 +59,18 @@ const list = verb('dlq', 'list', {
         rows.push({ ...letterRow(found.message, rowOf(found)), isRedriven: areSent[at] })
     }
     if (rows.length === 0) await mustExist(context.cluster, input.group, {})
-    const columns = ['origin', 'queue', 'offset', 'id', 'tag', 'keys', 'stored', 'retries', 'isRedriven', 'body']
+    const columns = [
+      'origin',
+      'queue',
+      'offset',
+      'id',
+      'tag',
+      'keys',
+      'stored',
+      'retries',
+      'isRedriven',
+      'body',
+    ]
     return {
       ...table(rows, columns),
       spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
@@ -121,7 +141,10 @@ const move = verb('group', 'rescue', {
     const order = { group, topic, into, queueCount: queues, rate, isForced: force }
     const { rows, consumed } = await rescue(context, order)
     if (context.signal.aborted)
-      return { ...table(rows, columns), failure: 'The rescue was interrupted. Run it again to move the rest.' }
+      return {
+        ...table(rows, columns),
+        failure: 'The rescue was interrupted. Run it again to move the rest.',
+      }
     const note =
       consumed === 0
         ? movedText(rows, { group, into })
@@ -140,7 +163,12 @@ async function* listedLetters(
   isNewestFirst: boolean,
 ): AsyncGenerator<FoundMessage[]> {
   const { group, fromMs, toMs, max } = choice
-  const order = { topic: dlqTopicOf(group), order: isNewestFirst ? 'newest' : 'queues', fromMs, toMs } as const
+  const order = {
+    topic: dlqTopicOf(group),
+    order: isNewestFirst ? 'newest' : 'queues',
+    fromMs,
+    toMs,
+  } as const
   const scan = await TopicScan.open(context, order).catch((error: unknown) => {
     if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
     throw error
@@ -157,18 +185,19 @@ async function* listedLetters(
 }
 
 /** Returns whether a dead letter was sent again to any target. Undefined if the user may not search there. */
-function redrivenCheck({ cluster }: VerbContext, group: string): (found: FoundMessage) => Promise<boolean | undefined> {
+function redrivenCheck(
+  { cluster }: VerbContext,
+  group: string,
+): (found: FoundMessage) => Promise<boolean | undefined> {
   let isRefused = false
-  return async (found) => {
-    try {
-      for (const target of isRefused ? [] : redriveTargets)
-        if (await isRedriven(cluster, found, { group, target })) return true
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
-      isRefused = true
-    }
-    return isRefused ? undefined : false
+  const refused = (error: unknown): undefined => {
+    if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
+    isRefused = true
   }
+  const check = async (found: FoundMessage): Promise<boolean> =>
+    (await isRedriven(cluster, found, { group, target: 'retry' })) ||
+    isRedriven(cluster, found, { group, target: 'origin' })
+  return async (found) => (isRefused ? undefined : check(found).catch(refused))
 }
 
 /** Lists the dead letters, and counts what a redrive would do with them. */
@@ -190,6 +219,7 @@ async function dryRun(
       else counts[isSent && !again ? 'skipped' : 'wouldSend']++
       const row: Row = { ...letterRow(found.message, messageRecord(found, clock)), isRedriven: isSent }
       context.print(row, `${row.origin} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`)
+      await context.whenRead?.()
     }
   }
   if (counts.matched === 0) await mustExist(cluster, group, {})

@@ -4,10 +4,21 @@ import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
+import { isDelayed } from '../message-file/batch-sender.ts'
 import { DELAY_LEVELS, propertyPairs } from '../message-file/message-fields.ts'
 import { formatOfPath, messageFormats } from '../message-file/message-formats.ts'
 import { checkFile, sendFile } from '../message-file/send-file.ts'
-import { flag, type InputOf, joined, optionalInteger, optionalOneOf, required, text } from '../option.ts'
+import {
+  flag,
+  type InputOf,
+  joined,
+  moment,
+  optionalInteger,
+  optionalOneOf,
+  required,
+  text,
+  timeMs,
+} from '../option.ts'
 import { type Output, record, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const options = {
@@ -17,6 +28,9 @@ const options = {
   keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
   property: joined(',', 'name=value', 'further properties, joined by commas'),
   delayLevel: optionalInteger(DELAY_LEVELS, 'delay level of the delivery'),
+  delaySeconds: optionalInteger({ min: 1, max: 2 ** 31 - 1, unit: 's' }, 'deliver it after so many seconds'),
+  deliverAt: moment('deliver it at this time'),
+  messageGroup: text('name', 'message group for a FIFO topic. It chooses the queue'),
   broker: text('broker', 'only to this broker, by name or host:port'),
   queue: optionalInteger({ min: 0, max: 65_536 }, 'only to this queue'),
   file: text('file', 'send the messages of this file, or with - those of standard input'),
@@ -62,7 +76,7 @@ export const sendVerb: Verb = verb('message', 'send', {
       format: format ?? formatOfPath(path),
       isGuessed: format === undefined,
       fromLine: fromLine ?? 1,
-      shared: sharedOf(input),
+      shared: sharedOf(context, input),
     }
     return dryRun
       ? checkFile(context, order)
@@ -71,31 +85,42 @@ export const sendVerb: Verb = verb('message', 'send', {
 })
 
 async function sendOne(context: VerbContext, input: Input, body: string): Promise<Output> {
-  const message = { ...sharedOf(input), body }
+  const message = { ...sharedOf(context, input), body }
   const { producer, queues } = await wayOf(context, input)
   // several sends should not all use the first queue
   const chosen = queues?.[context.clock.nowMs() % queues.length]
+  const hashKey = message.messageGroup
   const { status, messageId, offsetMessageId, queue, queueOffset } = await producer.send(
     message,
-    chosen && { queue: chosen },
+    chosen ? { queue: chosen } : hashKey === undefined ? {} : { hashKey },
   )
   return record({
     status,
+    topic: input.topic,
     id: messageId,
     offsetId: offsetMessageId,
     broker: queue.brokerName,
     queue: queue.queueId,
-    offset: queueOffset,
+    // a delayed message gets its offset when it is due
+    offset: isDelayed({ message }) ? undefined : queueOffset,
   })
 }
 
-function sharedOf({ topic, tag, keys, property, delayLevel }: Input): Omit<Message, 'body'> {
+function sharedOf({ clock }: VerbContext, input: Input): Omit<Message, 'body'> {
+  const { topic, tag, keys, property, delayLevel, delaySeconds, deliverAt, messageGroup } = input
+  if ([delayLevel, delaySeconds, deliverAt].filter((delay) => delay !== undefined).length > 1)
+    throw usage('Give only one of --delay-level, --delay-seconds and --deliver-at.')
+  if (messageGroup !== undefined && (input.queue ?? input.broker) !== undefined)
+    throw usage('--message-group chooses the queue. Remove it, or --queue and --broker.')
   return {
     topic,
     ...(tag !== undefined && { tag }),
-    ...(keys !== undefined && { keys: keys.split(' ') }),
+    ...(keys !== undefined && { keys: keys.split(' ').filter((key) => key !== '') }),
     ...(property !== undefined && { properties: Object.fromEntries(propertyPairs('--property', property)) }),
     ...(delayLevel !== undefined && { delayLevel }),
+    ...(delaySeconds !== undefined && { delayMs: delaySeconds * 1000 }),
+    ...(deliverAt !== undefined && { deliverAtMs: timeMs(deliverAt, clock.nowMs()) }),
+    ...(messageGroup !== undefined && { messageGroup }),
   }
 }
 

@@ -1,10 +1,10 @@
 import { decodeTraceRecords, type TraceRecord } from '../../protocol/message/trace-record.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { queryMessages } from '../messages/message-lookup.ts'
 import { moment, required, textOr, timeMs } from '../option.ts'
 import { bodyText } from '../output/message-text.ts'
 import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
-import { queryMessages } from './message-verbs.ts'
 
 const TIME_MAX = 8_640_000_000_000_000
 const MESSAGES_MAX = 64
@@ -42,7 +42,7 @@ const show = verb('trace', 'show', {
       to: to === undefined ? TIME_MAX : timeMs(to, nowMs),
     })
     const records = messages
-      .flatMap((message) =>
+      .flatMap(({ message }) =>
         decodeTraceRecords(bodyText(message)).map((record) => ({
           record,
           client: `${message.bornHost.ip}:${message.bornHost.port}`,

@@ -1,8 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { byPlace } from '../messages/message-lookup.ts'
-import type { FoundMessage } from '../messages/topic-scan.ts'
 import {
   type OffsetMessageId,
   offsetMessageIdText,
@@ -12,6 +10,8 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { readersIfThere } from '../cluster/queue-reader.ts'
+import { byPlace } from '../messages/message-lookup.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
 import { listedRows } from '../output/message-text.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -64,7 +64,10 @@ const resume = verb('transaction', 'resume', {
     const owner = masters.find(({ address }) => address === `${place.host.ip}:${place.host.port}`)
     const found = owner ?? (await byPlace(cluster, place, masters))
     if (!found)
-      throw new ClientError('notFound', `no broker has a message with the offset id ${id}. ternmq transaction parked lists the offset ids`)
+      throw new ClientError(
+        'notFound',
+        `no broker has a message with the offset id ${id}. ternmq transaction parked lists the offset ids`,
+      )
     await cluster.broker(found.address, RequestCode.RESUME_CHECK_HALF_MESSAGE, { msgId: id })
     return done(`The broker will check ${id} again.`, { id })
   },
@@ -87,7 +90,11 @@ async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator
   for (const reader of await readersIfThere(cluster, PARKED, { from: 'begin' })) {
     for (let messages = await reader.next(); messages.length > 0; messages = await reader.next()) {
       signal.throwIfAborted()
-      yield* messages.map((message) => ({ message, broker: reader.queue.brokerName, address: reader.address }))
+      yield* messages.map((message) => ({
+        message,
+        broker: reader.queue.brokerName,
+        address: reader.address,
+      }))
     }
   }
 }

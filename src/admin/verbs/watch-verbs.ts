@@ -1,5 +1,3 @@
-import { filterOf, filterOptions } from '../messages/message-filter.ts'
-import type { FoundMessage } from '../messages/topic-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { clientCountsText } from '../cluster/client-counts.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
@@ -7,6 +5,8 @@ import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import { topicEndsAt } from '../cluster/topic-ends.ts'
+import { filterOf, filterOptions } from '../messages/message-filter.ts'
+import type { FoundMessage } from '../messages/topic-scan.ts'
 import { integer, moment, optionalInteger, required, text, timeMs } from '../option.ts'
 import { lineOf, messageRecord } from '../output/message-text.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -93,12 +93,14 @@ const top = verb('', 'top', {
 export const watchVerbs: readonly Verb[] = [tail, top]
 
 /** New messages of each queue since the last call. */
-async function* newMessages(
-  readers: readonly QueueReader[],
-): AsyncGenerator<FoundMessage> {
+async function* newMessages(readers: readonly QueueReader[]): AsyncGenerator<FoundMessage> {
   for (let at = 0; at < readers.length; at += READERS_TOGETHER) {
     const pages = await mapTogether(readers.slice(at, at + READERS_TOGETHER), async (reader) =>
-      (await reader.next()).map((message) => ({ message, broker: reader.queue.brokerName, address: reader.address })),
+      (await reader.next()).map((message) => ({
+        message,
+        broker: reader.queue.brokerName,
+        address: reader.address,
+      })),
     )
     yield* pages.flat()
   }

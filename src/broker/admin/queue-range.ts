@@ -1,10 +1,10 @@
 import { MqError } from '../../base/errors.ts'
 import type { ConsumeQueueData, ConsumeQueueRange } from '../../protocol/body/consume-queue-data.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { Broker } from '../broker.ts'
-import { STEPS_MAX } from '../../protocol/sql/sql-evaluation.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
 
 /** Maximum number of entries per response. */

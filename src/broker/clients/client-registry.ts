@@ -4,6 +4,7 @@ import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { type Client, ConsumerGroup } from './consumer-group.ts'
 import { declarationOf } from './contradictions.ts'
+import { LastSubscriptions } from './last-subscriptions.ts'
 
 /**
  * Clients that send no heartbeat for this long are removed (ProducerManager and ConsumerManager
@@ -64,6 +65,7 @@ export class ClientRegistry {
   onGroupGone: (group: string) => void = () => undefined
   /** Called when a consumer unregisters from a group, before the other members are notified. */
   onUnregister: (group: string, clientId: string) => void = () => undefined
+  readonly lastSubscriptions = new LastSubscriptions()
   readonly #consumerGroups = new Map<string, ConsumerGroup>()
   readonly #producerGroups = new Map<string, Map<number, Producer>>()
   /** Producers by client id, to which replies are sent. */
@@ -240,6 +242,7 @@ export class ClientRegistry {
     if (!group?.remove(connectionId)) return
     if (group.isEmpty) {
       this.#consumerGroups.delete(name)
+      this.lastSubscriptions.note(group)
       this.onGroupGone(name)
     }
     this.onGroupChanged(group)

@@ -7,6 +7,7 @@ import { readFastJson } from '../../protocol/json/fastjson.ts'
 import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
+import { compileSql, EXPRESSION_LENGTH_MAX } from '../../protocol/sql/compiled-sql.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
 import { bloomFilterData } from './bloom-filter.ts'
 import {
@@ -18,7 +19,6 @@ import {
   readingConsumerFilters,
 } from './consumer-filter-data.ts'
 import { SqlMessageFilter } from './message-filter.ts'
-import { compileSql, EXPRESSION_LENGTH_MAX } from '../../protocol/sql/compiled-sql.ts'
 
 /** How long an unused filter is kept (filterDataCleanTimeSpan). */
 const DEAD_MS_MAX = 24 * 3600 * 1000

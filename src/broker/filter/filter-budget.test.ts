@@ -3,11 +3,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../base/steps.ts'
 import { tagSubscription } from '../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../protocol/model/tag-expression.ts'
+import { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
 import { TestPops } from '../pop/test-pops.ts'
 import { PLAIN_PULL } from '../pull/message-puller.ts'
 import { messagesOf } from '../pull/pulls.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Takes a quarter of the steps of a turn for each message. */
 const HEAVY = `${"b CONTAINS 'x' OR ".repeat(104)}hit = 'yes'`

@@ -2,10 +2,10 @@ import { MqError } from '../../base/errors.ts'
 import { groupOfTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { tagCodesOf } from '../../protocol/model/tag-expression.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import type { ConsumerFilters } from './consumer-filters.ts'
 import { ExactTagFilter, RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
-import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Settings for SQL92 filters. */
 export interface FilterSettings {

@@ -4,9 +4,9 @@ import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { propertiesText } from '../../protocol/message/message-properties.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordDraft } from '../../protocol/message/record-draft.ts'
+import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 import { RetryMessageFilter, SqlMessageFilter, TagFilter } from './message-filter.ts'
 import { readRecordProperties } from './record-properties.ts'
-import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Offset of the records in their buffers. Other bytes are before and after them. */
 const AT = 7

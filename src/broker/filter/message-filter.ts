@@ -1,9 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import type { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
 import type { MessageFilter } from '../../store/read/message-reader.ts'
 import { readRecordProperties } from './record-properties.ts'
-import type { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
 
 /** Steps of finding a record and its properties. */
 const RECORD_STEPS = 40

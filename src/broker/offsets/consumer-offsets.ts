@@ -66,6 +66,8 @@ export class GroupTopicState {
   readonly #pulled: number[] = []
   /** End offset of the delivered messages, by queue id. */
   readonly #deliveredEnds: number[] = []
+  /** See `began`. */
+  #begins: Map<number, number> | undefined
   #offsets: number[] = []
   /** The last result of `frozen`, until the next change. It shares `#offsets`. */
   #frozen: GroupOffsets | undefined
@@ -111,8 +113,23 @@ export class GroupTopicState {
 
   /** Records the offset of a pull. */
   notePull(queueId: number, offset: number): void {
+    const before = this.#pulled[queueId] ?? UNKNOWN
+    if (before === UNKNOWN || offset < before) this.noteStart(queueId, offset)
     while (this.#pulled.length < queueId) this.#pulled.push(UNKNOWN)
     this.#pulled[queueId] = offset
+  }
+
+  /** Called when the group starts to read a queue, or goes back in it. */
+  noteStart(queueId: number, offset: number): void {
+    const began = this.began(queueId)
+    if (began === undefined ? this.get(queueId) !== undefined : began <= offset) return
+    this.#begins ??= new Map()
+    this.#begins.set(queueId, offset)
+  }
+
+  /** Returns the lowest offset that the group has read. Undefined if it began before the broker's start. */
+  began(queueId: number): number | undefined {
+    return this.#begins?.get(queueId)
   }
 
   /** Returns the offset of the group's last pull. 0 if it has not pulled since the start. */

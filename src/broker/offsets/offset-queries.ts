@@ -105,7 +105,10 @@ export class OffsetQueries {
       )
     }
     if (this.#offsets.hasReset(group, topic, queueId)) return
-    this.#offsets.of(group, topic).commit(queueId, offset)
+    const offsets = this.#offsets.of(group, topic)
+    // clients may commit their start before their first pull
+    if (!this.#topics.isCopy && offsets.get(queueId) === undefined) offsets.noteStart(queueId, offset)
+    offsets.commit(queueId, offset)
   }
 
   /**

@@ -282,11 +282,13 @@ export class MessagePopper {
     const reset = offsets.takeReset(request.group, topic, queueId)
     if (reset !== undefined) {
       inFlight.reset(popQueue, reset)
+      popQueue.offsets.noteStart(queueId, reset)
       order.clear({ group: request.group, topic, queueId })
     }
     const { position } = popQueue
     if (position !== undefined) return position
     const begin = this.#firstOffset(popQueue, queue, request)
+    popQueue.offsets.noteStart(queueId, begin)
     popQueue.moveTo(begin)
     return begin
   }

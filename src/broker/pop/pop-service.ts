@@ -296,6 +296,15 @@ export class PopService {
     return this.#inFlight.heldCount(offsets, queueId) > 0
   }
 
+  /** Returns when a popped message is delivered again. Undefined unless a client holds it. */
+  heldUntilMs(
+    offsets: GroupTopicState | undefined,
+    queueId: number,
+    queueOffset: number,
+  ): number | undefined {
+    return this.#inFlight.holder(offsets, queueId, queueOffset)?.dueMs
+  }
+
   /** Frees the state of deleted groups and topics, and of ordered queues that are no longer popped. */
   forgetDeleted(): void {
     const { clock, groups, log, topics } = this.#parts

@@ -168,8 +168,8 @@ export class MessagePuller {
       const { expressionType, subscription } = request
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
-    this.#commit(request, queue, offsets)
     offsets.notePull(queueId, request.queueOffset)
+    this.#commit(request, queue, offsets)
     return {
       request,
       topic,

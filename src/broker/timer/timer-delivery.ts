@@ -74,6 +74,10 @@ export class TimerDelivery {
     return [...this.#deleted].map(([outMs, keys]) => [outMs, [...keys]])
   }
 
+  isDeleted(outMs: number, key: string): boolean {
+    return this.#deleted.get(outMs)?.has(key) === true
+  }
+
   /** Restores the keys from a snapshot. */
   restoreDeleted(deleted: Iterable<readonly [number, readonly string[]]>): void {
     for (const [outMs, keys] of deleted) for (const key of keys) this.#addDeleted(outMs, key)

@@ -156,6 +156,16 @@ export class TimerSchedule implements AppendWaiter {
     return this.#counts
   }
 
+  /** The entries of the index, the next one first. */
+  upcoming(): AsyncIterable<TimerEntry> {
+    return this.#index.upcoming()
+  }
+
+  /** Whether a recall that has left the index deletes a message. */
+  isDeleted(outMs: number, key: string): boolean {
+    return this.#delivery.isDeleted(outMs, key)
+  }
+
   /** Size of the index in memory. */
   get memory(): { readonly heapSize: number; readonly runCount: number } {
     return { heapSize: this.#index.heapSize, runCount: this.#index.runCount }

@@ -80,6 +80,11 @@ export class TransactionTable {
     return [...this.#prepared.values()].map(({ half }) => half)
   }
 
+  /** The same one by one. Changes in between are included. */
+  *eachHalf(): Generator<HalfMessage> {
+    for (const { half } of this.#prepared.values()) yield half
+  }
+
   /** Returns how a transaction ended; undefined if it is open or ended long ago. */
   endingOf(origin: number): Ending | undefined {
     return this.#ended.get(origin)

@@ -100,6 +100,11 @@ export class Transactions implements MetadataTable {
     return this.#table.count
   }
 
+  /** The newest copies of the open transactions. */
+  open(): Iterable<HalfMessage> {
+    return this.#table.eachHalf()
+  }
+
   /** Log offset of the oldest message of an open transaction; infinity if there is none. */
   get waitingFrom(): number {
     return this.#table.oldest?.physicalOffset ?? Number.POSITIVE_INFINITY

@@ -12,6 +12,11 @@ export interface Message {
   readonly keys?: string | readonly string[]
   /** Further properties for the receiver. Names that RocketMQ uses itself are not allowed. */
   readonly properties?: Readonly<Record<string, string>>
+  /**
+   * Message group for a FIFO topic: 5.x clients get the messages of a group in order. Give it as
+   * `hashKey` too, so that they are in one queue.
+   */
+  readonly messageGroup?: string
   /** Any 32-bit number for the receiver. Default: 0. */
   readonly flag?: number
   /**

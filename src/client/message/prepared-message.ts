@@ -278,16 +278,23 @@ function bytesOf(body: string | Uint8Array): Buffer {
 }
 
 function propertiesOf(message: Message, id: string): string {
-  const { tag, keys, properties, waitStored } = message
+  const { tag, keys, messageGroup, properties, waitStored } = message
   let text = pair(PropertyName.UNIQ_KEY, id)
   if (tag !== undefined && tag !== '') {
     if (typeof tag !== 'string') throw invalid('tag', textRule, tag)
     text += checkedPair(PropertyName.TAGS, tag)
   }
   if (keys !== undefined) text += keysText(keys)
+  if (messageGroup !== undefined) text += groupText(messageGroup)
   if (waitStored !== undefined) text += waitText(waitStored)
   text += delayText(message)
   return properties === undefined ? text : text + customText(properties)
+}
+
+function groupText(messageGroup: string): string {
+  if (typeof messageGroup !== 'string' || messageGroup === '')
+    throw invalid('messageGroup', { expected: 'a string that is not empty' }, messageGroup)
+  return checkedPair(PropertyName.SHARDING_KEY, messageGroup)
 }
 
 function waitText(waitStored: boolean): string {

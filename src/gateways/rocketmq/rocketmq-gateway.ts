@@ -18,6 +18,7 @@ import { coldReadHandlers } from './admin/cold-read-requests.ts'
 import { type BrokerConfigPort, brokerConfigHandlers } from './admin/config-requests.ts'
 import { groupHandlers } from './admin/groups.ts'
 import { messageHandlers } from './admin/messages.ts'
+import { pendingHandlers } from './admin/pending-requests.ts'
 import { consumeProgressHandlers } from './admin/progress-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
@@ -324,6 +325,7 @@ export class RocketmqGateway {
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),
       messageHandlers(broker),
+      pendingHandlers(broker),
       retryHandlers(broker),
       recallHandlers(broker),
       transactionHandlers(broker),

@@ -199,6 +199,10 @@ export const RequestCode = {
   TERN_GET_AUDIT_LOG: 31_031,
   TERN_TEST_PERMISSION: 31_032,
   TERN_GET_LEADER_CHANGES: 31_033,
+  TERN_LIST_DELAYS: 31_050,
+  TERN_COUNT_DELAYS: 31_051,
+  TERN_LIST_TRANSACTIONS: 31_052,
+  TERN_GET_MESSAGE_PROGRESS: 31_053,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode

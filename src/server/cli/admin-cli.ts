@@ -72,6 +72,9 @@ function processEnvironment(): CliEnvironment {
     signal: interrupt.signal,
     write: (text) => process.stdout.write(text),
     writeError: (text) => process.stderr.write(text),
+    whenRead: async () => {
+      if (process.stdout.writableNeedDrain) await new Promise((resolve) => process.stdout.write('', resolve))
+    },
     ask,
     askSecret,
     listenForQuit: () => listenForQuit(() => interrupt.abort()),

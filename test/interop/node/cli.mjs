@@ -1,9 +1,11 @@
 // Checks of the command line, `ternmq <noun> <verb>`. It must do the same with TernMQ and with the
 // real RocketMQ, and report commands that only one of them supports.
+
 import assert from 'node:assert/strict'
 import { connect, Reject } from '../../../dist/client/index.js'
 import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/message-codec.js'
 import { runChecks, until } from './checks.mjs'
+import { messageChecks } from './cli-messages.mjs'
 import { CommandLine } from './command-line.mjs'
 
 const [namesrv, accessKey, secretKey, ...chosen] = process.argv.slice(2)
@@ -648,6 +650,8 @@ const checks = {
     await until(async () => (await cli.run('message', 'get', topic, 'cli-restored')).exitCode === 0)
     assert.deepEqual(await counts(), [0, 1, 0])
   },
+
+  ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
 
   async 'every-verb'() {
     if (chosen.length === 0) assert.deepEqual(cli.untested, [])

@@ -17,6 +17,13 @@ export class TimerHeap {
     return this.#entries.reduce((lowest, entry) => Math.min(lowest, entry.physicalOffset), Infinity)
   }
 
+  /** A heap with the same timers. */
+  copy(): TimerHeap {
+    const copy = new TimerHeap()
+    copy.#entries = this.#entries.slice()
+    return copy
+  }
+
   add(entry: TimerEntry): void {
     const entries = this.#entries
     let at = entries.length

@@ -30,7 +30,7 @@ export interface TimerRunName {
 export class TimerIndex {
   readonly #disk: Disk
   readonly #dir: string
-  readonly #heap = new TimerHeap()
+  #heap = new TimerHeap()
   #runs: TimerRun[] = []
   /** Files that are no longer part of a snapshot. */
   #unused: TimerRun[] = []
@@ -106,6 +106,28 @@ export class TimerIndex {
    */
   async load(): Promise<void> {
     for (const run of this.#runs) if (!run.isLoaded) await run.load()
+  }
+
+  /**
+   * Returns the present timers in their order, and leaves them in the index.
+   * @throws the disk's error
+   */
+  async *upcoming(): AsyncGenerator<TimerEntry> {
+    const copy = new TimerIndex(this.#disk, this.#dir)
+    try {
+      copy.#heap = this.#heap.copy()
+      for (const run of this.#runs) copy.#runs.push(run.copy(this.#dir))
+      for (;;) {
+        await copy.load()
+        const { first } = copy
+        if (!first) return
+        // a timer may be in two runs
+        if (!isBefore(first, copy.#position)) yield first
+        copy.take()
+      }
+    } finally {
+      copy.close()
+    }
   }
 
   /** Removes the first timer. */

@@ -63,6 +63,19 @@ export class TimerRun {
     return new TimerRun({ disk, dir, name, count, block: Buffer.alloc(0), isDurable: true })
   }
 
+  /**
+   * A run that reads the same entries by itself, also if this one is deleted. It must be closed.
+   * @throws the disk's error
+   */
+  copy(dir: string): TimerRun {
+    const { name, count, isDurable } = this
+    const copy = new TimerRun({ disk: this.#disk, dir, name, count, block: this.#block, isDurable })
+    copy.#blockFrom = this.#blockFrom
+    copy.#next = this.#next
+    if (isDurable && !this.isDone) copy.#open('read')
+    return copy
+  }
+
   get isDurable(): boolean {
     return this.#isDurable
   }

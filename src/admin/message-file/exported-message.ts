@@ -1,0 +1,32 @@
+import { MqError } from '../../base/errors.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { jsonMembers, jsonText } from './json-members.ts'
+import type { FileMessage } from './message-fields.ts'
+
+/** Only rows of messages have this key. */
+export const EXPORT_KEY = 'propertyMap'
+
+const reservedNames: ReadonlySet<string> = new Set(Object.values(PropertyName))
+
+/**
+ * Reads a line of `message export` as a new message. It keeps what the sender has chosen, except a delay.
+ * @throws MqError invalidParameter
+ */
+export function exportedMessage(members: ReadonlyMap<string, string>): FileMessage {
+  if (members.get('isBodyCut') === 'true' || members.get('isBodyCompressed') === 'true')
+    throw new MqError('invalidParameter', 'the line does not have the whole body of its message')
+  const textOf = (name: string): string => jsonText(members.get(name) ?? 'null')
+  const all = jsonMembers(members.get(EXPORT_KEY) ?? '{}', EXPORT_KEY).map(
+    ([name, value]) => [name, jsonText(value)] as const,
+  )
+  const [tag, base64, keys] = [textOf('tag'), textOf('bodyBase64'), textOf('keys').split(' ').filter(Boolean)]
+  const messageGroup = all.find(([name]) => name === PropertyName.SHARDING_KEY)?.[1]
+  return {
+    body: base64 === '' ? textOf('body') : Buffer.from(base64, 'base64'),
+    flag: Number(textOf('flag')),
+    properties: Object.fromEntries(all.filter(([name, value]) => !reservedNames.has(name) && value !== '')),
+    ...(tag && { tag }),
+    ...(keys.length > 0 && { keys }),
+    ...(messageGroup && { messageGroup, hashKey: messageGroup }),
+  }
+}

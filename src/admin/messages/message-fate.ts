@@ -1,0 +1,289 @@
+import { MqError } from '../../base/errors.ts'
+import type { MessageExt } from '../../protocol/message/message-codec.ts'
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
+import { ExpressionType } from '../../protocol/model/subscription-data.ts'
+import { counted } from '../output/rows.ts'
+import { shellWord } from '../output/shell-words.ts'
+import type { GroupFacts } from './group-facts.ts'
+import { filterOf } from './message-filter.ts'
+
+/** What has become of a message in one group. */
+export interface MessageFate {
+  readonly state:
+    | 'consumed'
+    | 'waiting'
+    | 'noMembers'
+    | 'filtered'
+    | 'contradiction'
+    | 'retrying'
+    | 'deadLetter'
+    | 'disabled'
+    | 'skipped'
+    | 'unknown'
+  /** Unread messages before it in its queue. */
+  readonly ahead?: number | undefined
+  readonly retries?: number | undefined
+  readonly finding: string
+  /** What fixes it, or shows more. */
+  readonly command?: string | undefined
+}
+
+/** Longer filters are cut. */
+const SHOWN_LENGTH_MAX = 200
+
+/**
+ * Concludes what has become of a message. A broker stores offsets, not receipts, so each finding
+ * says what it rests on.
+ * @param timeText formats ms since 1970
+ */
+export function fateOf(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {
+  const { copy, found, group, members, progress } = facts
+  if (copy) return copyFate(facts, copy, timeText)
+  if (members?.messageModel === 'BROADCASTING')
+    return (
+      filteredFate(facts, '') ?? {
+        state: 'unknown',
+        finding:
+          'The group broadcasts. Each member keeps its own offsets, so the broker does not know what it has consumed.',
+        command: ternmq('group', 'status', group),
+      }
+    )
+  if (progress.heldUntilMs !== undefined)
+    return {
+      state: 'waiting',
+      ahead: 0,
+      finding: heldText(progress.heldUntilMs, timeText),
+      command: ternmq('group', 'members', group),
+    }
+  const isPassed = (progress.committed ?? 0) > found.message.queueOffset
+  return isPassed ? passedFate(facts, timeText) : unreadFate(facts)
+}
+
+function unreadFate(facts: GroupFacts): MessageFate {
+  const { found, group, progress } = facts
+  const { queueOffset } = found.message
+  const { committed, pulled = 0 } = progress
+  const ahead = committed === undefined ? undefined : queueOffset - committed
+  const other =
+    disabledFate(facts) ??
+    contradictionFate(facts, ['filter', 'topics']) ??
+    filteredFate(facts, '') ??
+    absentFate(facts)
+  if (other) return { ...other, ahead }
+  const command = ternmq('group', 'queues', group)
+  if (ahead === undefined)
+    return { state: 'unknown', finding: 'The group has not committed an offset in this queue yet.', command }
+  const before =
+    ahead === 0
+      ? 'It is the next message of its queue.'
+      : `It waits behind ${counted(ahead, 'message')} of its queue.`
+  const fetched =
+    pulled > queueOffset ? " A member has fetched it, but the group's offset has not passed it." : ''
+  return { state: 'waiting', ahead, finding: before + fetched, command }
+}
+
+function passedFate(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {
+  const { found, group, isSearched, members, moved, progress } = facts
+  const { queueOffset, storeTimestamp, topic } = found.message
+  if (progress.resetMs !== undefined)
+    return {
+      state: 'skipped',
+      finding: `The group's offset was reset over it at ${timeText(progress.resetMs)}.`,
+      command: ternmq('offset', 'changes', '--group', group, '--topic', topic),
+    }
+  if (progress.began !== undefined && progress.began > queueOffset)
+    return {
+      state: 'skipped',
+      finding: `The group began to read this queue after it, at offset ${progress.began}. New groups begin at the end by default.`,
+      command: ternmq('offset', 'reset', group, topic, '--to', String(storeTimestamp), '--preview'),
+    }
+  const other = contradictionFate(facts, ['filter']) ?? filteredFate(facts, " The group's offset is past it.")
+  if (other) return other
+  const passed = "The group's offset is past it"
+  if (moved)
+    return {
+      state: 'unknown',
+      finding: `${passed}, but a rescue has copied it to ${moved.topic}. If this group was rescued, it gets the message there.`,
+      command: explainCommand(facts, moved),
+    }
+  if (!isSearched)
+    return {
+      state: 'unknown',
+      finding: `${passed}, but its retries and dead letters could not be searched.`,
+      command: ternmq('dlq', 'list', group),
+    }
+  const isOfTernmq = progress.hasIndex !== undefined
+  if (!isOfTernmq && members?.consumeType === 'CONSUME_POP')
+    return {
+      state: 'unknown',
+      finding: 'A member has popped it. The broker does not say whether it was acknowledged.',
+    }
+  const doubts = [
+    !isOfTernmq && 'a reset',
+    progress.began === undefined && 'a later start of the group',
+    subscriptionOf(facts) === undefined && 'a filter',
+  ].filter((doubt) => doubt !== false)
+  const doubt =
+    doubts.length > 0 ? ` The broker cannot rule out that ${doubts.join(' or ')} has skipped it.` : ''
+  return { state: 'consumed', retries: 0, finding: `${passed}, and it has no retry or dead letter.${doubt}` }
+}
+
+function copyFate(
+  facts: GroupFacts,
+  { message, progress }: NonNullable<GroupFacts['copy']>,
+  timeText: (ms: number) => string,
+): MessageFate {
+  const { group } = facts
+  const { properties, queueOffset, reconsumeTimes: retries, storeTimestamp, topic } = message
+  if (isDlqTopic(topic)) return deadFate(facts, message, timeText)
+  const cause = properties.has(COPIED_FROM)
+    ? 'It was a dead letter and was redriven.'
+    : `It has failed ${counted(retries, 'time')}.`
+  const retrying = { state: 'retrying', retries, command: ternmq('group', 'queues', group) } as const
+  if (topic === SystemTopic.SCHEDULE) {
+    const finding = `${cause} The next retry waits for its delay since ${timeText(storeTimestamp)}.`
+    return {
+      ...retrying,
+      finding,
+      command: ternmq('delay', 'list', '--topic', properties.get(PropertyName.REAL_TOPIC) ?? ''),
+    }
+  }
+  if (progress.heldUntilMs !== undefined)
+    return { ...retrying, finding: `${cause} ${heldText(progress.heldUntilMs, timeText)}` }
+  const { committed = 0, resetMs } = progress
+  if (committed > queueOffset && resetMs !== undefined)
+    return {
+      state: 'skipped',
+      retries,
+      finding: `${cause} The offset of ${topic} was reset over its retry at ${timeText(resetMs)}.`,
+    }
+  if (committed > queueOffset)
+    return {
+      state: facts.isSearched ? 'consumed' : 'unknown',
+      retries,
+      finding: `${cause} The group's offset is past its last retry.`,
+    }
+  const blocked = disabledFate(facts) ?? absentFate(facts)
+  const ahead = progress.committed === undefined ? undefined : queueOffset - committed
+  return {
+    ...retrying,
+    ahead,
+    finding: `${cause} It waits in ${topic}.${blocked ? ` ${blocked.finding}` : ''}`,
+  }
+}
+
+function deadFate(facts: GroupFacts, letter: MessageExt, timeText: (ms: number) => string): MessageFate {
+  const { group, moved } = facts
+  const id = letter.properties.get(PropertyName.UNIQ_KEY) ?? ''
+  const finding = `The group has failed to handle it. It became a dead letter at ${timeText(letter.storeTimestamp)}.`
+  const dead = { state: 'deadLetter', retries: letter.reconsumeTimes } as const
+  if (!moved) return { ...dead, finding, command: ternmq('dlq', 'redrive', group, '--id', id) }
+  const place = `queue ${moved.queueId} at offset ${moved.queueOffset}`
+  return {
+    ...dead,
+    finding: `${finding} It was redriven to the topic, into ${place}.`,
+    command: explainCommand(facts, moved),
+  }
+}
+
+function disabledFate({ found, group, isEnabled, progress }: GroupFacts): MessageFate | undefined {
+  const { topic } = found.message
+  if (!isEnabled)
+    return {
+      state: 'disabled',
+      finding: 'The group is disabled, so it gets no messages.',
+      command: ternmq('group', 'config', group),
+    }
+  if (progress.isReadable !== false) return undefined
+  return {
+    state: 'disabled',
+    finding: `The group may not read ${topic}.`,
+    command: ternmq('group', 'readable', group, topic),
+  }
+}
+
+function absentFate(facts: GroupFacts): MessageFate | undefined {
+  const { found, group, members } = facts
+  const command = ternmq('group', 'members', group)
+  if (!members || members.connections.length === 0)
+    return {
+      state: 'noMembers',
+      finding: 'No member of the group is connected.',
+      command: ternmq('group', 'queues', group),
+    }
+  // members that pull by themselves may declare no topics
+  if (subscriptionOf(facts) || members.subscriptionTable.size === 0) return undefined
+  return { state: 'noMembers', finding: `No connected member subscribes to ${found.message.topic}.`, command }
+}
+
+function contradictionFate(
+  { found, group, members }: GroupFacts,
+  kinds: readonly string[],
+): MessageFate | undefined {
+  const { topic } = found.message
+  const isOfTopic = (text: string): boolean =>
+    [` filters ${topic} by `, ` to ${topic}, but `].some((part) => text.includes(part))
+  const contradiction = members?.contradictions?.find(
+    ({ kind, text }) => kinds.includes(kind) && isOfTopic(text),
+  )
+  if (!contradiction) return undefined
+  return {
+    state: 'contradiction',
+    finding: `The members disagree, so the group may miss it: ${contradiction.text}.`,
+    command: ternmq('group', 'members', group),
+  }
+}
+
+/** @param more further sentences */
+function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined {
+  const { found, group, members } = facts
+  const subscription = subscriptionOf(facts)
+  if (!subscription) return undefined
+  const { expression, isSql } = subscription
+  try {
+    if (filterOf(isSql ? { sql: expression } : { tags: expression })(found.message)) return undefined
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    return { state: 'unknown', finding: `The group's filter ${shown(expression)} is invalid.${more}` }
+  }
+  const tag = found.message.properties.get(PropertyName.TAGS)
+  const what = isSql
+    ? 'its properties'
+    : tag === undefined
+      ? 'a message without a tag'
+      : `its tag ${shown(tag)}`
+  return {
+    state: 'filtered',
+    finding: `The group's ${members ? '' : 'last '}filter ${shown(expression)} does not match ${what}.${more}`,
+    command: members && ternmq('group', 'members', group),
+  }
+}
+
+function subscriptionOf({
+  found,
+  members,
+  progress,
+}: GroupFacts): { expression: string; isSql: boolean } | undefined {
+  const declared = members?.subscriptionTable.get(found.message.topic)
+  const { expression = declared?.subString, expressionType = declared?.expressionType } = progress
+  return expression === undefined ? undefined : { expression, isSql: expressionType === ExpressionType.SQL92 }
+}
+
+function heldText(untilMs: number, timeText: (ms: number) => string): string {
+  return `A member has received it, but has not acknowledged it. It is delivered again at ${timeText(untilMs)}.`
+}
+
+function explainCommand({ found, group }: GroupFacts, { topic, queueId, queueOffset }: MessageExt): string {
+  const place = ['--broker', found.broker, '--queue', String(queueId), '--offset', String(queueOffset)]
+  return ternmq('message', 'explain', topic, ...place, '--group', group)
+}
+
+function ternmq(...words: readonly string[]): string {
+  return ['ternmq', ...words].map(shellWord).join(' ')
+}
+
+function shown(text: string): string {
+  return `"${text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}…` : text}"`
+}

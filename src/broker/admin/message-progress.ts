@@ -1,0 +1,57 @@
+import type { MessageProgress } from '../../protocol/body/message-progress.ts'
+import type { OffsetChange } from '../../protocol/body/offset-moves.ts'
+import type { Broker } from '../broker.ts'
+import { storedMsAt } from '../offsets/stored-time.ts'
+import type { GroupQueue } from '../pop/pop-order.ts'
+import { subscriptionOf } from '../pull/implicit-subscription.ts'
+
+/** Returns what the broker knows about a group and a message. It changes nothing. */
+export async function messageProgress(
+  broker: Broker,
+  queue: GroupQueue,
+  queueOffset: number,
+): Promise<MessageProgress> {
+  const { clients, consumerFilters, groups, offsetChanges, offsets, pops, store } = broker
+  const { group, topic, queueId } = queue
+  const storedMs = await storedMsAt(store, queue, queueOffset)
+  const state = offsets.find(group, topic)
+  const current = subscriptionOf(broker, group, topic)
+  // the subscriptions of present members replace earlier ones
+  const hasMembers = clients.consumerGroup(group) !== undefined
+  const filter = hasMembers ? current : (clients.lastSubscriptions.get(group, topic) ?? current)
+  const stored = filter || hasMembers ? undefined : consumerFilters.get(group, topic)
+  const changes = offsetChanges
+    .list()
+    .filter((each) => each.group === group && each.topic === topic && each.timestampMs >= (storedMs ?? 0))
+  return {
+    committed: state?.get(queueId),
+    pulled: state?.pulled(queueId),
+    began: state?.began(queueId),
+    heldUntilMs: pops.heldUntilMs(state, queueId, queueOffset),
+    resetMs: skippingChange(changes.reverse(), queueId, queueOffset)?.timestampMs,
+    expression: filter?.subString ?? stored?.expression,
+    expressionType: filter?.expressionType ?? stored?.expressionType,
+    isReadable: groups.mayRead(group, topic),
+    hasIndex: store.index !== undefined,
+  }
+}
+
+/**
+ * The change that has moved a group over a message, unless the group has passed it by itself before
+ * or after.
+ * @param changes oldest first
+ */
+function skippingChange(
+  changes: readonly OffsetChange[],
+  queueId: number,
+  queueOffset: number,
+): OffsetChange | undefined {
+  let skipping: OffsetChange | undefined
+  for (const change of changes) {
+    const move = change.moves.find((each) => each.queueId === queueId)
+    if (!move) continue
+    if (!skipping && (move.before ?? 0) > queueOffset) return undefined
+    skipping = (move.after ?? 0) > queueOffset ? (skipping ?? change) : undefined
+  }
+  return skipping
+}

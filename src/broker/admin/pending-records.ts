@@ -1,0 +1,53 @@
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { PendingMessage } from '../../protocol/body/pending-messages.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { Broker } from '../broker.ts'
+
+/** A search ends after so many bytes of records. */
+const READ_BYTES_MAX = 64 * 1024 * 1024
+
+/** Longer tags and keys are cut, so that the response stays small. */
+const TEXT_LENGTH_MAX = 256
+
+/** Reads waiting messages for one request, up to a limit, and lets other work run in between. */
+export class PendingRecords {
+  /** The message of the last `read`. */
+  readonly record = new RecordScan()
+  readonly properties = new PropertyScan()
+  readonly #broker: Broker
+  readonly #slices: WorkSlices
+  #restCount: number
+  #restBytes = READ_BYTES_MAX
+
+  constructor(broker: Broker, countMax: number) {
+    this.#broker = broker
+    this.#slices = new WorkSlices(broker.host.clock)
+    this.#restCount = countMax
+  }
+
+  get isSpent(): boolean {
+    return this.#restCount <= 0 || this.#restBytes <= 0
+  }
+
+  /** @returns undefined if the record has expired or is damaged */
+  async read(physicalOffset: number): Promise<PendingMessage | undefined> {
+    const { store } = this.#broker
+    const { record, properties } = this
+    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    const bytes = await store.search.recordAt(physicalOffset)
+    this.#restCount--
+    this.#restBytes -= bytes?.length ?? 0
+    if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
+    properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    const textOf = (name: string): string => (properties.optionalText(name) ?? '').slice(0, TEXT_LENGTH_MAX)
+    return {
+      topic: textOf(PropertyName.REAL_TOPIC),
+      id: textOf(PropertyName.UNIQ_KEY),
+      tag: textOf(PropertyName.TAGS),
+      keys: textOf(PropertyName.KEYS),
+      storedMs: store.time.wallMs(record.storeTimestampMs),
+    }
+  }
+}

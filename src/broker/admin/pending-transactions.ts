@@ -1,0 +1,54 @@
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { PendingList, PendingTransaction } from '../../protocol/body/pending-messages.ts'
+import type { Broker } from '../broker.ts'
+import type { HalfMessage } from '../transaction/half-message.ts'
+import { PendingRecords } from './pending-records.ts'
+
+/** Open transactions that a request looks at. */
+const SEARCHED_MAX = 200_000
+
+/** Lists open transactions, the oldest first. */
+export async function listTransactions(
+  broker: Broker,
+  group: string | undefined,
+  countMax: number,
+): Promise<PendingList<PendingTransaction>> {
+  const { host, settings, store } = broker
+  const { halves, isPartial } = await search(broker, group, countMax)
+  const records = new PendingRecords(broker, countMax)
+  const entries: PendingTransaction[] = []
+  for (const { origin, physicalOffset, group: producers, checks } of halves) {
+    if (records.isSpent) return { entries, isPartial: true, isSlave: false }
+    const message = await records.read(physicalOffset)
+    if (!message) continue
+    // each check stores a newer copy
+    const firstMs = origin === physicalOffset ? undefined : await store.search.storedMs(origin)
+    const storedMs = firstMs === undefined ? message.storedMs : store.time.wallMs(firstMs)
+    const ageMs = Math.max(Math.round(host.clock.nowMs() - storedMs), 0)
+    entries.push({ ...message, storedMs, group: producers, checks, ageMs })
+  }
+  return { entries, isPartial, isSlave: settings.isSlave === true }
+}
+
+async function search(
+  { host, transactions }: Broker,
+  group: string | undefined,
+  countMax: number,
+): Promise<{ halves: HalfMessage[]; isPartial: boolean }> {
+  const slices = new WorkSlices(host.clock, 8192)
+  let halves: HalfMessage[] = []
+  let searched = 0
+  for (const half of transactions.open()) {
+    if (++searched > SEARCHED_MAX) break
+    if (slices.isDue()) await slices.pause()
+    if (group === undefined || half.group === group) halves.push(half)
+    if (halves.length > 2 * countMax) halves = oldestOf(halves, countMax)
+  }
+  return { halves: oldestOf(halves, countMax), isPartial: searched > SEARCHED_MAX }
+}
+
+/** A transaction that was checked during the search appears twice. Its later copy is kept. */
+function oldestOf(halves: readonly HalfMessage[], count: number): HalfMessage[] {
+  const byOrigin = new Map(halves.map((half) => [half.origin, half]))
+  return [...byOrigin.values()].sort((one, other) => one.origin - other.origin).slice(0, count)
+}

@@ -1,0 +1,39 @@
+import { MqError } from '../../../base/errors.ts'
+import { messageProgress } from '../../../broker/admin/message-progress.ts'
+import { countDelays, listDelays } from '../../../broker/admin/pending-delays.ts'
+import { listTransactions } from '../../../broker/admin/pending-transactions.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { encodeMessageProgress } from '../../../protocol/body/message-progress.ts'
+import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+/** Requests about messages that wait: for their time, their producer, or a group. */
+export function pendingHandlers(broker: Broker): HandlerFamily {
+  return {
+    [RequestCode.TERN_LIST_DELAYS]: async (request) => ({
+      body: encodePendingList(await listDelays(broker, request.optionalText('topic'), countOf(request))),
+    }),
+    [RequestCode.TERN_COUNT_DELAYS]: async () => ({ body: encodePendingList(await countDelays(broker)) }),
+    [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
+      body: encodePendingList(
+        await listTransactions(broker, request.optionalText('group'), countOf(request)),
+      ),
+    }),
+    [RequestCode.TERN_GET_MESSAGE_PROGRESS]: async (request) => {
+      const queue = {
+        group: request.text('consumerGroup'),
+        topic: request.text('topic'),
+        queueId: request.integer('queueId'),
+      }
+      return { body: encodeMessageProgress(await messageProgress(broker, queue, request.integer('offset'))) }
+    },
+  }
+}
+
+/** @throws MqError invalidParameter */
+function countOf(request: Request): number {
+  const count = request.integer('maxNum')
+  if (count >= 1 && count <= PENDING_COUNT_MAX) return count
+  throw new MqError('invalidParameter', `maxNum must be from 1 to ${PENDING_COUNT_MAX}, got ${count}`)
+}

@@ -1,0 +1,43 @@
+import { fastJsonBytes } from '../json/fastjson-writer.ts'
+import { JsonFields } from '../json/json-fields.ts'
+
+/** What a broker knows about one group and one message: the response to TERN_GET_MESSAGE_PROGRESS. */
+export interface MessageProgress {
+  /** Next offset of the group in the queue. */
+  readonly committed?: number | undefined
+  /** Offset of the group's last pull. A member has the messages before it. */
+  readonly pulled?: number | undefined
+  /** Offset at which the group began, if that was since the start of the broker. */
+  readonly began?: number | undefined
+  /** Time until which a member holds the popped message. */
+  readonly heldUntilMs?: number | undefined
+  /** Time of the reset that has moved the group over the message. */
+  readonly resetMs?: number | undefined
+  /** The group's filter for the topic. Without members, the last one. */
+  readonly expression?: string | undefined
+  readonly expressionType?: string | undefined
+  /** Whether the group may read the topic. */
+  readonly isReadable?: boolean | undefined
+  /** Whether copies of the message can be found by its id. */
+  readonly hasIndex?: boolean | undefined
+}
+
+export function encodeMessageProgress(progress: MessageProgress): Buffer {
+  return fastJsonBytes({ ...progress })
+}
+
+/** @throws MqError badBody */
+export function decodeMessageProgress(body: Buffer): MessageProgress {
+  const fields = JsonFields.ofBody(body, 'message progress')
+  return {
+    committed: fields.optionalInteger('committed'),
+    pulled: fields.optionalInteger('pulled'),
+    began: fields.optionalInteger('began'),
+    heldUntilMs: fields.optionalInteger('heldUntilMs'),
+    resetMs: fields.optionalInteger('resetMs'),
+    expression: fields.optionalText('expression'),
+    expressionType: fields.optionalText('expressionType'),
+    isReadable: fields.flag('isReadable'),
+    hasIndex: fields.flag('hasIndex'),
+  }
+}
