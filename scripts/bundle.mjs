@@ -1,7 +1,8 @@
 // Bundles the compiled files: loading some 300 modules one by one took more than half of a start
 // (docs/decisions/0013).
 // - `dist/program`: the program. `cli.cjs` is loaded by each command, `server.cjs` by servers and
-//   store commands, `grpc.cjs` for the first 5.x client.
+//   store commands, `grpc.cjs` for the first 5.x client, `dashboard.cjs` for the first request for
+//   the dashboard, `api-worker.js` by the thread that runs its verbs.
 // - `dist/entry-points`: what package.json publishes, as ES modules that share their common parts
 //   (docs/decisions/0015).
 // - `dist/types`: the types of the entry points.
@@ -22,8 +23,8 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { GRPC_ENTRY, grpcSplit } from './bundle-grpc.mjs'
 import { MCP_ENTRY, mcpWhenNeeded, withoutValidator } from './bundle-mcp.mjs'
+import { splitParts } from './bundle-parts.mjs'
 import { copyTypes } from './types.mjs'
 
 const { dependencies, exports: published } = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -61,7 +62,7 @@ await Promise.all([
 async function bundleProgram(folder) {
   const serverParts = 'dist/server/cli/server-parts.js'
   const external = Object.keys(dependencies).filter((name) => !packages.includes(name))
-  const grpc = grpcSplit(serverParts)
+  const split = splitParts(serverParts)
   const bundles = await Promise.all([
     build({
       ...cached,
@@ -83,10 +84,21 @@ async function bundleProgram(folder) {
       entryPoints: [serverParts],
       outfile: `${folder}/server.cjs`,
       external,
-      plugins: [{ name: 'shared-errors', setup: shareErrors }, grpc.inServer],
+      plugins: [{ name: 'shared-errors', setup: shareErrors }, split.inServer],
       metafile: true,
     }),
-    bundleGrpc(folder, grpc),
+    ...bundleParts(folder, split),
+    // a thread shares no modules with the server
+    build({
+      ...common,
+      format: 'cjs',
+      entryPoints: ['dist/server/dashboard/api-worker.js'],
+      outfile: `${folder}/api-worker.js`,
+      banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
+      define: { 'import.meta.url': 'workerUrl' },
+      external,
+      metafile: true,
+    }),
     build({
       ...cached,
       entryPoints: [MCP_ENTRY],
@@ -116,12 +128,15 @@ async function bundleProgram(folder) {
   keepCode('program', folder)
 }
 
-async function bundleGrpc(folder, { inGrpc }) {
-  const outfile = `${folder}/grpc.cjs`
-  const options = { entryPoints: [GRPC_ENTRY], outfile, plugins: [inGrpc], metafile: true }
-  const result = await build({ ...cached, ...options, packages: 'external' })
-  inAscii(outfile)
-  return result
+/** Returns a promise for each part of `splitParts`. */
+function bundleParts(folder, { parts, inPart }) {
+  return parts.map(async ({ name, entry }) => {
+    const outfile = `${folder}/${name}.cjs`
+    const options = { entryPoints: [entry], outfile, plugins: [inPart], metafile: true }
+    const result = await build({ ...cached, ...options, packages: 'external' })
+    inAscii(outfile)
+    return result
+  })
 }
 
 /** Replaces the server's parts by a module that loads their bundle. */
@@ -138,14 +153,14 @@ function loadServer(build) {
 
 async function bundleEntryPoints(folder) {
   const parts = 'dist/testing/broker-parts.js'
-  const grpc = grpcSplit(parts)
-  await bundleGrpc(folder, grpc)
+  const split = splitParts(parts)
+  await Promise.all(bundleParts(folder, split))
   await build({
     ...cached,
     entryPoints: [parts],
     outfile: `${folder}/broker.cjs`,
     packages: 'external',
-    plugins: [{ name: 'shared-errors', setup: shareErrors }, grpc.inServer],
+    plugins: [{ name: 'shared-errors', setup: shareErrors }, split.inServer],
   })
   inAscii(`${folder}/broker.cjs`)
   const names = Object.keys(published).flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])

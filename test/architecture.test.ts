@@ -22,11 +22,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
   'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
   admin: ['base', 'protocol', 'auth', 'client'],
+  dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
   mcp: ['base', 'client', 'admin'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
-    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'mcp', 'replication'],
+    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'dashboard', 'mcp', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
 }
@@ -54,6 +55,7 @@ const withoutPackages = [
   'client',
   'gateways/rocketmq',
   'gateways/grpc',
+  'dashboard',
 ]
 
 /** Modules of Node.js that all layers may import, as they depend only on their input. */

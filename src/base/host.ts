@@ -338,6 +338,8 @@ export interface NetSecurity {
   readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
+  /** Plain connections to them begin with a pass. Default: those of `server`. */
+  readonly siblings?: Siblings | undefined
 }
 
 export interface Net {

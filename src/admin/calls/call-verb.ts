@@ -58,7 +58,7 @@ type Content = Omit<CallResult, 'notes' | 'warnings' | 'command'>
  */
 export async function callVerb(call: Call, context: CallContext): Promise<CallResult> {
   const collected = new Collected(context)
-  const verbContext = verbContextOf(context, collected)
+  const verbContext = verbContextOf(call, context, collected)
   try {
     await checkAddresses(call, verbContext)
     const content = await contentOf(call, verbContext, collected)
@@ -156,9 +156,9 @@ class Collected {
 
 /** Waits for the reader of the events before each request. */
 class PacedCluster extends Cluster {
-  readonly #whenRead: CallContext['whenRead']
+  readonly #whenRead: () => Promise<void>
 
-  constructor({ client, whenRead }: CallContext, notify: (hint: string) => void) {
+  constructor(client: Client, whenRead: () => Promise<void>, notify: (hint: string) => void) {
     super(client, notify)
     this.#whenRead = whenRead
   }
@@ -169,23 +169,28 @@ class PacedCluster extends Cluster {
     fields?: Fields,
     body?: Buffer,
   ): Promise<RemotingCommand> {
-    await this.#whenRead?.()
+    await this.#whenRead()
     return super.broker(address, code, fields, body)
   }
 }
 
-function verbContextOf(context: CallContext, collected: Collected): VerbContext {
-  const { clock, user, reach, onEvent } = context
+function verbContextOf({ isChange }: Call, context: CallContext, collected: Collected): VerbContext {
+  const { client, clock, user, reach, onEvent } = context
+  const whenRead = async (): Promise<void> => {
+    await context.whenRead?.()
+    // a change stops only where its verb looks at the signal, so that it is not left half done
+    if (!isChange && context.signal.aborted) throw new MqError('closed', 'The call was aborted.')
+  }
   const notify = (text: string): void => collected.note(text)
   const noFiles = (): never => {
     throw new MqError('noPermission', 'Only the command line can use files.')
   }
   return {
-    cluster: new PacedCluster(context, notify),
+    cluster: new PacedCluster(client, whenRead, notify),
     clock,
     user,
     reach,
-    signal: AbortSignal.any([context.signal, collected.fullSignal]),
+    signal: isChange ? context.signal : AbortSignal.any([context.signal, collected.fullSignal]),
     isJson: true,
     get store() {
       return noFiles()

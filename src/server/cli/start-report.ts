@@ -1,7 +1,7 @@
 import type { Endpoint, Logger } from '../../base/host.ts'
 import { dialText } from '../config/addresses.ts'
 import type { LogOutput } from './log-output.ts'
-import { type Started, startupBanner } from './startup-banner.ts'
+import { dashboardAddress, type Started, startupBanner } from './startup-banner.ts'
 
 /** Prints what has been started: a banner for people, or a line of the log for programs. */
 export function reportStart(started: Started, log: Logger, output: LogOutput): void {
@@ -11,7 +11,14 @@ export function reportStart(started: Started, log: Logger, output: LogOutput): v
   }
   const { broker, config, grpc, grpcEndpoints, http, namesrv, registrationProblem, startMs } = started
   const fields = {
-    ...{ namesrv, broker, grpc, http, clients: clientsOf(namesrv, started) },
+    ...{
+      namesrv,
+      broker,
+      grpc,
+      http,
+      dashboard: dashboardAddress(started),
+      clients: clientsOf(namesrv, started),
+    },
     ...(grpcEndpoints && { grpcEndpoints }),
     ...(broker && config.enableDLegerCommitLog && { group: config.dLegerGroup, member: config.dLegerSelfId }),
     ...{ store: config.storePathRootDir, startMs },

@@ -6,12 +6,16 @@ import { lowerHelperThreads } from '../../base/host/real/helper-threads.ts'
 import { RealClock } from '../../base/host/real/real-clock.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
+import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host, Logger, Siblings } from '../../base/host.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
+import { clusterAccessOf } from '../dashboard/cluster-access.ts'
+import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
 import { type HttpServer, startHttp } from '../http/http.ts'
 import type { Serving } from '../http/routes.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
@@ -60,6 +64,8 @@ interface Running {
   http?: HttpServer
   supervisor?: Supervisor
   stop?: ProcessStop
+  /** The other processes of this start, once their ports are planned. */
+  siblings?: Siblings
 }
 
 /**
@@ -181,24 +187,39 @@ async function startParts(all: Starting): Promise<void> {
   if (process.send) answerSupervisor(system)
   else recordServer(all)
   const hasHttp = (parts.hasNamesrv && parts.hasBroker) || sources.get('httpPort') !== 'default'
-  if (hasHttp) {
-    const at = { host: values.bindAddress, port: values.httpPort }
-    const problem = async (): Promise<string | undefined> =>
-      problemOf(system) ?? (layout && problemOfBrokers(running))
-    const serving: Serving = {
-      problem,
-      get broker() {
-        return system.broker
-      },
-      lostLogLines: () => streams.log.lostCount,
-      memory: system.connectionMemory,
-    }
-    running.http = await startHttp(serving, at, fileSharesOf(values).httpConnections)
-  }
+  if (hasHttp)
+    running.http = await serveHttp(all, system, { siblings, hasOtherBrokers: layout !== undefined })
   await system.start()
   const plans = layout ? await startBrokers(all, system, layout, siblings) : []
   writeGitIgnore()
   await announceStart(all, system, plans)
+}
+
+function serveHttp(
+  { config, host, running, streams }: Starting,
+  system: System,
+  { siblings, hasOtherBrokers }: { readonly siblings: Siblings; readonly hasOtherBrokers: boolean },
+): Promise<HttpServer> {
+  const { values } = config
+  const serving: Serving = {
+    problem: async () => problemOf(system) ?? (hasOtherBrokers ? problemOfBrokers(running) : undefined),
+    get broker() {
+      return system.broker
+    },
+    lostLogLines: () => streams.log.lostCount,
+    memory: system.connectionMemory,
+    dashboard: lazyDashboard({
+      host,
+      config: values,
+      pageDir: new URL('dashboard/', import.meta.url),
+      users: () => system.users,
+      access: () => clusterAccessOf(system, running.siblings ?? siblings),
+    }),
+  }
+  const tls = system.tls?.server
+  const at = { host: values.bindAddress, port: values.httpPort }
+  const handshakes = tls && new TlsHandshakes(tls, new SparseLog(host.log, host.clock))
+  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakes)
 }
 
 /** Tells the user or the supervisor what has been started. */
@@ -292,6 +313,7 @@ async function startBrokers(
   const plans = brokerPlans(values, layout, await memberPorts(host, values, layout))
   const namesrvAddr = system.namesrvAddrs().join(';')
   const variables = siblingVariables(siblings, plans, system.namesrvEndpoint?.port)
+  running.siblings = siblingsOf(host.random, variables)
   running.supervisor = new Supervisor({ plans, line, log, clock: host.clock, namesrvAddr, variables })
   await running.supervisor.start()
   return plans

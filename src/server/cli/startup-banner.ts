@@ -1,5 +1,6 @@
 import type { Endpoint } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
+import { isLoopback } from '../../base/written/address.ts'
 import { dialText, endpointText } from '../config/addresses.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -49,6 +50,8 @@ export function startupBanner({
   pushAll(rows, members.map(memberRow))
   if (grpcEndpoints) rows.push(['gRPC', `${grpcEndpoints} (for 5.x clients)`])
   else if (grpcOffReason) rows.push(['gRPC', `off: ${grpcOffReason}`])
+  const dashboard = dashboardAddress({ config, http })
+  if (dashboard) rows.push(['dashboard', dashboard])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
   const next = nextText({ config, registrationProblem, namesrv })
   const state = registrationProblem === undefined ? 'is ready' : 'is running, but not registered'
@@ -59,6 +62,15 @@ export function startupBanner({
     'Press Ctrl+C to stop.',
     '',
   ].join('\n')
+}
+
+/** Undefined if there is no dashboard. */
+export function dashboardAddress({ config, http }: Pick<Started, 'config' | 'http'>): string | undefined {
+  if (!http || config.dashboardMode === 'disabled') return undefined
+  const { tlsServerCertPath, tlsServerMode } = config
+  const hasTls = tlsServerCertPath !== '' && tlsServerMode !== 'disabled'
+  const isHttps = tlsServerMode === 'enforcing' || (hasTls && !isLoopback(http.host))
+  return `${isHttps ? 'https' : 'http'}://${dialText(http, config)}`
 }
 
 function groupText(config: Config): string {

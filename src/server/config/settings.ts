@@ -44,6 +44,10 @@ const address = {
   pattern: new RegExp(`^(${HOST})?$`, 'i'),
   expected: 'one IP address or host name, without a port',
 }
+const webHosts = {
+  pattern: /^(([\w.-]+|\[[\da-fA-F:.]+\])(:\d{1,5})?([,;\s]+|$))*$/,
+  expected: 'hosts such as mq.example.com or mq.example.com:8443, joined by commas',
+}
 const hosts = {
   pattern: /^(([\w.-]+|[\da-fA-F.]*(:[\da-fA-F.]*){2,})([,;\s]+|$))*$/,
   expected: 'names or addresses without ports, joined by commas',
@@ -79,7 +83,11 @@ export const settings = {
   brokerIP2: text('', 'address that slaves use to connect to this master. Empty: that of clients', address),
   listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
-  httpPort: integer(8082, port, 'port of /healthz, /readyz and /metrics. 0: any free port'),
+  httpPort: integer(
+    8082,
+    port,
+    'port of the dashboard, its API, /healthz, /readyz and /metrics. 0: any free port',
+  ),
   grpcServerPort: integer(
     8081,
     port,
@@ -492,6 +500,25 @@ export const settings = {
     '',
     'certificate authorities for NameServers and the master, PEM. Empty: those of Node.js',
   ),
+  // dashboard
+  dashboardMode: word(
+    'enabled',
+    ['disabled', 'readOnly', 'enabled'],
+    'whether httpPort serves the dashboard and its API. readOnly: they change nothing, whatever the user may do',
+  ),
+  dashboardHosts: text(
+    '',
+    'hosts by which browsers and scripts reach the dashboard, besides loopback, bindAddress and brokerIP1. Others are refused',
+    webHosts,
+  ),
+  dashboardTlsProxies: addressRanges(
+    'proxies that provide TLS for the dashboard. Logins through them are allowed, and their X-Forwarded-For is used. Empty: none',
+  ),
+  dashboardIdleMinutes: integer(
+    30,
+    { min: 1, max: 1440 },
+    'minutes without activity after which a user of the dashboard is logged out',
+  ),
   // limits
   quotas: dynamic(
     rules(
@@ -609,6 +636,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   enableTopicMessageTypeCheck: '5.x clients',
   authenticationEnabled: 'Authentication and authorization',
   tlsServerMode: 'TLS',
+  dashboardMode: 'Dashboard',
   quotas: 'Limits',
   logLevel: 'Operation',
 }

@@ -1,8 +1,10 @@
 import { createServer, type Server } from 'node:http'
 import type { Socket } from 'node:net'
 import { checkPortIsFree } from '../../base/host/real/port-probe.ts'
+import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { listenFor, type PortUse } from '../system/listening.ts'
+import { acceptTls } from './http-tls.ts'
 import { respond, type Serving } from './routes.ts'
 import { Scrapers } from './scrapers.ts'
 
@@ -17,12 +19,19 @@ export interface HttpServer {
 /**
  * Serves the routes of `routes.ts`. It listens before the broker starts, so that a long recovery is visible.
  * @param connectionsMax a further connection closes the oldest one
+ * @param tls undefined without a certificate
  * @throws MqError portTaken, badSetting
  */
-export async function startHttp(serving: Serving, at: Endpoint, connectionsMax: number): Promise<HttpServer> {
+export async function startHttp(
+  serving: Serving,
+  at: Endpoint,
+  connectionsMax: number,
+  tls?: TlsHandshakes,
+): Promise<HttpServer> {
   const scrapers = new Scrapers()
   const server = createServer((request, response) => void respond(request, response, serving, scrapers))
-  limitConnections(server, connectionsMax)
+  if (tls) acceptTls(server, tls)
+  limitConnections(server, connectionsMax, serving)
   await listenFor(HTTP_PORT, at, async () => {
     await checkPortIsFree(at)
     await listen(server, at)
@@ -33,16 +42,18 @@ export async function startHttp(serving: Serving, at: Endpoint, connectionsMax: 
     server.close()
     server.closeIdleConnections()
     scrapers.close()
+    serving.dashboard?.close()
   }
   return { endpoint: { host: at.host, port }, close }
 }
 
-/** Idle connections must neither use up the open files of the process nor keep probes out. */
-function limitConnections(server: Server, countMax: number): void {
+/** Idle connections must neither use up the open files of the process nor keep probes out, nor end a running verb. */
+function limitConnections(server: Server, countMax: number, { dashboard }: Serving): void {
   const sockets = new Set<Socket>()
   server.on('connection', (socket) => {
-    const [oldest] = sockets
-    if (oldest && sockets.size >= countMax) {
+    const all = sockets.size < countMax ? [] : [...sockets]
+    const oldest = all.find((each) => !dashboard?.isBusy(each)) ?? all[0]
+    if (oldest) {
       sockets.delete(oldest)
       oldest.destroy()
     }

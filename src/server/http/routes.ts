@@ -3,7 +3,9 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { messageOf } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
+import type { ServedDashboard } from '../dashboard/dashboard-source.ts'
 import { METRICS_CONTENT_TYPE, metricsParts } from './metrics-page.ts'
 import type { Scrapers } from './scrapers.ts'
 
@@ -16,6 +18,8 @@ export interface Serving {
   lostLogLines(): number
   /** The memory of the connections of broker and NameServer. */
   readonly memory?: MemoryBudget
+  /** Undefined if it is turned off. */
+  readonly dashboard?: ServedDashboard | undefined
 }
 
 type Route = (response: ServerResponse, serving: Serving, scrapers: Scrapers) => Promise<void> | void
@@ -42,14 +46,18 @@ export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
 
 /** Responds to a request. Never rejects. */
 export async function respond(
-  { method = '', url = '' }: IncomingMessage,
+  request: IncomingMessage,
   response: ServerResponse,
   serving: Serving,
   scrapers: Scrapers,
 ): Promise<void> {
-  const route = METHODS.includes(method) ? ROUTES.get(pathOf(url)) : undefined
+  const { method = '', url = '' } = request
+  const { path } = targetOf(url)
+  const route = METHODS.includes(method) ? ROUTES.get(path) : undefined
   try {
     if (route) await route(response, serving, scrapers)
+    else if (serving.dashboard && isDashboardRoute(method, path))
+      await serving.dashboard.respond(request, response)
     else {
       // the body of the request is not read
       response.shouldKeepAlive = false
@@ -62,11 +70,6 @@ export async function respond(
     else
       sendJson(response, 500, { statusCode: 500, error: 'Internal Server Error', message: messageOf(error) })
   }
-}
-
-/** Removes the query, and the scheme and host that a proxy may send. */
-function pathOf(url: string): string {
-  return /^(?:https?:\/\/[^/]*)?([^?#]*)/.exec(url)?.[1] ?? ''
 }
 
 function sendJson(response: ServerResponse, status: number, content: object): void {

@@ -22,6 +22,8 @@ import { PlainAclFile } from './plain-acl-file.ts'
 export class Auth {
   /** Undefined if requests need no signature. */
   readonly authority: Authority | undefined
+  /** The same without the inner credentials: those who can log in. */
+  readonly users: Authority | undefined
   /** Signs the requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
   /** With it, the dashboard proves the addresses of its users. Undefined if requests need no signature. */
@@ -68,9 +70,9 @@ export class Auth {
     const inner = given ?? temporaryCredentials(host.random)
     this.signer = new RequestSigner(inner)
     this.originKey = originKeyOf(inner.secretKey)
-    const authorities: Authority[] = [new InnerAuthority(inner)]
-    if (plainAcl) authorities.push(plainAcl)
-    this.authority = new Authorities(authorities)
+    const authorities: Authority[] = plainAcl ? [plainAcl] : []
+    this.users = new Authorities(authorities)
+    this.authority = new Authorities([new InnerAuthority(inner), this.users])
     if (!config.authenticationEnabled) {
       this.handlers = withoutAuthHandlers()
       return

@@ -1,5 +1,6 @@
+import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host, Siblings } from '../../base/host.ts'
+import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
@@ -125,6 +126,16 @@ export class System {
 
   get connectionMemory(): MemoryBudget {
     return this.#budget.memory
+  }
+
+  /** Those who can log in. Undefined without authentication, and early in the start. */
+  get users(): Authority | undefined {
+    return this.#auth?.users
+  }
+
+  /** Undefined if TLS is off. */
+  get tls(): NetSecurity | undefined {
+    return this.#tls.security
   }
 
   /** Why messages are refused. Undefined if they are accepted, or if there is no broker. */

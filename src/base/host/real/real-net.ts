@@ -65,7 +65,7 @@ export class RealNet implements Net {
    */
   constructor(
     log: Logger,
-    { server, client, isProxy }: NetSecurity = {},
+    { server, client, isProxy, siblings }: NetSecurity = {},
     platform: string = process.platform,
   ) {
     this.#log = log
@@ -73,7 +73,7 @@ export class RealNet implements Net {
     this.#platform = platform
     this.#acceptor = server && new TlsAcceptor(server, this.#acceptLog)
     this.#clientTls = client
-    this.#siblings = server?.siblings
+    this.#siblings = siblings ?? server?.siblings
     this.#isProxy = isProxy
     if (client) secureContextOf(client.credentials)
   }

@@ -4,12 +4,7 @@ import type { Connection, ConnectionEvents, Endpoint } from '../../host.ts'
 import type { LentReads } from './lent-reads.ts'
 import { RealConnection } from './real-connection.ts'
 import type { Ends } from './socket-ends.ts'
-
-/**
- * First byte of a TLS handshake. A RocketMQ frame starts with the highest byte of its length, which
- * is 0 or 1 because frames are small. HTTP/2 starts with `P`.
- */
-const TLS_HANDSHAKE = 0x16
+import { TLS_HANDSHAKE } from './tls-handshakes.ts'
 
 /** How a connection handles its first byte. */
 export interface Sniffing {

@@ -1,40 +1,47 @@
-// Keeps the code for gRPC in a bundle of its own, `grpc.cjs`, which is loaded for the first 5.x client. It has
-// no copy of a module of the server: the server's bundle passes those in. So each class exists once.
+// Keeps code that a server does not need for its start in bundles of their own, which are loaded on first use.
+// They have no copy of a module of the server: the server's bundle passes those in. So each class exists once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 
-export const GRPC_ENTRY = 'dist/server/grpc/gateway-code.js'
+/** Entry points by the names of their bundles. The server imports them only with `import()`. */
+const PARTS = {
+  grpc: 'dist/server/grpc/gateway-code.js',
+  dashboard: 'dist/server/dashboard/dashboard-code.js',
+}
 
 /**
- * Returns the plugins for esbuild that split the code.
- * @param serverEntry entry point of the bundle that loads `grpc.cjs`
+ * Returns the parts that a server uses, and the plugins for esbuild that split the code.
+ * @param serverEntry entry point of the bundle that loads the parts
  */
-export function grpcSplit(serverEntry) {
-  const entry = resolve(GRPC_ENTRY)
-  const ofServer = reached(resolve(serverEntry), (file) => file !== entry)
-  const ofGrpc = reached(entry, (file) => !ofServer.has(file))
-  const shared = [...new Set([...ofGrpc].flatMap(importsOf))].filter((file) => ofServer.has(file))
+export function splitParts(serverEntry) {
+  const all = Object.entries(PARTS).map(([name, path]) => ({ name, entry: resolve(path) }))
+  const ofServer = reached(resolve(serverEntry), (file) => !all.some(({ entry }) => entry === file))
+  const imported = new Set([...ofServer].flatMap(importsOf))
+  const parts = all.filter(({ entry }) => imported.has(entry))
   const useShared = (build) =>
     build.onResolve({ filter: /^\./ }, ({ path, resolveDir }) =>
       ofServer.has(join(resolveDir, path))
         ? { path: idOf(join(resolveDir, path)), external: true }
         : undefined,
     )
-  const loadGrpc = (build) => {
+  const loadParts = (build) => {
     build.onResolve({ filter: /^ternmq:bundles$/ }, ({ path }) => ({ path, external: true }))
-    build.onLoad({ filter: /grpc[\\/]gateway-code\.js$/ }, () => ({
-      contents: loaderOf(entry, shared),
-      resolveDir: dirname(entry),
-    }))
+    build.onLoad({ filter: /-code\.js$/ }, ({ path }) => {
+      const part = parts.find(({ entry }) => entry === path)
+      return part && { contents: loaderOf(part, ofServer), resolveDir: dirname(path) }
+    })
   }
   return {
-    inGrpc: { name: 'modules-of-the-server', setup: useShared },
-    inServer: { name: 'grpc-when-needed', setup: loadGrpc },
+    parts,
+    inPart: { name: 'modules-of-the-server', setup: useShared },
+    inServer: { name: 'parts-when-needed', setup: loadParts },
   }
 }
 
 /** The module that replaces the entry point in the server's bundle. */
-function loaderOf(entry, shared) {
+function loaderOf({ name, entry }, ofServer) {
+  const ofPart = reached(entry, (file) => !ofServer.has(file))
+  const shared = [...new Set([...ofPart].flatMap(importsOf))].filter((file) => ofServer.has(file))
   const names = [...readFileSync(entry, 'utf8').matchAll(/^export \{ ([\w, ]+) \}/gm)].map(([, list]) => list)
   const imports = shared.map(
     (file, index) => `import * as m${index} from './${pathOf(dirname(entry), file)}'`,
@@ -43,7 +50,7 @@ function loaderOf(entry, shared) {
   const modules = shared.map((file, index) => `'${idOf(file)}': { ...m${index} }`)
   return `${imports.join('\n')}
     import { load } from 'ternmq:bundles'
-    export const { ${names.join(', ')} } = load('grpc', { ${modules.join(', ')} })`
+    export const { ${names.join(', ')} } = load('${name}', { ${modules.join(', ')} })`
 }
 
 /** The files that an entry point imports, directly or through followed ones. */

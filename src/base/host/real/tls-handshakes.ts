@@ -1,0 +1,92 @@
+import type { Socket } from 'node:net'
+import { createServer, type Server, type TLSSocket } from 'node:tls'
+import { messageOf } from '../../errors.ts'
+import type { Endpoint, Logger, ServerTls, TlsCredentials } from '../../host.ts'
+import { secureContextOptions, TLS_VERSION_MIN } from './tls-credentials.ts'
+
+/**
+ * First byte of a TLS handshake. A RocketMQ frame starts with the highest byte of its length, which
+ * is 0 or 1 because frames are small. HTTP starts with a letter.
+ */
+export const TLS_HANDSHAKE = 0x16
+
+/** Maximum time from the first byte to the end of the handshake. */
+const HANDSHAKE_MS_MAX = 10_000
+
+interface Handshake {
+  readonly peer: Endpoint
+  readonly onSecured: (socket: TLSSocket) => void
+}
+
+/** Makes the server's side of TLS handshakes on accepted sockets. */
+export class TlsHandshakes {
+  readonly #tls: ServerTls
+  readonly #log: Logger
+  /** Those in progress, by address. */
+  readonly #handshakes = new Map<string, Handshake>()
+  #server: Server | undefined
+  #used: TlsCredentials | undefined
+
+  constructor(tls: ServerTls, log: Logger) {
+    this.#tls = tls
+    this.#log = log
+  }
+
+  /** A failed handshake is logged, and closes the socket. */
+  begin(socket: Socket, handshake: Handshake): void {
+    const place = placeOf(socket)
+    this.#handshakes.set(place, handshake)
+    socket.once('close', () => this.#handshakes.delete(place))
+    try {
+      this.#presentServer().emit('connection', socket)
+    } catch (error) {
+      this.#failed(socket, messageOf(error))
+    }
+  }
+
+  #secured(socket: TLSSocket): void {
+    const place = placeOf(socket)
+    const handshake = this.#handshakes.get(place)
+    const isUntrusted = !socket.authorized && Object.keys(socket.getPeerCertificate()).length > 0
+    if (isUntrusted && this.#tls.clientAuth !== 'none') {
+      this.#failed(socket, `untrusted certificate: ${messageOf(socket.authorizationError)}`)
+    } else if (handshake) handshake.onSecured(socket)
+    else socket.destroy()
+    this.#handshakes.delete(place)
+  }
+
+  #failed(socket: Socket, reason: string): void {
+    // a client that has hung up has no address
+    const peer = this.#handshakes.get(placeOf(socket))?.peer
+    this.#log.info({ peer, reason }, 'connection closed: TLS handshake failed')
+    socket.destroy()
+  }
+
+  /** Uses changed credentials for this and all later handshakes. */
+  #presentServer(): Server {
+    const { credentials } = this.#tls
+    if (!this.#server) this.#server = this.#newServer(credentials)
+    else if (credentials !== this.#used) this.#server.setSecureContext(secureContextOptions(credentials))
+    this.#used = credentials
+    return this.#server
+  }
+
+  #newServer(credentials: TlsCredentials): Server {
+    const { clientAuth, protocols } = this.#tls
+    const server = createServer({
+      ...secureContextOptions(credentials),
+      ...(protocols && { ALPNProtocols: [...protocols] }),
+      minVersion: TLS_VERSION_MIN,
+      handshakeTimeout: HANDSHAKE_MS_MAX,
+      requestCert: clientAuth !== 'none',
+      rejectUnauthorized: clientAuth === 'require',
+    })
+    server.on('secureConnection', (socket) => this.#secured(socket))
+    server.on('tlsClientError', (error, socket) => this.#failed(socket, messageOf(error)))
+    return server
+  }
+}
+
+function placeOf(socket: Socket): string {
+  return `${socket.remoteAddress}:${socket.remotePort}>${socket.localPort}`
+}

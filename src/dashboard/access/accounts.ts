@@ -1,0 +1,15 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { Authority } from '../../auth/authority.ts'
+import type { Credentials } from '../../protocol/frame/signature.ts'
+
+/** Whether a user exists, has this secret, and may be used from the address. */
+export function isAccount(users: Authority, { accessKey, secretKey }: Credentials, address: string): boolean {
+  const principal = users.principal(accessKey)
+  // an unknown user takes as long as a wrong secret
+  const isSame = timingSafeEqual(digestOf(principal?.secret ?? ''), digestOf(secretKey))
+  return principal !== undefined && isSame && principal.refusal(address) === undefined
+}
+
+function digestOf(text: string): Buffer {
+  return createHash('sha256').update(text).digest()
+}

@@ -1,0 +1,98 @@
+import { createHmac } from 'node:crypto'
+import type { Clock, Random } from '../../base/host.ts'
+
+/** After `free` failures, one more attempt is allowed in each interval. */
+interface Limit {
+  readonly free: number
+  readonly intervalMs: number
+}
+
+/** One address is slower than a user's limit, so it cannot lock that user out. */
+const OF_ADDRESS: Limit = { free: 5, intervalMs: 10_000 }
+const OF_USER: Limit = { free: 10, intervalMs: 3000 }
+
+/** Addresses and users share these by their hash, so that no flood of names can push one out. */
+const SLOTS = 4096
+
+const FAMILIAR_MAX = 1024
+
+/** The failures of an address or user, as the time at which all are forgiven. */
+interface Debt {
+  untilMs: number
+}
+
+/** An attempt that may go on. It counts as failed until `forgive`, so parallel ones gain nothing. */
+export interface Attempt {
+  /** @param isRight whether the secret was right. False: it could not be checked */
+  forgive(isRight: boolean): void
+}
+
+/**
+ * Slows failed logins per address and per user. A user at an address from which it has logged in before has a
+ * limit of its own, which the failures of others do not use up.
+ */
+export class LoginBrake {
+  readonly #clock: Pick<Clock, 'monoMs'>
+  readonly #key: Buffer
+  readonly #addresses = new Map<number, Debt>()
+  readonly #users = new Map<number, Debt>()
+  readonly #familiar = new Map<string, Debt>()
+
+  constructor(clock: Pick<Clock, 'monoMs'>, random: Random) {
+    this.#clock = clock
+    this.#key = random.bytes(16)
+  }
+
+  /** @returns the milliseconds to wait, if the attempt must not be made now */
+  begin(user: string, address: string): Attempt | number {
+    const nowMs = this.#clock.monoMs()
+    const network = networkOf(address)
+    const pair = `${network} ${user}`
+    const own = this.#familiar.get(pair)
+    const debts: (readonly [Debt, Limit])[] = own
+      ? [[own, OF_ADDRESS]]
+      : [
+          [this.#debtIn(this.#addresses, network), OF_ADDRESS],
+          [this.#debtIn(this.#users, user), OF_USER],
+        ]
+    const waitMs = debts.reduce(
+      (most, [{ untilMs }, { free, intervalMs }]) =>
+        Math.max(most, untilMs - nowMs - (free - 1) * intervalMs),
+      0,
+    )
+    if (waitMs > 0) return waitMs
+    for (const [debt, { intervalMs }] of debts) debt.untilMs = Math.max(debt.untilMs, nowMs) + intervalMs
+    return {
+      forgive: (isRight) => {
+        for (const [debt, { intervalMs }] of debts) debt.untilMs -= intervalMs
+        if (isRight) this.#remember(pair)
+      },
+    }
+  }
+
+  #debtIn(debts: Map<number, Debt>, name: string): Debt {
+    const slot = createHmac('sha256', this.#key).update(name).digest().readUInt32BE() % SLOTS
+    const debt = debts.get(slot) ?? { untilMs: Number.NEGATIVE_INFINITY }
+    debts.set(slot, debt)
+    return debt
+  }
+
+  #remember(pair: string): void {
+    const debt = this.#familiar.get(pair) ?? { untilMs: Number.NEGATIVE_INFINITY }
+    this.#familiar.delete(pair)
+    this.#familiar.set(pair, debt)
+    const [oldest] = this.#familiar.keys()
+    if (oldest !== undefined && this.#familiar.size > FAMILIAR_MAX) this.#familiar.delete(oldest)
+  }
+}
+
+/** One machine can have all IPv6 addresses with the same first 64 bits. */
+function networkOf(address: string): string {
+  if (!address.includes(':')) return address
+  const [head = [], tail = []] = address.split('::').map((part) => part.split(':').filter(Boolean))
+  const zeros = new Array<string>(Math.max(0, 8 - head.length - tail.length)).fill('0')
+  return [...head, ...zeros, ...tail]
+    .slice(0, 4)
+    .map((group) => Number.parseInt(group, 16))
+    .join(':')
+}

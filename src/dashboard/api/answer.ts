@@ -1,0 +1,90 @@
+import { type Call, callOf } from '../../admin/calls/call.ts'
+import { callErrorOf } from '../../admin/calls/call-error.ts'
+import type { CallContext, CallResult } from '../../admin/calls/call-verb.ts'
+import { offerNamed } from '../../admin/calls/offers.ts'
+import type { Clock } from '../../base/host.ts'
+import { type Reply, sendJson } from '../exchange.ts'
+import { jsonObject } from '../json-body.ts'
+import { Refusal } from '../refusal.ts'
+import { API_PREFIX } from '../routes.ts'
+import { type ApiRequest, NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
+import { methodsOf, openApiDocument } from './openapi.ts'
+import { type Run, sendDownload, sendStream } from './streams.ts'
+
+/** Everything that an answer needs. */
+export interface AnswerParts {
+  readonly clock: Clock
+  readonly version: string
+  /** Its reason is a `Refusal`. */
+  readonly signal: AbortSignal
+  /** Runs `callVerb` with a client of the caller. */
+  readonly run: (call: Call, listener: Pick<CallContext, 'onEvent' | 'whenRead'>) => Promise<CallResult>
+}
+
+/** Responds to a request for a verb. Never rejects. */
+export async function answer(request: ApiRequest, reply: Reply, parts: AnswerParts): Promise<void> {
+  const { clock, signal, version } = parts
+  try {
+    if (request.route === OPENAPI_ROUTE) {
+      checkMethod(request, ['GET'])
+      return sendJson(reply, 200, openApiDocument(version))
+    }
+    const { call, format } = requestedCall(request)
+    const run: Run = async (listener) => {
+      try {
+        const result = await parts.run(call, listener)
+        // what a read has found until then is incomplete
+        if (!call.isChange) signal.throwIfAborted()
+        return result
+      } catch (error) {
+        throw refusalOf(signal.aborted ? signal.reason : error, call)
+      }
+    }
+    if (format !== undefined) await sendDownload(call, format, { reply, run, clock, signal })
+    else if (request.isStream) await sendStream(call, { reply, run, clock, signal })
+    else sendJson(reply, 200, await run({}))
+  } catch (error) {
+    refusalOf(error).send(reply)
+  }
+}
+
+function refusalOf(error: unknown, call?: Call): Refusal {
+  if (error instanceof Refusal) return error
+  const { kind, message } = callErrorOf(error, call)
+  return new Refusal(kind, message)
+}
+
+/** @throws Refusal, MqError invalidParameter */
+function requestedCall(request: ApiRequest): { call: Call; format: 'csv' | 'ndjson' | undefined } {
+  const { body, method, query, route } = request
+  const [, path = '', ending] = /^([a-z-]+(?:\/[a-z-]+)?)(?:\.(csv|ndjson))?$/.exec(route) ?? []
+  const format = ending as 'csv' | 'ndjson' | undefined
+  const offer = offerNamed(path.replace('/', ' '))
+  if (!offer || (format && offer.changes))
+    throw new Refusal('notFound', `There is no such route. ${API_PREFIX}${OPENAPI_ROUTE} lists all.`)
+  checkMethod(request, format ? ['GET'] : methodsOf(offer))
+  if (body && query !== '')
+    throw new Refusal('invalidParameter', 'A POST has its options in a JSON object, not in the query.')
+  const call = callOf(offer, body ? jsonObject(body) : queryOptions(query))
+  if (call.isChange && method !== 'POST') checkMethod(request, ['POST'])
+  if (call.isChange && request.isReadOnly)
+    throw new Refusal('readOnly', 'This dashboard changes nothing, because dashboardMode is readOnly.')
+  if (offer.isEndless && !format && !request.isStream && call.input.max === undefined)
+    throw new Refusal('invalidParameter', `${offer.words} does not end. Set max, or accept ${NDJSON_TYPE}.`)
+  return { call, format }
+}
+
+function checkMethod({ method }: ApiRequest, allowed: readonly string[]): void {
+  if (!allowed.includes(method))
+    throw new Refusal('wrongMethod', `Use ${allowed.join(' or ')}.`, { allow: allowed.join(', ') })
+}
+
+function queryOptions(query: string): Record<string, string> {
+  const options = new Map<string, string>()
+  for (const [name, value] of new URLSearchParams(query)) {
+    if (options.has(name))
+      throw new Refusal('invalidParameter', `${name.slice(0, 100)} is given twice. Remove one.`)
+    options.set(name, value)
+  }
+  return Object.fromEntries(options)
+}

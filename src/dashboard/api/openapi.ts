@@ -1,0 +1,111 @@
+import { type Offer, offers } from '../../admin/calls/offers.ts'
+import type { Option } from '../../admin/option.ts'
+import { API_PREFIX } from '../routes.ts'
+import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
+import { schemas } from './schemas.ts'
+
+const JSON_MEDIA = 'application/json'
+
+/** The methods of the route of a verb. */
+export function methodsOf({ changes, changesWith }: Offer): readonly string[] {
+  return changes && changesWith === undefined ? ['POST'] : ['GET', 'POST']
+}
+
+/** The operations of a route, by their method in small letters. */
+type Operations = Readonly<Record<string, object>>
+
+interface OpenApiDocument {
+  readonly [field: string]: unknown
+  readonly paths: Readonly<Record<string, Operations>>
+}
+
+/** Describes the API in OpenAPI 3.1. Everything about verbs comes from their tables of options. */
+export function openApiDocument(version: string): OpenApiDocument {
+  return {
+    openapi: '3.1.0',
+    info: {
+      title: 'TernMQ',
+      version,
+      description: 'The commands of ternmq, over HTTP. Each call has the rights of its user.',
+      license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
+    },
+    // relative to this document, so that it is right behind a proxy with a prefix
+    servers: [{ url: '../..' }],
+    security: [{ basic: [] }, {}],
+    paths: {
+      [`${API_PREFIX}session`]: sessionOperations(),
+      [`${API_PREFIX}${OPENAPI_ROUTE}`]: {
+        get: operation('openApi', 'this document', { [JSON_MEDIA]: { schema: { type: 'object' } } }),
+      },
+      ...Object.fromEntries(offers.flatMap(pathsOf)),
+    },
+    components: {
+      securitySchemes: {
+        basic: { type: 'http', scheme: 'basic', description: 'User and secret. Required if users exist.' },
+      },
+      schemas,
+      responses: { Error: { description: 'An error', content: { [JSON_MEDIA]: named('Error') } } },
+    },
+  }
+}
+
+function named(name: keyof typeof schemas): object {
+  return { schema: { $ref: `#/components/schemas/${name}` } }
+}
+
+function operation(operationId: string, summary: string, content: object): object {
+  const responses = {
+    200: { description: 'The result', content },
+    default: { $ref: '#/components/responses/Error' },
+  }
+  return { operationId, summary, responses }
+}
+
+function sessionOperations(): Operations {
+  const state = { [JSON_MEDIA]: named('Session') }
+  return {
+    get: operation('session', 'show who is logged in, and whether a login is needed', state),
+    post: {
+      ...operation('logIn', 'log in, and get a cookie', state),
+      requestBody: { required: true, content: { [JSON_MEDIA]: named('Login') } },
+    },
+    delete: operation('logOut', 'log out', state),
+  }
+}
+
+function pathsOf(offer: Offer): [string, Operations][] {
+  const { changes, changesWith, options, verb, words } = offer
+  const path = `${API_PREFIX}${words.replace(' ', '/')}`
+  const id = words.replace(/[ -](.)/g, (_, letter: string) => letter.toUpperCase())
+  const tags = [verb.noun || verb.name]
+  const entries = Object.entries(options)
+  const required = entries.filter(([, { isRequired }]) => isRequired).map(([name]) => name)
+  const parameters = entries
+    .filter(([name]) => !changes || (name !== changesWith && name !== 'preview'))
+    .map(([name, option]) => ({ name, in: 'query', required: option.isRequired, schema: schemaOf(option) }))
+  const properties = Object.fromEntries(entries.map(([name, option]) => [name, schemaOf(option)]))
+  const schema = { type: 'object', properties, required, additionalProperties: false }
+  const requestBody = { required: required.length > 0, content: { [JSON_MEDIA]: { schema } } }
+  const result = { [JSON_MEDIA]: named('Result'), [NDJSON_TYPE]: named('Line') }
+  const hasGet = methodsOf(offer).includes('GET')
+  const own = {
+    ...(hasGet && { get: { ...operation(id, verb.about, result), tags, parameters } }),
+    post: { ...operation(hasGet ? `${id}Post` : id, verb.about, result), tags, requestBody },
+  }
+  const download = (format: string, name: string, media: string): [string, Operations] => {
+    const content = { [media]: { schema: { type: 'string' } } }
+    return [
+      `${path}.${format}`,
+      { get: { ...operation(id + name, `${verb.about}, as a file`, content), tags, parameters } },
+    ]
+  }
+  if (changes) return [[path, own]]
+  return [[path, own], download('csv', 'Csv', 'text/csv'), download('ndjson', 'Ndjson', NDJSON_TYPE)]
+}
+
+function schemaOf({ about: description, fallback, form }: Option<unknown>): object {
+  const initial = fallback === undefined ? {} : { default: fallback }
+  if (form === '' || form === '<true|false>') return { type: 'boolean', description, ...initial }
+  if (form === '<n>') return { type: 'integer', description, ...initial }
+  return { type: 'string', description, ...initial, ...(!form.startsWith('<') && { enum: form.split('|') }) }
+}

@@ -1,0 +1,72 @@
+import { statuses } from '../refusal.ts'
+
+const text = (description: string): object => ({ type: 'string', description })
+const yesOrNo = (description: string): object => ({ type: 'boolean', description })
+const count = (description: string): object => ({ type: 'integer', description })
+const texts = (description: string): object => ({ type: 'array', items: { type: 'string' }, description })
+
+const row = { $ref: '#/components/schemas/Row' }
+
+const result = {
+  rows: { type: 'array', items: row },
+  columns: texts('the fields of the rows that the command line shows'),
+  record: row,
+  text: text('what was done; for a preview, what would be done'),
+  notes: texts('hints for people'),
+  warnings: texts('such as a broker that was left out'),
+  failure: text('what failed although there is a result'),
+  confirm: text('of a preview: the value of confirm that the call needs'),
+  command: text('the same call for a shell, without secrets'),
+}
+
+const error = {
+  statusCode: count('the HTTP status'),
+  error: text('the name of the status'),
+  message: text('what has happened, for people'),
+  kind: text(`for programs: ${Object.keys(statuses).sort().join(', ')}`),
+}
+
+/** The JSON schemas of all bodies that do not depend on a verb. */
+export const schemas = {
+  Row: {
+    type: 'object',
+    additionalProperties: true,
+    description: 'The fields that the command prints with --json. An unknown value is left out or null.',
+  },
+  Result: { type: 'object', properties: result, required: ['notes', 'warnings', 'command'] },
+  Error: { type: 'object', properties: error, required: Object.keys(error) },
+  Line: {
+    type: 'object',
+    description: 'One line of a stream. The last one has the fields of Result or Error.',
+    properties: {
+      type: { type: 'string', enum: ['alive', 'row', 'progress', 'warning', 'dropped', 'result', 'error'] },
+      row,
+      done: count('of progress'),
+      total: count('of progress'),
+      about: text('of progress'),
+      count: count('rows that were dropped, because the reader was too slow'),
+      ...result,
+      ...error,
+    },
+    required: ['type'],
+  },
+  Login: {
+    type: 'object',
+    properties: { user: text('the access key'), secret: text('the secret key') },
+    required: ['user', 'secret'],
+  },
+  Session: {
+    type: 'object',
+    properties: {
+      user: { type: ['string', 'null'] },
+      needsLogin: yesOrNo('whether users exist'),
+      isLoggedIn: yesOrNo('whether the cookie belongs to a session'),
+      loginProblem: text('why no login is possible on this connection'),
+      isReadOnly: yesOrNo('whether changes are refused'),
+      version: text('the version of TernMQ'),
+      namesrv: texts('the NameServers. Empty before a login that is needed'),
+      idleMinutes: count('idle time after which a session ends'),
+    },
+    required: ['user', 'needsLogin', 'isLoggedIn', 'isReadOnly', 'version', 'namesrv', 'idleMinutes'],
+  },
+} as const

@@ -1,0 +1,208 @@
+import type { Authority } from '../auth/authority.ts'
+import { messageOf } from '../base/errors.ts'
+import type { Clock, Logger, Random } from '../base/host.ts'
+import type { Credentials } from '../protocol/frame/signature.ts'
+import { isAccount } from './access/accounts.ts'
+import { BASIC_CHALLENGE, basicCredentials, Logins } from './access/logins.ts'
+import { cookieHeader, tokensOf } from './access/session-cookie.ts'
+import { type Session, Sessions } from './access/sessions.ts'
+import { type AccessRules, type Visitor, visitorOf } from './access/visitor.ts'
+import { type ApiRequest, type Caller, NDJSON_TYPE, OPENAPI_ROUTE } from './api/api-request.ts'
+import { type Exchange, type Reply, sendJson } from './exchange.ts'
+import { jsonBytes, jsonObject } from './json-body.ts'
+import { type ReadPageFile, sendPageFile } from './page-files.ts'
+import { Refusal } from './refusal.ts'
+import { API_PREFIX, pageFileOf, targetOf } from './routes.ts'
+import { RunningCalls } from './running-calls.ts'
+
+const LOGIN_BYTES_MAX = 4 * 1024
+const OPTIONS_BYTES_MAX = 256 * 1024
+
+/** A message has up to 4 MiB by default, and more as JSON. */
+const MESSAGE_BYTES_MAX = 8 * 1024 * 1024
+
+/** Runs the verbs, away from the event loop of the broker. */
+export interface CallRunner {
+  /**
+   * Responds to a request. Resolves when its verb has ended.
+   * @param control `onChange` is called if the verb begins to change something
+   * @throws Refusal if nothing has been sent
+   */
+  run(
+    request: ApiRequest,
+    reply: Reply,
+    control: { readonly signal: AbortSignal; readonly onChange: () => void },
+  ): Promise<void>
+  /** Closes the clients of an owner, which have its secret. */
+  forget(owner: string): void
+}
+
+export interface DashboardParts {
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Logger
+  readonly rules: AccessRules
+  readonly isReadOnly: boolean
+  readonly idleMinutes: number
+  readonly version: string
+  readonly needsLogin: boolean
+  /** The users who can log in. Undefined until the server has read them. */
+  readonly users: () => Authority | undefined
+  readonly namesrv: () => readonly string[]
+  readonly readFile: ReadPageFile
+  readonly runner: CallRunner
+}
+
+/** Decides about each request for the page and the API. */
+export class Dashboard {
+  readonly #parts: DashboardParts
+  readonly #logins: Logins
+  readonly #sessions: Sessions
+  readonly #calls: RunningCalls
+
+  constructor(parts: DashboardParts) {
+    const { clock, random, log, idleMinutes, runner } = parts
+    const isValid = (credentials: Credentials, address: string): boolean => {
+      const users = parts.users()
+      if (!users) throw new Refusal('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
+      return isAccount(users, credentials, address)
+    }
+    this.#parts = parts
+    this.#logins = new Logins({ clock, random, log, isRight: isValid })
+    this.#calls = new RunningCalls(clock, isValid)
+    this.#sessions = new Sessions({
+      ...{ clock, random, log, isValid, idleMs: idleMinutes * 60_000 },
+      isWorking: ({ id }) => this.#calls.isChanging(id),
+      onEnded: ({ id }) => {
+        this.#calls.logOut(id)
+        runner.forget(id)
+      },
+    })
+  }
+
+  /** Responds to a request for which `isDashboardRoute` is true. Never rejects. */
+  async respond(exchange: Exchange): Promise<void> {
+    const { rules, readFile, log } = this.#parts
+    try {
+      const { path, query } = targetOf(exchange.url)
+      const file = pageFileOf(path)
+      const visitor = visitorOf(exchange, rules, file !== undefined)
+      const route = path.slice(API_PREFIX.length)
+      if (file !== undefined) await sendPageFile(exchange, file, readFile)
+      else if (route === 'session') await this.#sessionRoute(exchange, visitor)
+      else await this.#call(exchange, visitor, { route, query })
+    } catch (error) {
+      if (error instanceof Refusal) return error.send(exchange)
+      log.error({ error: messageOf(error) }, 'a request for the dashboard has failed')
+      new Refusal('internal', 'The request has failed. The log of the server has the reason.').send(exchange)
+    }
+  }
+
+  close(): void {
+    this.#sessions.close()
+  }
+
+  async #sessionRoute(exchange: Exchange, visitor: Visitor): Promise<void> {
+    const session = this.#sessionOf(exchange, visitor)
+    if (exchange.method === 'GET') sendJson(exchange, 200, this.#state(visitor, session?.credentials))
+    else if (exchange.method === 'POST') {
+      const credentials = await this.#loginOf(exchange, visitor)
+      if (session) this.#sessions.end(session, 'new login')
+      const token = this.#sessions.open(credentials, visitor.address)
+      sendJson(exchange, 200, this.#state(visitor, credentials), cookieHeader(token, visitor))
+    } else if (exchange.method === 'DELETE') {
+      if (session) this.#sessions.end(session, 'logout')
+      sendJson(exchange, 200, this.#state(visitor, undefined), cookieHeader(undefined, visitor))
+    } else throw new Refusal('wrongMethod', 'Use GET, POST or DELETE.', { allow: 'GET, POST, DELETE' })
+  }
+
+  #state({ loginProblem }: Visitor, credentials: Credentials | undefined): object {
+    const { needsLogin, isReadOnly, version, idleMinutes, namesrv } = this.#parts
+    return {
+      user: credentials?.accessKey ?? null,
+      needsLogin,
+      isLoggedIn: credentials !== undefined,
+      loginProblem: needsLogin ? loginProblem : undefined,
+      isReadOnly,
+      version,
+      namesrv: needsLogin && !credentials ? [] : namesrv(),
+      idleMinutes,
+    }
+  }
+
+  async #loginOf(exchange: Exchange, visitor: Visitor): Promise<Credentials> {
+    if (!this.#parts.needsLogin)
+      throw new Refusal('invalidParameter', 'This server has no users, so it needs no login.')
+    const { user, secret } = jsonObject(await jsonBytes(exchange, LOGIN_BYTES_MAX))
+    if (typeof user !== 'string' || typeof secret !== 'string')
+      throw new Refusal('invalidParameter', 'Give user and secret, both as strings.')
+    const credentials = { accessKey: user, secretKey: secret }
+    await this.#logins.check(credentials, visitor)
+    return credentials
+  }
+
+  #sessionOf(exchange: Exchange, visitor: Visitor): Session | undefined {
+    if (visitor.loginProblem !== undefined) return undefined
+    const isActivity = exchange.header('x-ternmq-refresh') === undefined
+    for (const token of tokensOf(exchange, visitor)) {
+      const session = this.#sessions.find(token, visitor.address, isActivity)
+      if (session) return session
+    }
+    return undefined
+  }
+
+  /** @throws Refusal loginRequired, tlsRequired, tooManyLogins */
+  async #callerOf(exchange: Exchange, visitor: Visitor): Promise<Caller> {
+    const { address, loginProblem } = visitor
+    const session = this.#sessionOf(exchange, visitor)
+    if (session) return { owner: session.id, credentials: session.credentials, address }
+    // a browser would keep the secret of HTTP Basic after a logout, so it is not asked for one
+    const isPage = exchange.header('x-ternmq-page') !== undefined
+    const isBrowser = isPage || exchange.header('sec-fetch-site') !== undefined
+    const challenge = isBrowser || loginProblem !== undefined ? {} : BASIC_CHALLENGE
+    const credentials = isPage ? undefined : basicCredentials(exchange)
+    if (!credentials)
+      throw new Refusal(
+        'loginRequired',
+        loginProblem ?? 'Log in, or send user and secret with HTTP Basic.',
+        challenge,
+      )
+    await this.#logins.check(credentials, visitor).catch((error: unknown) => {
+      const isWrong = error instanceof Refusal && error.kind === 'loginRequired'
+      throw isWrong ? new Refusal(error.kind, error.message, challenge) : error
+    })
+    return { owner: `${address} ${credentials.accessKey}`, credentials, address }
+  }
+
+  async #call(
+    exchange: Exchange,
+    visitor: Visitor,
+    target: Pick<ApiRequest, 'route' | 'query'>,
+  ): Promise<void> {
+    const { isReadOnly, needsLogin, runner } = this.#parts
+    const { method } = exchange
+    const { address } = visitor
+    const caller =
+      needsLogin && !(target.route === OPENAPI_ROUTE && method === 'GET')
+        ? await this.#callerOf(exchange, visitor)
+        : { owner: needsLogin ? '' : address, credentials: undefined, address }
+    const bytesMax = target.route === 'message/send' ? MESSAGE_BYTES_MAX : OPTIONS_BYTES_MAX
+    const length = Number(exchange.header('content-length') ?? bytesMax)
+    const call = this.#calls.begin(caller, method === 'POST' ? Math.min(length, bytesMax) : 0)
+    const { stop } = call
+    void exchange.closed.then(() => stop.abort(new Refusal('closed', 'The connection is closed.')))
+    try {
+      const body = method === 'POST' ? await jsonBytes(exchange, bytesMax) : undefined
+      stop.signal.throwIfAborted()
+      const isStream = exchange.header('accept')?.includes(NDJSON_TYPE) === true
+      const onChange = (): void => {
+        call.isChange = true
+      }
+      const request = { ...target, method, body, isStream, isReadOnly, caller }
+      await runner.run(request, exchange, { signal: stop.signal, onChange })
+    } finally {
+      // a response that nobody reads takes memory too
+      void exchange.closed.then(() => this.#calls.end(call))
+    }
+  }
+}

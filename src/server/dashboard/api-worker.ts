@@ -1,0 +1,69 @@
+// The program of the thread that runs the verbs of the dashboard. scripts/bundle.mjs makes a bundle of it.
+import { parentPort, workerData } from 'node:worker_threads'
+import { callVerb } from '../../admin/calls/call-verb.ts'
+import { realHost } from '../../base/host/real/real-host.ts'
+import type { Endpoint } from '../../base/host.ts'
+import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
+import type { Reply } from '../../dashboard/exchange.ts'
+import { Refusal } from '../../dashboard/refusal.ts'
+import { CallerClients } from './caller-clients.ts'
+import type { FromWorker, ToWorker } from './worker-messages.ts'
+
+/** Time for a port to accept a connection. */
+const REACH_MS = 3000
+
+/** The response of a call has its errors, so the log of the clients is off. */
+const ignore = (): void => undefined
+const host = realHost({ debug: ignore, info: ignore, warn: ignore, error: ignore })
+const clients = new CallerClients(host)
+
+interface OpenCall {
+  readonly stop: AbortController
+  /** For each `write` that the connection has not taken yet. */
+  readonly unsent: ((() => void) | undefined)[]
+}
+
+const calls = new Map<number, OpenCall>()
+
+parentPort?.on('message', (message: ToWorker) => {
+  if (message.type === 'call') void serve(message)
+  else if (message.type === 'forget') clients.forget(message.owner)
+  else if (message.type === 'sent') calls.get(message.id)?.unsent.shift()?.()
+  else calls.get(message.id)?.stop.abort(new Refusal(message.kind, message.message))
+})
+
+function post(message: FromWorker, moved: ArrayBuffer[] = []): void {
+  parentPort?.postMessage(message, moved)
+}
+
+async function serve({ id, request, access }: ToWorker & { type: 'call' }): Promise<void> {
+  const open: OpenCall = { stop: new AbortController(), unsent: [] }
+  const { signal } = open.stop
+  const { caller } = request
+  const { clock, net } = host
+  const reach = async (to: Endpoint): Promise<void> => (await net.connect(to, REACH_MS, signal)).end()
+  const run: AnswerParts['run'] = (call, listener) => {
+    if (call.isChange) post({ id, type: 'change' })
+    return clients.use({ caller, access, isOwn: call.isChange }, (client) =>
+      callVerb(call, { ...listener, client, clock, signal, reach, user: caller.credentials?.accessKey }),
+    )
+  }
+  calls.set(id, open)
+  await answer(request, replyOf(id, open), { clock, signal, run, version: String(workerData) })
+  calls.delete(id)
+  post({ id, type: 'done' })
+}
+
+function replyOf(id: number, { unsent }: OpenCall): Reply {
+  return {
+    head: (statusCode, headers) => post({ id, type: 'head', statusCode, headers }),
+    write(given, onSent) {
+      // a copy can be moved to the other thread, which then copies nothing
+      const bytes = new Uint8Array(given)
+      unsent.push(onSent)
+      post({ id, type: 'write', bytes }, [bytes.buffer])
+    },
+    end: () => post({ id, type: 'end' }),
+    destroy: () => post({ id, type: 'destroy' }),
+  }
+}

@@ -1,0 +1,21 @@
+import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
+
+/** Loads the code of the dashboard for its first request. Undefined if `dashboardMode` turns it off. */
+export function lazyDashboard(source: DashboardSource): ServedDashboard | undefined {
+  if (source.config.dashboardMode === 'disabled') return undefined
+  let opened: ServedDashboard | undefined
+  let isClosed = false
+  return {
+    async respond(request, response) {
+      const { openDashboard } = await import('./dashboard-code.ts')
+      if (isClosed) return void response.destroy()
+      opened ??= openDashboard(source)
+      await opened.respond(request, response)
+    },
+    isBusy: (socket) => opened?.isBusy(socket) === true,
+    close() {
+      isClosed = true
+      opened?.close()
+    },
+  }
+}

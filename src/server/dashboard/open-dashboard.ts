@@ -1,0 +1,83 @@
+import { readFile } from 'node:fs/promises'
+import type { Socket } from 'node:net'
+import { errnoOf } from '../../base/errors.ts'
+import type { AccessRules } from '../../dashboard/access/visitor.ts'
+import { type CallRunner, Dashboard } from '../../dashboard/dashboard.ts'
+import type { Reply } from '../../dashboard/exchange.ts'
+import type { Config } from '../config/settings.ts'
+import { packageVersion } from '../version.ts'
+import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
+import { exchangeOf } from './node-exchange.ts'
+import { WorkerRunner } from './worker-runner.ts'
+
+/** Connects the dashboard to node:http, the files of its page, and its worker. */
+export function openDashboard({ host, config, pageDir, users, access }: DashboardSource): ServedDashboard {
+  const { clock, log, random } = host
+  const version = packageVersion()
+  const worker = new WorkerRunner({
+    clock,
+    log,
+    version,
+    access,
+    file: new URL('api-worker.js', import.meta.url),
+  })
+  const places = new WeakMap<Reply, string | undefined>()
+  const busy = new Set<Reply>()
+  const runner: CallRunner = {
+    run(request, reply, control) {
+      busy.add(reply)
+      return worker.run(request, reply, control).finally(() => busy.delete(reply))
+    },
+    forget: (owner) => worker.forget(owner),
+  }
+  const dashboard = new Dashboard({
+    ...{ clock, log, random, version, users, runner },
+    rules: rulesOf(config),
+    isReadOnly: config.dashboardMode === 'readOnly',
+    idleMinutes: config.dashboardIdleMinutes,
+    needsLogin: config.authenticationEnabled || config.aclEnable,
+    namesrv: () => access().namesrv,
+    readFile: (name) => fileIfThere(new URL(name, pageDir)),
+  })
+  return {
+    respond(request, response) {
+      const exchange = exchangeOf(request, response)
+      places.set(exchange, placeOf(request.socket))
+      return dashboard.respond(exchange)
+    },
+    isBusy: (socket) => [...busy].some((reply) => places.get(reply) === placeOf(socket)),
+    close() {
+      dashboard.close()
+      worker.close()
+    },
+  }
+}
+
+function rulesOf(config: Config): AccessRules {
+  const { bindAddress, brokerIP1, dashboardHosts, dashboardTlsProxies, tlsServerMode } = config
+  return {
+    addresses: [bindAddress, brokerIP1],
+    hosts: dashboardHosts.split(/[,;\s]+/).filter(Boolean),
+    proxies: dashboardTlsProxies.split(',').filter(Boolean),
+    isTlsEnforced: tlsServerMode === 'enforcing',
+    settingNames: {
+      hosts: 'dashboardHosts',
+      proxies: 'dashboardTlsProxies',
+      certificate: 'tlsServerCertPath',
+    },
+  }
+}
+
+/** The same for a socket and for its TLS socket. */
+function placeOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress} ${remotePort}`
+}
+
+async function fileIfThere(file: URL): Promise<Uint8Array | undefined> {
+  try {
+    return await readFile(file)
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'EISDIR') return undefined
+    throw error
+  }
+}
