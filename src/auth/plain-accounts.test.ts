@@ -41,6 +41,18 @@ describe('PlainAccounts', () => {
     for (const action of ['Create', 'Update', 'Delete'] as const) assert.deepEqual(topicsFor(action), [])
   })
 
+  it('names the line that decides', () => {
+    const verdict = (name: string, action: Action) => {
+      const access = { resource: { type: 'Topic', name }, anyOf: [action] } as const
+      const found = new PlainAccounts([ACCOUNT]).principal('RocketMQ')?.verdict(access, '10.0.0.1')
+      return `${found?.isAllowed}: ${found?.policy ?? found?.reason}`
+    }
+    assert.equal(verdict('topicB', 'Pub'), 'true: topicPerms: topicB=PUB|SUB')
+    assert.equal(verdict('topicC', 'Pub'), 'false: topicPerms: topicC=SUB')
+    assert.equal(verdict('other', 'Sub'), 'false: defaultTopicPerm: DENY')
+    assert.match(verdict('topicB', 'Delete'), /^false: only admins/)
+  })
+
   it('allows only admins to manage the cluster', () => {
     assert.equal(mayDo({}, 'Cluster', 'c', 'Get'), false)
     assert.equal(mayDo({ admin: true }, 'Cluster', 'c', 'Update'), true)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { LineProgram } from './line-program.mjs'
+import { auditFaults } from './mqadmin-audit.mjs'
 import { uncovered } from './mqadmin-coverage.mjs'
 import { interopDir } from './places.mjs'
 import { withTarget } from './targets.mjs'
@@ -46,6 +47,8 @@ export function mqadminSuite({ module = 'client5', folder, coversWith, settings,
         for (const path of await transcriptsIn(folder)) {
           await runTranscript({ path, tools, take: takeChosen, record })
         }
+        if (kind === 'ternmq' && !record && !lie)
+          await checkAuditLog({ namesrv: target.namesrv, runs: tools.runs, signer, suite: name, report })
       } finally {
         await tools.stop()
       }
@@ -65,6 +68,13 @@ async function checkCoverage({ tools, folders, suite, report }) {
   const missing = uncovered(await tools.run({ words: [], modes: [] }), folders)
   if (missing.length === 0) report.ok(suite, 'all sub-commands', Date.now() - started)
   else report.notOk(suite, 'all sub-commands', missing.join(' | '))
+}
+
+async function checkAuditLog({ suite, report, ...given }) {
+  const started = Date.now()
+  const faults = await auditFaults(given)
+  if (faults.length === 0) report.ok(suite, 'audit log', Date.now() - started)
+  else report.notOk(suite, 'audit log', faults.join(' | '))
 }
 
 async function transcriptsIn(folder) {
@@ -113,6 +123,8 @@ async function checkStep({ step, tools, suite, kind, report }) {
  * transcripts.
  */
 class Tools {
+  /** The sub-commands so far, with their times. */
+  runs = []
   #program
   #dir
   #names
@@ -147,11 +159,13 @@ class Tools {
   /** @returns the output of the sub-command as comparable lines */
   async run({ words, modes }, tries = 0) {
     const limitMs = modes.includes('endless') ? ENDLESS_MS * 3 ** tries : STEP_MS_MAX
+    const fromMs = Date.now()
     const line = await this.#program.request([
       'mqadmin',
       limitMs,
       ...words.map((word) => this.#valueOf(word)),
     ])
+    this.runs.push({ name: words[0], fromMs, toMs: Date.now() })
     const printed = Buffer.from(line.slice('@output '.length), 'base64').toString()
     return transcript.comparable(printed, this.#names, modes)
   }
