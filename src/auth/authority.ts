@@ -17,6 +17,8 @@ export interface Principal {
   readonly secret: string
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
+  /** Whether other addresses can have other rights. Default: false. */
+  readonly dependsOnAddress?: boolean
   /** Whether the access is allowed from this address. */
   mayDo(access: Access, sourceIp: string): boolean
   /** The result of `mayDo`, for people. */
@@ -76,6 +78,13 @@ class UserPrincipal implements Principal {
 
   get isSuper(): boolean {
     return this.#user.userType === 'Super'
+  }
+
+  get dependsOnAddress(): boolean {
+    const policies = this.isSuper ? undefined : this.#acls?.get(this.name)
+    return [...(policies?.values() ?? [])].some((entries) =>
+      entries.some(({ sourceIps }) => sourceIps.length > 0),
+    )
   }
 
   mayDo(access: Access, sourceIp: string): boolean {

@@ -62,6 +62,7 @@ describe('PlainAccounts', () => {
   it('can only be used from its addresses', () => {
     const accounts = new PlainAccounts([{ ...ACCOUNT, whiteRemoteAddress: '192.168.1.*' }])
     const principal = accounts.principal('RocketMQ')
+    assert.equal(principal?.dependsOnAddress, true)
     assert.equal(principal?.refusal('192.168.1.7'), undefined)
     assert.match(principal?.refusal('192.168.2.7') ?? '', /must not be used from/)
   })

@@ -111,6 +111,10 @@ class PlainPrincipal implements Principal {
     }
   }
 
+  get dependsOnAddress(): boolean {
+    return this.#remote !== undefined
+  }
+
   /**
    * Any permission for a topic or group includes reading its properties. Only admins may create and
    * change them.

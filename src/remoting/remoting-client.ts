@@ -29,7 +29,7 @@ export interface RemotingClientOptions {
   /** Signs all requests. Default: none. */
   readonly signer?: RequestSigner | undefined
   /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
-  readonly greet?: ((connection: RemotingConnection) => Promise<void>) | undefined
+  readonly greet?: ((connection: RemotingConnection, address: string) => Promise<void>) | undefined
   /** Called for each new connection. */
   readonly onConnected?: (address: string) => void
   /**
@@ -152,7 +152,7 @@ export class RemotingClient {
       connection,
       onClosed,
     })
-    if (this.#greet) await greeted(remoting, this.#greet)
+    if (this.#greet) await greeted(remoting, this.#greet(remoting, address))
     remoting.whenSilent(() => this.#replace(address, remoting))
     this.#open.set(address, remoting)
     this.#onConnected(address)
@@ -184,13 +184,10 @@ export class RemotingClient {
   }
 }
 
-/** @throws the error of `greet`; MqError connectionLost */
-async function greeted(
-  connection: RemotingConnection,
-  greet: (connection: RemotingConnection) => Promise<void>,
-): Promise<void> {
+/** @throws the error of the greeting; MqError connectionLost */
+async function greeted(connection: RemotingConnection, greeting: Promise<void>): Promise<void> {
   try {
-    await greet(connection)
+    await greeting
   } catch (error) {
     connection.destroy()
     throw error

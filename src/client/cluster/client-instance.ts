@@ -230,7 +230,7 @@ class Network {
       limits: LIMITS,
       language: CLIENT_LANGUAGE,
       signer,
-      greet: origin && ((connection) => stateOrigin(connection, origin)),
+      greet: origin && ((connection, address) => stateOrigin(connection, origin, namesrv.includes(address))),
       onConnected: (address) => {
         events.emit('connected', { address })
         this.onConnected(address)

@@ -13,7 +13,7 @@ export interface ToolOrigin {
   readonly address?: string | undefined
   /** Proves the address to servers with the same inner credentials: see `originKeyOf`. */
   readonly key?: string | undefined
-  /** Whether the rights of the user depend on the address. Servers that would ignore it are not used then. */
+  /** Whether the rights of the user depend on the address. Brokers that would ignore it are not used then. */
   readonly isRequired?: boolean | undefined
 }
 
@@ -21,11 +21,16 @@ export interface ToolOrigin {
  * Sends the first request of a connection.
  * @throws MqError noPermission, timeout, connectionLost if the origin is required
  */
-export async function stateOrigin(connection: RemotingConnection, origin: ToolOrigin): Promise<void> {
+export async function stateOrigin(
+  connection: RemotingConnection,
+  origin: ToolOrigin,
+  isNamesrv: boolean,
+): Promise<void> {
   const { address, isRequired, key, via } = origin
   const proof = address && key ? originProof(key, address, connection.local) : undefined
   const request = originRequest({ via, address, proof })
-  if (!isRequired) return connection.sendOneway(request)
+  // those of RocketMQ have no policies
+  if (!isRequired || isNamesrv) return connection.sendOneway(request)
   const { code } = await connection.invoke(request, TIMEOUT_MS)
   if (code === ResponseCode.SUCCESS) return
   throw new MqError(

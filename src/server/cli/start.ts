@@ -213,7 +213,7 @@ function serveHttp(
       config: values,
       pageDir: new URL('dashboard/', import.meta.url),
       users: () => system.users,
-      access: () => clusterAccessOf(system, running.siblings ?? siblings),
+      access: (caller) => clusterAccessOf(system, running.siblings ?? siblings, caller),
     }),
   }
   const tls = system.tls?.server

@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
-import { connect } from '../../client/connect.ts'
+import { connectAs } from '../../client/connect.ts'
 import type { Client } from '../../client/index.ts'
 import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { ClusterAccess } from './worker-messages.ts'
@@ -87,8 +87,7 @@ export class CallerClients {
       )
   }
 
-  /** `caller.address` is the address of the browser or script. */
-  async #connect(caller: Caller, { namesrv, security }: ClusterAccess): Promise<Client> {
+  async #connect(caller: Caller, { namesrv, origin, security }: ClusterAccess): Promise<Client> {
     if (namesrv.length === 0)
       throw new MqError(
         'notFound',
@@ -98,6 +97,9 @@ export class CallerClients {
     const instanceName = `ternmq-dashboard-${host.random.bytes(4).toString('hex')}`
     const { credentials } = caller
     const keys = credentials && { accessKey: credentials.accessKey, secretKey: credentials.secretKey }
-    return connect({ namesrv, host, instanceName, ...keys })
+    return connectAs(
+      { ...origin, via: 'dashboard', address: caller.address },
+      { namesrv, host, instanceName, ...keys },
+    )
   }
 }

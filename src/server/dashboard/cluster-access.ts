@@ -1,4 +1,6 @@
 import type { Siblings } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
+import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { System } from '../system/system.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
@@ -6,14 +8,21 @@ import type { ClusterAccess } from './worker-messages.ts'
  * The dashboard reaches the cluster as the broker does: with TLS if `tlsEnable` is set. Otherwise the processes
  * of one start accept its plain connections by their secret, also if they enforce TLS.
  */
-export function clusterAccessOf(system: System, siblings: Siblings): ClusterAccess {
+export function clusterAccessOf(system: System, siblings: Siblings, caller?: Caller): ClusterAccess {
   const { client, server } = system.tls ?? {}
   const ownPorts = [system.namesrvEndpoint, system.brokerEndpoint].flatMap((each) => each?.port ?? [])
   return {
     namesrv: system.namesrvAddrs(),
+    origin: { key: system.originKey, isRequired: caller !== undefined && needsAddress(system, caller) },
     security: {
       client: client && { ...client },
       siblings: server?.siblings && { ...siblings, ports: [...siblings.ports, ...ownPorts] },
     },
   }
+}
+
+/** Whether a server that sees only the address of this machine could give the caller too many rights. */
+function needsAddress({ users }: System, { address, credentials }: Caller): boolean {
+  if (!credentials || isLoopback(address)) return false
+  return users?.principal(credentials.accessKey)?.dependsOnAddress === true
 }

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Authority } from '../../auth/authority.ts'
 import type { Host } from '../../base/host.ts'
+import type { Caller } from '../../dashboard/api/api-request.ts'
 import type { Config } from '../config/settings.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
@@ -13,7 +14,7 @@ export interface DashboardSource {
   readonly pageDir: URL
   /** Undefined without authentication, and until they are read. */
   readonly users: () => Authority | undefined
-  readonly access: () => ClusterAccess
+  readonly access: (caller?: Caller) => ClusterAccess
 }
 
 /** The dashboard at the HTTP port. */

@@ -1,4 +1,5 @@
 import type { NetSecurity } from '../../base/host.ts'
+import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { ApiRequest } from '../../dashboard/api/api-request.ts'
 import type { Headers } from '../../dashboard/exchange.ts'
 import type { RefusalKind } from '../../dashboard/refusal.ts'
@@ -7,6 +8,8 @@ import type { RefusalKind } from '../../dashboard/refusal.ts'
 export interface ClusterAccess {
   readonly namesrv: readonly string[]
   readonly security: Pick<NetSecurity, 'client' | 'siblings'>
+  /** How it tells servers the address of the caller. */
+  readonly origin: Pick<ToolOrigin, 'isRequired' | 'key'>
 }
 
 /** From the event loop of the server to the worker. */

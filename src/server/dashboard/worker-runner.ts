@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
-import type { ApiRequest } from '../../dashboard/api/api-request.ts'
+import type { ApiRequest, Caller } from '../../dashboard/api/api-request.ts'
 import type { CallRunner } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
@@ -27,7 +27,7 @@ interface Parts {
   /** The program of the worker. */
   readonly file: URL
   readonly version: string
-  readonly access: () => ClusterAccess
+  readonly access: (caller: Caller) => ClusterAccess
 }
 
 /** Runs verbs in a thread of their own: they read whole tables, which would hold up the messages of clients. */
@@ -63,7 +63,7 @@ export class WorkerRunner implements CallRunner {
         if (failure) reject(failure)
         else resolve()
       }
-      const access = this.#parts.access()
+      const access = this.#parts.access(request.caller)
       this.#worker ??= this.#start()
       this.#idle?.cancel()
       this.#calls.set(id, { reply, onChange, settle, hasHead: false })

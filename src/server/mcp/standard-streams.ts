@@ -1,7 +1,7 @@
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
 import { errorText, type FailedVerb } from '../../admin/cli/error-text.ts'
 import type { Logger } from '../../base/host.ts'
-import { connect } from '../../client/connect.ts'
+import { connectAs } from '../../client/connect.ts'
 import type { Client } from '../../client/index.ts'
 import type { Caller, ToolServer } from '../../mcp/tool-server.ts'
 import type { McpSettings } from './mcp-settings.ts'
@@ -44,12 +44,13 @@ class OwnUser implements Caller {
 
   client(): Promise<Client> {
     const { namesrv, security } = this.#settings
-    this.#client ??= connect({ namesrv, instanceName: `ternmq-mcp-${process.pid}`, ...security }).catch(
-      (error) => {
-        this.#client = undefined
-        throw error
-      },
-    )
+    this.#client ??= connectAs(
+      { via: 'mcp' },
+      { namesrv, instanceName: `ternmq-mcp-${process.pid}`, ...security },
+    ).catch((error) => {
+      this.#client = undefined
+      throw error
+    })
     return this.#client
   }
 

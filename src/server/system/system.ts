@@ -133,6 +133,11 @@ export class System {
     return this.#auth?.users
   }
 
+  /** See `Auth.originKey`. */
+  get originKey(): string | undefined {
+    return this.#auth?.originKey
+  }
+
   /** Undefined if TLS is off. */
   get tls(): NetSecurity | undefined {
     return this.#tls.security
