@@ -195,7 +195,7 @@ function sendFields(queueId: number, properties: string, isBatch: string): Recor
 
 function pullFrame(queueId: number, queueOffset: number): Buffer {
   const extFields = {
-    consumerGroup: 'TOOLS_CONSUMER',
+    consumerGroup: 'gate-consumers',
     topic: TOPIC,
     queueId: String(queueId),
     queueOffset: String(queueOffset),
