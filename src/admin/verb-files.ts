@@ -6,8 +6,9 @@ export const nouns: Readonly<Record<string, string>> = {
   group: 'create, change and delete consumer groups, and show their lag',
   message: 'send, find, browse and export messages',
   offset: 'show, reset and copy the committed offsets of groups',
+  client: 'list connected producers and consumers',
   broker: 'manage running brokers: list, settings, statistics',
-  cluster: 'list clusters, and measure and watch them',
+  cluster: 'list clusters and their problems, and measure and watch them',
   namesrv: 'manage running NameServers: settings, keys, write permissions',
   delay: 'list and count delayed messages that are not due yet',
   transaction: 'list pending and parked transactions, and check them again',
@@ -97,6 +98,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
+  },
+  {
+    words: ['topic', 'group', 'client', 'broker', 'cluster'],
+    load: async () => (await import('./verbs/report-verbs.ts')).reportVerbs,
   },
   {
     words: ['namesrv'],

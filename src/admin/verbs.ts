@@ -23,6 +23,7 @@ import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
 import { offsetVerbs } from './verbs/offset-verbs.ts'
 import { pendingVerbs } from './verbs/pending-verbs.ts'
 import { replicationVerbs } from './verbs/replication-verb.ts'
+import { reportVerbs } from './verbs/report-verbs.ts'
 import { rescueVerbs } from './verbs/rescue-verbs.ts'
 import { roleVerbs } from './verbs/role-verbs.ts'
 import { staticTopicVerbs } from './verbs/static-topic-verbs.ts'
@@ -48,6 +49,7 @@ export const verbs: readonly Verb[] = [
   ...memberVerbs,
   ...historyVerbs,
   ...clusterVerbs,
+  ...reportVerbs,
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,

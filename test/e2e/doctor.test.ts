@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
+import { FastClock } from './fast-clock.ts'
 import { RaftGroup } from './raft-group.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
@@ -12,19 +12,6 @@ interface Finding {
   readonly what: string
   readonly finding: string
   readonly todo: string
-}
-
-/** A clock for which time can pass at once. */
-class FastClock extends RealClock {
-  aheadMs = 0
-
-  override nowMs(): number {
-    return super.nowMs() + this.aheadMs
-  }
-
-  override monoMs(): number {
-    return super.monoMs() + this.aheadMs
-  }
 }
 
 async function findings(cli: TestCli, what: RegExp, ...flags: string[]): Promise<Finding[]> {

@@ -5,6 +5,7 @@ import {
   decodeConsumeStats,
   type OffsetWrapper,
 } from '../../protocol/body/consume-stats.ts'
+import type { QueueTimeSpan } from '../../protocol/body/consume-time-span.ts'
 import { type ConsumerConnection, decodeConsumerConnection } from '../../protocol/body/consumer-connection.ts'
 import {
   type ConsumerRunningInfo,
@@ -120,6 +121,13 @@ export function lagRow(
     maxOffset: brokerOffset,
     lag: brokerOffset - consumerOffset,
   }
+}
+
+/** Age of the oldest unread message of a queue. Undefined if there is none. */
+export function unreadAgeMs({ delayTime, minTimeStamp }: QueueTimeSpan, nowMs: number): number | undefined {
+  if (delayTime <= 0 || minTimeStamp <= 0) return undefined
+  // RocketMQ counts from 1970 if the group has no offset, or one whose message has expired
+  return delayTime > minTimeStamp ? nowMs - minTimeStamp : delayTime
 }
 
 /** Number of connected clients of a group. */

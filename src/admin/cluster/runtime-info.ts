@@ -1,3 +1,4 @@
+import { highestOf } from '../../base/lists.ts'
 import { EXTENDED_INFO } from '../../protocol/body/cluster-info.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -8,7 +9,17 @@ export async function runtimeInfo(cluster: Cluster, address: string): Promise<Re
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO)).body)
 }
 
-/** The same, with the clients of a TernMQ broker and its port for gRPC. */
+/** Shares of a disk in use, in %, from which it is reported. */
+export const DISK_PERCENT = { warn: 75, critical: 90 } as const
+
+/** How much of its disk a broker uses, in %. If its log and its queues are on different disks, the fuller one. */
+export function diskPercentOf(info: ReadonlyMap<string, string>): number | undefined {
+  const ratios = ['commitLogDiskRatio', 'consumeQueueDiskRatio'].map((name) => Number(info.get(name)))
+  const known = ratios.filter((ratio) => ratio >= 0)
+  return known.length === 0 ? undefined : Math.round(highestOf(known) * 100)
+}
+
+/** Runtime information, with the clients of a TernMQ broker and its port for gRPC. */
 export async function extendedInfo(cluster: Cluster, address: string): Promise<ReadonlyMap<string, string>> {
   const fields = { [EXTENDED_INFO]: 'true' }
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO, fields)).body)

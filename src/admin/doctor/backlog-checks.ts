@@ -1,7 +1,8 @@
 import { decodeConsumeTimeSpans } from '../../protocol/body/consume-time-span.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { unreadAgeMs } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { counted } from '../output/rows.ts'
+import { counted, spanText } from '../output/rows.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Backlog, type BrokerGroups, backlogsAt } from './broker-groups.ts'
 import type { Report } from './report.ts'
@@ -60,12 +61,11 @@ async function withAges(
   const { group, topic } = backlog
   const { body } = await cluster.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, { group, topic })
   const aged = { ...backlog, oldestMs: Number.NEGATIVE_INFINITY, newestMs: Number.POSITIVE_INFINITY }
-  for (const { delayTime, maxTimeStamp, minTimeStamp } of decodeConsumeTimeSpans(body)) {
-    if (delayTime <= 0 || minTimeStamp <= 0) continue
-    // RocketMQ counts from 1970 if the group has no offset, or one whose message has expired
-    const isUnknown = delayTime > minTimeStamp
-    aged.oldestMs = Math.max(aged.oldestMs, isUnknown ? clock.nowMs() - minTimeStamp : delayTime)
-    aged.newestMs = Math.min(aged.newestMs, Math.max(clock.nowMs() - maxTimeStamp, 0))
+  for (const span of decodeConsumeTimeSpans(body)) {
+    const ageMs = unreadAgeMs(span, clock.nowMs())
+    if (ageMs === undefined) continue
+    aged.oldestMs = Math.max(aged.oldestMs, ageMs)
+    aged.newestMs = Math.min(aged.newestMs, Math.max(clock.nowMs() - span.maxTimeStamp, 0))
   }
   return aged
 }
@@ -81,9 +81,4 @@ async function unmoved(
   const keyOf = ({ group, position, topic }: Backlog): string => `${group} ${topic} ${position}`
   const later = new Set((await backlogsAt(context.cluster, address)).backlogs.map(keyOf))
   return backlogs.filter((backlog) => later.has(keyOf(backlog)))
-}
-
-function spanText(ms: number): string {
-  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
-  return ms < 2 * HOUR_MS ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / HOUR_MS)} h`
 }

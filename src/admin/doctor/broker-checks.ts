@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/host.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
+import { DISK_PERCENT } from '../cluster/runtime-info.ts'
 import { localText } from '../output/rows.ts'
 import type { Report } from './report.ts'
 
@@ -117,7 +118,7 @@ function checkDisks(brokerName: string, info: Info, report: Report): void {
       const dir = name.slice(prefix.length)
       return dirs.length === 1 ? dir : `${dir} ${percentOf(name)} %`
     })
-    const isFull = percent >= 90
+    const isFull = percent >= DISK_PERCENT.critical
     report(
       `disk of ${brokerName}`,
       `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}`,

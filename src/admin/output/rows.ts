@@ -12,6 +12,12 @@ export function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? '' : 's'}`
 }
 
+/** `45 s`, `12 min`, `3 h` */
+export function spanText(ms: number): string {
+  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
+  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${Math.round(ms / 3_600_000)} h`
+}
+
 /** Orders rows by their columns `broker` and `queue`. */
 export function byBrokerAndQueue(one: Row, other: Row): number {
   if (one.broker !== other.broker) return String(one.broker) < String(other.broker) ? -1 : 1

@@ -16,7 +16,7 @@ import { raftFindings } from '../cluster/raft-findings.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
-import { runtimeInfo } from '../cluster/runtime-info.ts'
+import { DISK_PERCENT, diskPercentOf, runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
@@ -79,8 +79,8 @@ const brokers = verb('check', 'brokers', {
   about:
     'check that all brokers respond, accept messages, copy their masters or leaders, and have free disk space',
   options: {
-    warn: integer(75, PERCENT, 'disk usage for WARNING, in %'),
-    critical: integer(90, PERCENT, 'disk usage for CRITICAL, in %'),
+    warn: integer(DISK_PERCENT.warn, PERCENT, 'disk usage for WARNING, in %'),
+    critical: integer(DISK_PERCENT.critical, PERCENT, 'disk usage for CRITICAL, in %'),
     expect: expectOption('CRITICAL'),
     ...choice,
   },
@@ -98,7 +98,7 @@ const brokers = verb('check', 'brokers', {
       try {
         const info = await runtimeInfo(cluster, broker.address)
         running.push(broker)
-        const percent = Math.round(Number(info.get('commitLogDiskRatio') ?? 0) * 100)
+        const percent = diskPercentOf(info) ?? 0
         figures[`${brokerName}-${brokerId}`] = percent
         const refusal = info.get('messagesRefused')
         state = worse(state, refusal === undefined ? stateOf(percent, input) : 'CRITICAL')

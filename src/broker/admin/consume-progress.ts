@@ -9,6 +9,7 @@ import { sortedInSlices } from '../metadata/metadata-page.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
+import { continuesAt, isSubscribed } from '../offsets/unread.ts'
 
 /**
  * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's
@@ -73,7 +74,8 @@ export class ConsumeProgress {
   async ofGroup(group: string, topics: readonly string[], topic: string | undefined): Promise<ConsumeStats> {
     const slices = this.#slices()
     const asked = topic === undefined ? this.#broker.offsets.topicsOf(group) : [topic]
-    const wanted = topics.length > 0 ? topics : asked.filter((name) => this.#isSubscribed(group, name))
+    const wanted =
+      topics.length > 0 ? topics : asked.filter((name) => isSubscribed(this.#broker, group, name))
     const offsetTable = new Map<MessageQueue, OffsetWrapper>()
     let consumeTps = 0
     for (const name of new Set(wanted)) {
@@ -154,7 +156,7 @@ export class ConsumeProgress {
   ): Promise<ConsumeStats | undefined> {
     const { host, offsets, topics } = this.#broker
     const [topic, state] = [topics.get(name), offsets.find(group, name)]
-    if (!topic || !state || (isOrderOnly && !topic.config.order) || !this.#isSubscribed(group, name))
+    if (!topic || !state || (isOrderOnly && !topic.config.order) || !isSubscribed(this.#broker, group, name))
       return undefined
     const offsetTable = new Map<MessageQueue, OffsetWrapper>()
     const { config, readQueueNums } = topic
@@ -212,7 +214,7 @@ export class ConsumeProgress {
     for (const name of topic === undefined ? offsets.topicsOf(source) : [topic]) {
       yield
       const from = offsets.find(source, name)
-      if (!from || !topics.get(name) || (!isOffline && !this.#isSubscribed(source, name))) continue
+      if (!from || !topics.get(name) || (!isOffline && !isSubscribed(this.#broker, source, name))) continue
       const to = offsets.of(target, name)
       const moves: QueueMove[] = []
       yield* forEachInSteps(from.offsets.keys(), (queueId) => {
@@ -245,16 +247,6 @@ export class ConsumeProgress {
     return smallest
   }
 
-  /** Whether a group subscribes to a topic. True if no consumer of the group is connected. */
-  #isSubscribed(group: string, topic: string): boolean {
-    const online = this.#broker.clients.consumerGroup(group)
-    if (online === undefined || online.subscriptions.size === 0) return true
-    return (
-      (online.subscription(topic) ?? this.#broker.offsets.find(group, topic)?.implicitSubscription) !==
-      undefined
-    )
-  }
-
   async #addQueues(
     table: Map<MessageQueue, OffsetWrapper>,
     slices: WorkSlices,
@@ -275,8 +267,7 @@ export class ConsumeProgress {
   async #wrapper(queue: MessageQueue, offsets: GroupTopicState | undefined): Promise<OffsetWrapper> {
     const { queries, store } = this.#broker
     const brokerOffset = queries.max(queue)
-    // the group continues after deleted messages, so they are no lag
-    const consumerOffset = Math.max(offsets?.get(queue.queueId) ?? 0, queries.min(queue))
+    const consumerOffset = continuesAt(offsets, queue.queueId, queries.min(queue))
     const pulled = Math.min(offsets?.pulled(queue.queueId) ?? 0, brokerOffset)
     return {
       brokerOffset,

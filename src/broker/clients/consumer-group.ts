@@ -130,6 +130,11 @@ export class ConsumerGroup {
     return this.#members.get(connectionId)?.declaration
   }
 
+  /** Returns the time of the last heartbeat of the member on a connection. */
+  heartbeatMsOf(connectionId: number): number | undefined {
+    return this.#members.get(connectionId)?.heartbeatMs
+  }
+
   /**
    * Adds or renews a member at its heartbeat.
    * @returns whether it is new

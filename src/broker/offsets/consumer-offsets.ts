@@ -21,6 +21,7 @@ import type { SubscriptionData } from '../../protocol/model/subscription-data.ts
 import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Traffic } from '../counts/traffic.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
+import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
 
@@ -38,6 +39,7 @@ export class GroupTopicState {
   implicitSubscription: Pick<SubscriptionData, 'expressionType' | 'subString' | 'subVersion'> | undefined
   /** Fetched messages. */
   readonly gets = new QueueTraffic()
+  readonly activity = new QueueActivity()
   /** Messages returned for a retry. Undefined if there were none. */
   backs: Traffic | undefined
   /** Messages that became dead letters. Undefined if there were none. */
@@ -449,9 +451,11 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const committed = this.#committed
     this.#committed = new Map()
     if (committed.size > 0) this.#renewVersion()
+    const monoMs = this.#clock.monoMs()
     for (const [offsets, queueIds] of committed) {
       const key = keyOf(offsets.topic, offsets.group)
       for (const queueId of queueIds) {
+        offsets.activity.moved(queueId, monoMs)
         const popped = offsets.popRanges?.get(queueId)
         const line = `+${key} ${queueId} ${offsets.offsets[queueId] ?? UNKNOWN}`
         this.onChange(popped ? `${line} ${popped.from} ${popped.end}` : line)

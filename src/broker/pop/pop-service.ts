@@ -293,7 +293,12 @@ export class PopService {
 
   /** Whether clients of a group hold messages of a queue. */
   isHolding(offsets: GroupTopicState, queueId: number): boolean {
-    return this.#inFlight.heldCount(offsets, queueId) > 0
+    return this.heldCount(offsets, queueId) > 0
+  }
+
+  /** Number of messages of a queue that clients of a group hold. */
+  heldCount(offsets: GroupTopicState, queueId: number): number {
+    return this.#inFlight.heldCount(offsets, queueId)
   }
 
   /** Returns when a popped message is delivered again. Undefined unless a client holds it. */

@@ -169,6 +169,7 @@ export class MessagePuller {
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
     offsets.notePull(queueId, request.queueOffset)
+    offsets.activity.pulled(queueId, request.connectionId)
     this.#commit(request, queue, offsets)
     return {
       request,
@@ -228,6 +229,8 @@ export class MessagePuller {
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
       if (isOutside && !this.#settings.isSlave) this.#outOfRange(pull)
+      if (status === 'NO_MATCHED_MESSAGE')
+        pull.offsets.activity.rejected(request.queueId, request.queueOffset, reader.nextBeginOffset)
       return status
     }
     const { count, nextBeginOffset } = reader

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { javaHashCodeOfUtf8 } from '../../protocol/bytes/java-hash.ts'
 import { hostBytes } from '../../protocol/message/message-codec.ts'
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
 import { PRIORITY_PROPERTY, PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -74,6 +75,10 @@ export class MessageSender {
   /** Type of the prepared message or batch, and the property layout of a message that it applies to. */
   #type: MessageType = 'normal'
   #typedLayout = NO_LAYOUT
+  /** Whether that layout has the property COPIED_FROM. */
+  #isCopy = false
+  /** Called with the offset id of the original, when a message that was sent again is stored. */
+  onCopy: (original: string | undefined) => void = () => undefined
 
   constructor(parts: {
     settings: BrokerSettings
@@ -138,6 +143,7 @@ export class MessageSender {
     if (scan.layout !== this.#typedLayout) {
       this.#type = messageTypeOf(scan)
       this.#typedLayout = scan.layout
+      this.#isCopy = scan.find(COPIED_FROM) >= 0
     }
     if (!isStoredAgain && scan.find(PRIORITY_PROPERTY) >= 0)
       applyPriority(message, this.properties, this.#type)
@@ -236,6 +242,7 @@ export class MessageSender {
       const physicalOffset = this.#append(draft, countedFor, first ?? diverted, token)
       if (first) first.physicalOffset = physicalOffset
       this.#diversion?.onStored?.()
+      if (this.#isCopy) this.onCopy(this.properties.scan.optionalText(COPIED_FROM))
       return physicalOffset
     } catch (error) {
       if (first) this.dedup?.refused(first)
@@ -268,6 +275,7 @@ export class MessageSender {
     this.#first = undefined
     this.#type = messageTypeOf(this.properties.shared)
     this.#typedLayout = NO_LAYOUT
+    this.#isCopy = false
     this.#draftPlace(message)
     this.#draftedLayout = NO_LAYOUT
     this.#batchMs = undefined

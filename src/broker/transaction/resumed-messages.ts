@@ -7,6 +7,7 @@ import { RESUMED, resumedMark, resumedOffsetOf } from '../../protocol/message/re
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
+import type { QueueEntry } from '../../store/consume-queue/queue-entry.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { HalfMessages } from './half-messages.ts'
 
@@ -38,6 +39,11 @@ export class ResumedMessages implements AppendWaiter {
   has(physicalOffset: number): boolean {
     this.#known ??= this.#read()
     return this.#known.has(physicalOffset)
+  }
+
+  /** Whether an entry of the queue of parked messages is no marker, and was not resumed. */
+  isParked({ physicalOffset, tagsCode }: QueueEntry): boolean {
+    return tagsCode !== TAGS_CODE && !this.has(physicalOffset)
   }
 
   /**

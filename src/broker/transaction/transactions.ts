@@ -60,6 +60,7 @@ export class Transactions implements MetadataTable {
   readonly journalKind = 'x'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined
+  readonly resumed: ResumedMessages
   readonly #parts: TransactionParts
   readonly #table = new TransactionTable()
   /** Transactions that ended since the start. */
@@ -86,11 +87,12 @@ export class Transactions implements MetadataTable {
     const { clock, log, sender, store, topics, turn } = parts
     this.#halves = new HalfMessages({ store, sender, topics })
     this.#ops = new OpQueue({ store, clock, turn, log, storeHost: sender.storeHost })
+    this.resumed = new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost })
     this.#checks = new TransactionChecks({
       ...parts,
       table: this.#table,
       halves: this.#halves,
-      resumed: new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost }),
+      resumed: this.resumed,
       onParked: (origin, physicalOffset) => this.#ended(origin, 'PARKED', physicalOffset),
     })
   }

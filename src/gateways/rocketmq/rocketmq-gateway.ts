@@ -20,6 +20,7 @@ import { groupHandlers } from './admin/groups.ts'
 import { messageHandlers } from './admin/messages.ts'
 import { pendingHandlers } from './admin/pending-requests.ts'
 import { consumeProgressHandlers } from './admin/progress-requests.ts'
+import { reportHandlers } from './admin/report-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
@@ -93,8 +94,8 @@ export interface RocketmqGatewayParts {
   /** Called when another broker wants the name of this one, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
   readonly audit: AuditParts
-  /** Fields of the runtime info about gRPC. Default: none. */
-  readonly grpcFacts?: Readonly<Record<string, string>>
+  /** Fields of the extended runtime info, such as those about gRPC. Default: none. */
+  readonly extendedFacts?: Readonly<Record<string, string>>
   /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
   readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
 }
@@ -290,7 +291,7 @@ export class RocketmqGateway {
       : undefined
   }
 
-  #addHandlers({ config, grpcFacts }: RocketmqGatewayParts): void {
+  #addHandlers({ config, extendedFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const broker = this.#broker
     const fields = sendErrorFields(broker)
@@ -320,7 +321,8 @@ export class RocketmqGateway {
       groupHandlers(broker),
       connectionHandlers(broker, this.channels),
       consumeProgressHandlers(broker, this.channels),
-      brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore, grpcFacts),
+      reportHandlers(broker),
+      brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore, extendedFacts),
       this.#claim.handlers(),
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),

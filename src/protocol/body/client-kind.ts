@@ -1,4 +1,4 @@
-import { ClientVersion } from '../frame/client-version.ts'
+import { ClientVersion, versionName } from '../frame/client-version.ts'
 import { isLanguageName, type LanguageName } from '../frame/language.ts'
 import type { FastJsonObject } from '../json/fastjson.ts'
 import type { JsonFields } from '../json/json-fields.ts'
@@ -21,6 +21,19 @@ export interface ClientKind {
  */
 export function languageFor(toolVersion: number, language: LanguageName): LanguageName {
   return language === 'NODE_JS' && toolVersion < ClientVersion.V5_3_3 ? 'OTHER' : language
+}
+
+/** Returns the release of a client for people, such as `5.3.3`. Undefined if it has not told it. */
+export function releaseOf({
+  version,
+  versionText,
+}: Pick<ClientKind, 'version' | 'versionText'>): string | undefined {
+  return versionText || (version > 0 ? releaseText(versionName(version)) : undefined)
+}
+
+/** Converts `V5_3_3` to `5.3.3`. */
+export function releaseText(name: string): string {
+  return name.replace(/^V(\d+)_(\d+)_(\d+)/, '$1.$2.$3').replace(/(?<=\d)_/, '-')
 }
 
 /** The extensions of TernMQ. RocketMQ's tools skip fields that they do not know. */

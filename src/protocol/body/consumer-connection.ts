@@ -90,13 +90,15 @@ export function consumerConnectionJson(consumers: ConsumerConnection): FastJsonO
   }
 }
 
+/** @throws MqError badBody */
+export function readContradiction(fields: JsonFields): Contradiction {
+  return { kind: fields.word('kind', contradictionKinds, 'topics'), text: fields.text('text') }
+}
+
 /** @throws MqError badBody if a field is missing or has the wrong type */
 export function decodeConsumerConnection(body: Buffer): ConsumerConnection {
   const fields = JsonFields.ofBody(body, 'consumer connection')
-  const contradictions = fields.objects('contradictions', (each) => ({
-    kind: each.word('kind', contradictionKinds, 'topics'),
-    text: each.text('text'),
-  }))
+  const contradictions = fields.objects('contradictions', readContradiction)
   return {
     ...(contradictions.length > 0 && { contradictions }),
     connections: fields.objects('connectionSet', readClientConnection),

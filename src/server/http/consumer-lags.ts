@@ -1,6 +1,7 @@
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
+import { firstUnread, hasLag } from '../../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Sample } from './metric.ts'
@@ -58,13 +59,14 @@ class LagReading {
   }
 
   async #addQueues(lag: Lag, offsets: GroupTopicState): Promise<void> {
-    const { store } = this.#broker
+    const { store, topics } = this.#broker
+    const queueCount = topics.get(offsets.topic)?.readQueueNums ?? 0
     const existing = store.queues.finderOf(offsets.topic)
     // store times never decrease along the log, so only the first record is read
     let oldestAt = Number.POSITIVE_INFINITY
-    for (let queueId = 0; queueId < offsets.offsets.length; queueId++) {
+    for (let queueId = 0; queueId < queueCount; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      const queue = offsets.get(queueId) === undefined ? undefined : existing(queueId)
+      const queue = hasLag(this.#broker, offsets, queueId) ? existing(queueId) : undefined
       const next = queue && addQueue(lag, offsets, queue)
       if (!queue || next === undefined) continue
       const recordAt =
@@ -81,9 +83,7 @@ class LagReading {
 /** @returns the offset of the first message that is not consumed; undefined if there is none */
 function addQueue(lag: Lag, offsets: GroupTopicState, queue: ConsumeQueue): number | undefined {
   const { maxOffset, queueId } = queue
-  const committed = offsets.get(queueId) ?? maxOffset
-  if (committed >= maxOffset) return undefined
-  const next = Math.max(committed, queue.minOffset)
+  const next = firstUnread(offsets, queue)
   lag.behind += maxOffset - next
   lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId), maxOffset) - next)
   return next < maxOffset ? next : undefined

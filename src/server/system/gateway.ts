@@ -38,6 +38,8 @@ export interface SharedParts {
   readonly histories: Histories
   /** It is open before a broker starts, unless gRPC is off. */
   readonly grpcPort: GrpcPort
+  /** Release of the program. */
+  readonly version?: string | undefined
   readonly registrationHistory: RegistrationHistory
   /** Whether a client may change settings. */
   readonly mayChangeSettings: (peer: Peer) => boolean

@@ -9,7 +9,7 @@ import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
-import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO } from '../../protocol/body/cluster-info.ts'
+import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
@@ -50,7 +50,10 @@ export const rocketmqGateway = {
       budget,
       connections,
       signer: auth.signer,
-      grpcFacts: grpcFactsOf(parts),
+      extendedFacts: {
+        ...grpcFactsOf(parts),
+        ...(parts.version && { [TERNMQ_VERSION_INFO]: parts.version }),
+      },
       ...(onNameLost && { onNameLost }),
       ...(onNameWanted && { onNameWanted }),
       config: {

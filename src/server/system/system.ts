@@ -30,6 +30,8 @@ export interface SystemOptions {
   readonly host: Host
   readonly config: LiveConfig
   readonly processId: number
+  /** Release of the program, which tools show. Default: it is unknown. */
+  readonly version?: string
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
@@ -354,6 +356,7 @@ export class System {
       auth,
       histories: this.#histories,
       grpcPort: this.grpcPort,
+      version: this.#options.version,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },
     }

@@ -8,7 +8,7 @@ import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { bytesOf, writeInSlices } from '../../../protocol/json/sliced-json.ts'
 
 /** Leaves room for the header of the response. */
-const BODY_BYTES_MAX = FRAME_LENGTH_MAX - 4096
+export const BODY_BYTES_MAX = FRAME_LENGTH_MAX - 4096
 
 /** A response copies its body. From this size on, only one does that in a turn. */
 const LARGE_BYTES = 256 * 1024

@@ -98,6 +98,12 @@ function optional(field: string, right: Right): Right {
   return (request) => (request.field(field) ? right(request) : [])
 }
 
+/** For reports on the one topic or group in a field, or on all if the field is absent. */
+function oneOrAll(field: string, right: Right): Right {
+  const toAll = cluster('Get')
+  return (request) => (request.field(field) ? right : toAll)(request)
+}
+
 /** Right to all topics in a field with a list. */
 function topics(field: string, ...anyOf: Action[]): Right {
   return (request) =>
@@ -250,6 +256,12 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   SET_MESSAGE_REQUEST_MODE: { ofBody: requestMode },
 
   TERN_GET_TOPIC_ENDS: cluster('Get'),
+  TERN_REPORT_TOPICS: oneOrAll('topic', topic('topic', 'Get')),
+  TERN_REPORT_GROUPS: oneOrAll(
+    'group',
+    both(group('group', 'Get'), optional('topic', topic('topic', 'Get'))),
+  ),
+  TERN_COUNT_PARKED: cluster('Get'),
   GET_ALL_TOPIC_CONFIG: cluster('Get', 'List'),
   GET_ALL_SUBSCRIPTIONGROUP_CONFIG: cluster('Get', 'List'),
   GET_ALL_MESSAGE_REQUEST_MODE: cluster('Get', 'List'),

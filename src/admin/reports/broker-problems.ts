@@ -1,0 +1,102 @@
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
+import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
+import { counted } from '../output/rows.ts'
+import type { BrokerSummary } from './broker-summaries.ts'
+import { commandOf, type Problem } from './problem.ts'
+import { messagesIn, statsOf } from './rocketmq-topics.ts'
+import { isLacking, type Survey } from './survey.ts'
+
+/** A replica is behind if it lacks a message of this age, even if its master still calls it in sync. */
+const REPLICA_BEHIND_MS = 10_000
+
+/** The problems of brokers and of their replication. */
+export function brokerProblems(brokers: readonly BrokerSummary[]): Problem[] {
+  const led = new Set(brokers.filter(({ isMaster, isUp }) => isMaster && isUp).map(({ group }) => group))
+  const without = [...new Set(brokers.map(({ group }) => group))].filter((group) => !led.has(group))
+  return [
+    ...without.map(({ brokerName: broker, raft }): Problem => {
+      const cause = raft && !hasLeader(raft) ? withoutLeader(raft) : 'no running master'
+      const finding = `${broker} accepts no messages: it has ${cause}.`
+      return { severity: 'critical', kind: 'noMaster', broker, finding, command: replicationOf(broker) }
+    }),
+    ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
+    ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
+    ...brokers.flatMap(storeProblems),
+  ]
+}
+
+function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
+  const { address, failure, group, isUp, problem } = summary
+  if (isUp) return []
+  const { reason } = partsOfProblem(failure || problem)
+  const finding = `${nameOf(summary)} ${failure ? reason : `is down${reason && `: ${reason}`}`}.`
+  const about = { broker: group.brokerName, address, finding, command: replicationOf(group.brokerName) }
+  return [{ severity: hasMaster ? 'warning' : 'critical', kind: 'brokerDown', ...about }]
+}
+
+function copyProblems(summary: BrokerSummary): Problem[] {
+  const { address, group, isInSync, isMaster, isUp, lagBytes, lagMs = 0, problem } = summary
+  const isLate = Boolean(lagBytes) && lagMs >= REPLICA_BEHIND_MS
+  if (isMaster || !(isUp ? !isInSync || isLate : lagBytes)) return []
+  const reason = isUp ? partsOfProblem(problem).reason : ''
+  const how = lagBytes ? `is ${counted(lagBytes, 'byte')} behind` : 'is not in sync with'
+  const finding = `${nameOf(summary)} ${how} its ${group.raft ? 'leader' : 'master'}${reason && `: ${reason}`}.`
+  const about = { broker: group.brokerName, address, count: lagBytes, finding }
+  return [{ severity: 'warning', kind: 'replicaBehind', ...about, command: replicationOf(group.brokerName) }]
+}
+
+function storeProblems(summary: BrokerSummary): Problem[] {
+  const { address, group, info } = summary
+  if (!info || address === undefined) return []
+  const about = { broker: group.brokerName, address, command: commandOf('doctor') }
+  const [refusal, percent = 0] = [info.get('messagesRefused'), diskPercentOf(info)]
+  const problems: Problem[] = []
+  if (refusal !== undefined) {
+    const finding = `${nameOf(summary)} refuses messages: ${refusal}.`
+    problems.push({ severity: 'critical', kind: 'refusesMessages', ...about, finding })
+  }
+  if (percent >= DISK_PERCENT.warn) {
+    const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
+    const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
+    problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
+  }
+  return problems
+}
+
+/** The transactions that a broker has parked. */
+export async function parkedProblems(survey: Survey, broker: BrokerAddress): Promise<Problem[]> {
+  const count = await parkedAt(survey, broker.address)
+  if (count === 0) return []
+  const finding = `${broker.brokerName} has parked ${counted(count, 'transaction')} that no producer has decided.`
+  const command = commandOf('transaction', 'parked')
+  return [
+    { severity: 'warning', kind: 'parkedTransactions', broker: broker.brokerName, count, finding, command },
+  ]
+}
+
+async function parkedAt(survey: Survey, address: string): Promise<number> {
+  try {
+    return Number((await survey.broker(address, RequestCode.TERN_COUNT_PARKED)).extFields.count ?? 0)
+  } catch (error) {
+    if (!isLacking(error)) throw error
+    // RocketMQ does not record which were resumed
+    const stats = await statsOf(survey, address, SystemTopic.TRANS_CHECK_MAX_TIME)
+    return stats ? messagesIn(stats) : 0
+  }
+}
+
+function nameOf({ address, group, id, isMaster, member }: BrokerSummary): string {
+  const at = address === undefined ? '' : ` at ${address}`
+  if (member !== undefined) return `Member ${member} of ${group.brokerName}${at}`
+  return isMaster
+    ? `Broker ${group.brokerName}${at}`
+    : `Slave ${id ? `${id} ` : ''}of ${group.brokerName}${at}`
+}
+
+function replicationOf(broker: string): string {
+  return commandOf('broker', 'replication', '--broker', broker)
+}

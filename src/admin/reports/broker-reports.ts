@@ -1,0 +1,84 @@
+import { pushAll } from '../../base/lists.ts'
+import {
+  decodeGroupReports,
+  decodeTopicReports,
+  type GroupReport,
+  type ReportDetail,
+  type TopicReport,
+} from '../../protocol/body/reports.ts'
+import { decodeGroupList } from '../../protocol/body/topic-list.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { BrokerAddress, Fields } from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { isForbidden } from '../doctor/report.ts'
+import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
+import { rocketmqTopics } from './rocketmq-topics.ts'
+import { isLacking, type Scope, type Survey } from './survey.ts'
+
+/** The topics of a broker of TernMQ or RocketMQ. */
+export async function topicReportsAt(
+  survey: Survey,
+  broker: BrokerAddress,
+  wanted: { readonly topic: string | undefined; readonly withSystem: boolean },
+): Promise<TopicReport[]> {
+  try {
+    const request = { code: RequestCode.TERN_REPORT_TOPICS, fields: wanted }
+    return await allPages(survey, broker, request, decodeTopicReports)
+  } catch (error) {
+    if (!isLacking(error)) throw error
+    return rocketmqTopics(survey, broker, wanted)
+  }
+}
+
+/** The groups of a broker of TernMQ or RocketMQ. */
+export async function groupReportsAt(
+  survey: Survey,
+  broker: BrokerAddress,
+  { group, topic }: Scope,
+  detail: ReportDetail,
+): Promise<GroupReport[]> {
+  try {
+    const request = { code: RequestCode.TERN_REPORT_GROUPS, fields: { group, topic, detail } }
+    return await allPages(survey, broker, request, decodeGroupReports)
+  } catch (error) {
+    if (!isLacking(error) && !isForbidden(error)) throw error
+    if (group === undefined && topic !== undefined) return groupsOneByOne(survey, broker, topic, detail)
+    if (!isLacking(error)) throw error
+    return rocketmqGroups(survey, broker, { group, topic, detail })
+  }
+}
+
+/** The right to a topic shows the names of its groups. Their lags need the rights to these groups. */
+async function groupsOneByOne(
+  survey: Survey,
+  broker: BrokerAddress,
+  topic: string,
+  detail: ReportDetail,
+): Promise<GroupReport[]> {
+  const { body } = await survey.broker(broker.address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
+  const reports = await mapTogether([...decodeGroupList(body)], async (group) => {
+    try {
+      return await groupReportsAt(survey, broker, { group, topic }, detail)
+    } catch (error) {
+      if (!isForbidden(error)) throw error
+      return [unknownGroup(group, topic)]
+    }
+  })
+  return reports.flat().filter(({ topics }) => topics.some((each) => each.topic === topic))
+}
+
+async function allPages<Report>(
+  survey: Survey,
+  { address }: BrokerAddress,
+  { code, fields }: { readonly code: number; readonly fields: Fields },
+  decode: (body: Buffer) => Report[],
+): Promise<Report[]> {
+  const reports: Report[] = []
+  for (let seq = 0; ; ) {
+    const { body, extFields } = await survey.broker(address, code, { ...fields, seq })
+    pushAll(reports, decode(body))
+    const next = Number(extFields.nextSeq)
+    if (!(next > seq)) return reports
+    seq = next
+  }
+}

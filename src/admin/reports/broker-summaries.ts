@@ -1,0 +1,151 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { releaseText } from '../../protocol/body/client-kind.ts'
+import {
+  CLIENTS_INFO,
+  GRPC_ADDRESS_INFO,
+  GRPC_OFF_INFO,
+  TERNMQ_VERSION_INFO,
+} from '../../protocol/body/cluster-info.ts'
+import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
+import { hasLeader } from '../cluster/raft-leader.ts'
+import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
+import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
+import { isForbidden } from '../doctor/report.ts'
+import { timeCells } from '../output/rows.ts'
+import type { Row } from '../verb.ts'
+import { sumOf } from './merge.ts'
+import type { Survey } from './survey.ts'
+
+/** A broker as its group knows it. */
+interface Replica {
+  readonly id: number | undefined
+  readonly address: string | undefined
+  /** Its name in a Raft group. */
+  readonly member: string | undefined
+  readonly role: string | undefined
+  /** Whether it accepts messages for its group. */
+  readonly isMaster: boolean
+  readonly isInSync: boolean
+  readonly lagBytes: number | undefined
+  readonly lagMs: number | undefined
+  /** Empty if there is none. */
+  readonly problem: string
+}
+
+/** The runtime info of a broker, or why there is none. */
+interface Contact {
+  readonly info: ReadonlyMap<string, string> | undefined
+  readonly atMs: number
+  readonly failure: string
+}
+
+export interface BrokerSummary extends Replica, Contact {
+  readonly group: ReplicationGroup
+  readonly isUp: boolean
+}
+
+/** All brokers of a cluster: the registered ones, and slaves and members that only their group knows. */
+export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Promise<BrokerSummary[]> {
+  const registered = await survey.chosen(choice)
+  // all first requests begin together, so that silent brokers cost their time only once
+  const contacts = new Map(registered.map((broker) => [broker.address, contactOf(survey, broker)]))
+  const [others] = await Promise.all([unregisteredMembers(survey, registered), ...contacts.values()])
+  for (const broker of others) contacts.set(broker.address, contactOf(survey, broker))
+  const [groups] = await Promise.all([
+    replicationGroups(survey, survey.clock, [...registered, ...others]),
+    ...contacts.values(),
+  ])
+  const summaries: BrokerSummary[] = []
+  for (const group of groups)
+    for (const replica of replicasOf(group)) {
+      const contact = await contacts.get(replica.address ?? '')
+      const isUp = contact ? contact.info !== undefined : isRunning(replica)
+      summaries.push({ ...replica, ...(contact ?? { info: undefined, atMs: 0, failure: '' }), group, isUp })
+    }
+  return summaries
+}
+
+async function contactOf(survey: Survey, { address }: BrokerAddress): Promise<Contact> {
+  try {
+    return { info: await extendedInfo(survey, address), atMs: survey.clock.nowMs(), failure: '' }
+  } catch (error) {
+    // a broker that refuses this user is not down
+    if (!(error instanceof MqError) || isForbidden(error)) throw error
+    return { info: undefined, atMs: 0, failure: `does not respond: ${messageOf(error)}` }
+  }
+}
+
+function replicasOf(group: ReplicationGroup): Replica[] {
+  const { members, raft } = group
+  if (!raft)
+    return members.map((each) => ({
+      ...each,
+      id: each.brokerId,
+      member: undefined,
+      isMaster: each.role !== 'SLAVE',
+      problem: each.problem || (each.role === 'SYNC_MASTER' ? missingCopies(group) : ''),
+    }))
+  return raft.members.map((each) => {
+    // only a leader knows what a member lacks
+    const hasLag = hasLeader(raft) && each.role !== 'DOWN'
+    return {
+      ...each,
+      id: each.brokerId < 0 ? undefined : each.brokerId,
+      address: each.address || undefined,
+      member: each.name,
+      isMaster: hasLeader(raft) && each.name === raft.leader,
+      lagBytes: hasLag ? each.lagBytes : undefined,
+      lagMs: hasLag ? each.lagMs : undefined,
+    }
+  })
+}
+
+/** For a broker that is not registered. */
+function isRunning({ member, problem, role }: Replica): boolean {
+  return member === undefined ? problem === '' : role !== 'DOWN'
+}
+
+export function brokerRow({ clock }: Survey, broker: BrokerSummary): Row {
+  const { address, failure, group, id, info, isUp, member, role } = broker
+  const refusal = info?.get('messagesRefused')
+  const problem = failure || (refusal && `refuses messages: ${refusal}`) || broker.problem
+  return {
+    ...{ cluster: group.cluster, broker: group.brokerName, id, member, address, role, isUp },
+    problem: partsOfProblem(problem).reason || (isUp ? undefined : 'is down'),
+    ...(info && infoCells(info, broker)),
+    ...timeCells('started', Number(info?.get('bootTimestamp') ?? 0), clock),
+  }
+}
+
+function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: BrokerSummary): Row {
+  const numberOf = (name: string): number | undefined => {
+    const value = Number.parseFloat(info.get(name) ?? '')
+    return Number.isFinite(value) ? Math.round(value * 100) / 100 : undefined
+  }
+  const isTernmq = info.has(GRPC_ADDRESS_INFO) || info.has(GRPC_OFF_INFO)
+  const version = info.get(isTernmq ? TERNMQ_VERSION_INFO : 'brokerVersionDesc')
+  const clients = [...info].filter(([name]) => name.startsWith(CLIENTS_INFO))
+  return {
+    product: isTernmq ? 'TernMQ' : 'RocketMQ',
+    version: version && releaseText(version),
+    // copies would count twice in a sum
+    inPerSecond: isMaster ? numberOf('putTps') : undefined,
+    outPerSecond: numberOf('getTransferredTps') ?? numberOf('getTransferedTps'),
+    inTotal: isMaster ? numberOf('msgPutTotalTodayNow') : undefined,
+    outTotal: numberOf('msgGetTotalTodayNow'),
+    atMs,
+    diskPercent: diskPercentOf(info),
+    diskFreeBytes: freeBytesOf(info.get('commitLogDirCapacity')),
+    connections: isTernmq ? (sumOf(clients.map(([, count]) => Number(count))) ?? 0) : undefined,
+  }
+}
+
+/** @param capacity such as `Total : 226.6 GiB, Free : 31.5 GiB.` */
+function freeBytesOf(capacity = ''): number | undefined {
+  const [, amount, unit] = /Free : ([\d.,]+) (?:([KMGTPE])i)?B/.exec(capacity) ?? []
+  if (amount === undefined) return undefined
+  // Java writes the decimal mark of its locale
+  return Math.round(Number(amount.replace(',', '.')) * 1024 ** (unit ? 'KMGTPE'.indexOf(unit) + 1 : 0))
+}

@@ -1,0 +1,51 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import { isSystemGroup } from '../../protocol/model/names.ts'
+import type { BrokerChoice } from '../cluster/cluster.ts'
+import { brokerProblems, parkedProblems } from './broker-problems.ts'
+import { brokerSummaries } from './broker-summaries.ts'
+import { groupProblems } from './group-problems.ts'
+import { groupSummaries } from './group-summaries.ts'
+import { type Problem, problemKinds } from './problem.ts'
+import type { Survey } from './survey.ts'
+
+const OF_A_KIND_MAX = 20
+
+/** The problems of a cluster, the worst first, and the number of those that are left out. */
+export async function clusterProblems(
+  survey: Survey,
+  { broker, cluster }: BrokerChoice,
+  stuckMs: number,
+): Promise<{ problems: Problem[]; leftOut: number }> {
+  const choice = { broker, cluster }
+  // that no broker responds is a problem to report
+  const orNone = (error: unknown): never[] => {
+    if (!(error instanceof MqError)) throw error
+    survey.warn(`groups and transactions are not checked: ${messageOf(error)}`)
+    return []
+  }
+  await survey.chosen(choice)
+  const [brokers, groups, parked] = await Promise.all([
+    brokerSummaries(survey, choice),
+    groupSummaries(survey, choice, 'ages').catch(orNone),
+    survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
+  ])
+  const all = [
+    ...brokerProblems(brokers),
+    ...groups.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
+    ...parked.flatMap(({ reports }) => reports),
+  ].sort(worstFirst)
+  const counts = new Map<string, number>()
+  const problems = all.filter(({ kind }) => {
+    counts.set(kind, (counts.get(kind) ?? 0) + 1)
+    return (counts.get(kind) ?? 0) <= OF_A_KIND_MAX
+  })
+  return { problems, leftOut: all.length - problems.length }
+}
+
+function worstFirst(one: Problem, other: Problem): number {
+  return (
+    Number(other.severity === 'critical') - Number(one.severity === 'critical') ||
+    problemKinds.indexOf(one.kind) - problemKinds.indexOf(other.kind) ||
+    (other.count ?? 0) - (one.count ?? 0)
+  )
+}

@@ -1,0 +1,68 @@
+import type { Backlog, GroupReport, MemberReport } from '../../protocol/body/reports.ts'
+import { integer, type Option } from '../option.ts'
+
+/** Clients commit every 5 s, so younger messages may well be consumed already. */
+const BEHIND_MS = 10_000
+
+/** A slow member is so many times further behind than the others. */
+const SLOW_FACTOR = 4
+
+export const stuckSeconds: Option<number> = integer(
+  60,
+  { min: 0, max: 86_400 },
+  'a group is stuck if one of its queues has unread messages and the same offset for so long',
+)
+
+type GroupState = 'ok' | 'idle' | 'noMembers' | 'stuck' | 'behind' | 'disabled'
+
+/** Undefined if too little is known. */
+export function stateOf(
+  group: Backlog & Pick<GroupReport, 'isEnabled' | 'members'>,
+  stuckMs: number,
+): GroupState | undefined {
+  const { ageMs, isEnabled, lag = 0, members, stalledMs = -1 } = group
+  if (isEnabled === false) return 'disabled'
+  if (!members) return undefined
+  if (members.length === 0) return lag > 0 ? 'noMembers' : 'idle'
+  if (lag === 0) return 'ok'
+  if (stalledMs >= stuckMs) return 'stuck'
+  return (ageMs ?? BEHIND_MS) >= BEHIND_MS ? 'behind' : 'ok'
+}
+
+/** Whether a member is far behind the others. Undefined if it has no queues of its own, or if its lag is unknown. */
+export function isSlow(member: MemberReport, all: readonly MemberReport[]): boolean | undefined {
+  if (member.queues === undefined) return undefined
+  if (!member.lag) return false
+  if (member.ageMs === undefined) return undefined
+  if (member.ageMs < BEHIND_MS) return false
+  const others = all.filter((each) => each !== member && each.queues && each.lag !== undefined)
+  if (others.length === 0) return false
+  return (
+    member.ageMs >= SLOW_FACTOR * medianOf(others.map(({ ageMs = 0 }) => ageMs)) &&
+    lagPerQueue(member) >= SLOW_FACTOR * medianOf(others.map(lagPerQueue))
+  )
+}
+
+/** The topics in which members have different filters, or that only some subscribe to. */
+export function disputedTopics(members: readonly MemberReport[]): string[] {
+  // pull consumers declare topics only after their first pull
+  const declared = members
+    .map(({ filters = {} }) => new Map(Object.entries(filters)))
+    .filter(({ size }) => size > 0)
+  const topics = new Set(declared.flatMap((filters) => [...filters.keys()]))
+  return [...topics].filter((topic) => new Set(declared.map((filters) => filters.get(topic))).size > 1).sort()
+}
+
+/** Age of the oldest unread message, for a cell. */
+export function lagSecondsOf({ ageMs }: Backlog): number | undefined {
+  return ageMs === undefined ? undefined : Math.floor(ageMs / 1000)
+}
+
+function lagPerQueue({ lag = 0, queues = 1 }: MemberReport): number {
+  return lag / queues
+}
+
+/** Of an even number of values, the lower one. */
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((one, other) => one - other)[(values.length - 1) >> 1] ?? 0
+}

@@ -1,0 +1,61 @@
+import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import type { Backlog } from '../../protocol/body/reports.ts'
+import { counted, spanText } from '../output/rows.ts'
+import { isSlow, stateOf } from './group-health.ts'
+import type { GroupSummary } from './group-summaries.ts'
+import { commandOf, type Problem } from './problem.ts'
+
+/** The problems of a group. */
+export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
+  return [...backlogProblems(summary, stuckMs), ...memberProblems(summary), ...letterProblems(summary)]
+}
+
+function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
+  const { group, lag = 0, stalledMs = 0, topics } = summary
+  const state = stateOf(summary, stuckMs)
+  if (lag === 0 || (state !== 'disabled' && state !== 'noMembers' && state !== 'stuck')) return []
+  const sizeOf = (each: Backlog): number => (state === 'stuck' ? each.stalledMs : each.lag) ?? 0
+  const topic = topics.toSorted((one, other) => sizeOf(other) - sizeOf(one))[0]?.topic
+  const about = { group, topic, count: lag }
+  const unread = unreadText(summary)
+  if (state === 'disabled') {
+    const finding = `Consuming is disabled for group ${group}, which has ${unread}.`
+    const command = commandOf('group', 'create', group, '--enable', 'true')
+    return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
+  }
+  const command = commandOf('group', 'queues', group)
+  if (state === 'noMembers') {
+    const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
+    return [{ severity: 'critical', kind: 'noMembers', ...about, finding, command }]
+  }
+  const finding = `Group ${group} has made no progress in a queue of ${topic} for ${spanText(stalledMs)}, and has ${unread}.`
+  return [{ severity: 'critical', kind: 'stuck', ...about, finding, command }]
+}
+
+function memberProblems({ contradictions = [], group, members = [] }: GroupSummary): Problem[] {
+  const command = commandOf('group', 'members', group)
+  const problems = members
+    .filter((member) => isSlow(member, members))
+    .map((member): Problem => {
+      const { address, client, lag } = member
+      const finding = `Member ${client} of group ${group} is far behind the others, with ${unreadText(member)}.`
+      return { severity: 'warning', kind: 'slowMember', group, client, address, count: lag, finding, command }
+    })
+  const [first] = contradictions
+  if (!first) return problems
+  const finding = `The members of group ${group} contradict each other: ${first.text}. ${contradictionAdvice[first.kind].effect}.`
+  return [...problems, { severity: 'warning', kind: 'contradiction', group, finding, command }]
+}
+
+function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummary): Problem[] {
+  const count = deadLettersOpen ?? deadLetters
+  if (count === 0) return []
+  const which = deadLettersOpen === undefined ? '' : ` that ${count === 1 ? 'was' : 'were'} not sent again`
+  const finding = `Group ${group} has ${counted(count, 'dead letter')}${which}.`
+  const command = commandOf('dlq', 'redrive', group, '--dry-run')
+  return [{ severity: 'warning', kind: 'deadLetters', group, count, finding, command }]
+}
+
+function unreadText({ ageMs, lag = 0 }: Backlog): string {
+  return `${counted(lag, 'unread message')}${ageMs === undefined ? '' : `, the oldest from ${spanText(ageMs)} ago`}`
+}

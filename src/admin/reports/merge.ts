@@ -1,0 +1,50 @@
+import { addBacklog, noBacklog, type TopicBacklog } from '../../protocol/body/reports.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import type { Part } from './survey.ts'
+
+/** The sum of the known values. Undefined if there is none. */
+export function sumOf(values: Iterable<number | undefined>): number | undefined {
+  let sum: number | undefined
+  for (const value of values) if (value !== undefined) sum = (sum ?? 0) + value
+  return sum === undefined ? undefined : Math.round(sum * 100) / 100
+}
+
+/** The highest of the known values. Undefined if there is none. */
+export function maxOf(values: Iterable<number | undefined>): number | undefined {
+  let max: number | undefined
+  for (const value of values) if (value !== undefined) max = Math.max(max ?? value, value)
+  return max
+}
+
+/** Collects the reports of all brokers by name, sorted. */
+export function byName<Report>(
+  parts: readonly Part<Report>[],
+  nameOf: (report: Report) => string,
+): [string, Placed<Report>[]][] {
+  const found = new Map<string, Placed<Report>[]>()
+  for (const { broker, reports } of parts)
+    for (const report of reports) {
+      const known = found.get(nameOf(report))
+      if (!known) found.set(nameOf(report), [{ broker, report }])
+      // a table that changes between two pages can repeat an entry
+      else if (known.at(-1)?.broker !== broker) known.push({ broker, report })
+    }
+  return [...found].sort(([one], [other]) => (one < other ? -1 : 1))
+}
+
+/** A report with its broker. */
+export interface Placed<Report> {
+  readonly broker: BrokerAddress
+  readonly report: Report
+}
+
+/** Adds up the backlogs of each topic. */
+export function byTopic(backlogs: readonly TopicBacklog[]): TopicBacklog[] {
+  const topics = new Map<string, TopicBacklog>()
+  for (const each of backlogs) {
+    const sum = topics.get(each.topic) ?? { topic: each.topic, ...noBacklog() }
+    addBacklog(sum, each)
+    topics.set(each.topic, sum)
+  }
+  return [...topics.values()]
+}

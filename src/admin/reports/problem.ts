@@ -1,0 +1,39 @@
+import { shellWord } from '../output/shell-words.ts'
+
+/** Kinds of problems, the worst first. */
+export const problemKinds = [
+  'noMaster',
+  'refusesMessages',
+  'brokerDown',
+  'disk',
+  'stuck',
+  'noMembers',
+  'contradiction',
+  'slowMember',
+  'replicaBehind',
+  'groupDisabled',
+  'deadLetters',
+  'parkedTransactions',
+] as const
+
+/** Something that an operator should look at. */
+export type Problem = {
+  readonly severity: 'critical' | 'warning'
+  readonly kind: (typeof problemKinds)[number]
+  readonly group?: string | undefined
+  readonly topic?: string | undefined
+  readonly broker?: string | undefined
+  readonly address?: string | undefined
+  readonly client?: string | undefined
+  /** Its unit depends on the kind. */
+  readonly count?: number | undefined
+  /** One or two sentences. */
+  readonly finding: string
+  /** The command that fixes or explains it. */
+  readonly command: string
+}
+
+/** A call of `ternmq`, quoted for a shell. */
+export function commandOf(...words: readonly string[]): string {
+  return ['ternmq', ...words].map(shellWord).join(' ')
+}

@@ -1,0 +1,189 @@
+import { ClientError } from '../../client/client-error.ts'
+import { type ConsumeStats, decodeConsumeStats } from '../../protocol/body/consume-stats.ts'
+import { decodeConsumeTimeSpans } from '../../protocol/body/consume-time-span.ts'
+import type { ConsumerConnection } from '../../protocol/body/consumer-connection.ts'
+import {
+  type GroupReport,
+  hasDetail,
+  noBacklog,
+  type QueueBacklog,
+  type ReportDetail,
+} from '../../protocol/body/reports.ts'
+import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { dlqTopicOf, isRetryTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import { progressPagesAt } from '../cluster/broker-progress.ts'
+import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
+import type { BrokerAddress } from '../cluster/cluster.ts'
+import { consumersIfAny, unreadAgeMs } from '../cluster/group-progress.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+import { isForbidden } from '../doctor/report.ts'
+import { byTopic, sumOf } from './merge.ts'
+import { rocketmqMembers } from './rocketmq-members.ts'
+import { messagesIn, SINGLE_REQUESTS_MAX, statsOf } from './rocketmq-topics.ts'
+import { type Survey, unlessRefused } from './survey.ts'
+
+/** Most groups whose clients a report on all groups asks for their queues. */
+const ASKED_GROUPS_MAX = 20
+
+interface Wanted {
+  readonly group: string | undefined
+  readonly topic: string | undefined
+  readonly detail: ReportDetail
+}
+
+/** What RocketMQ's requests for all groups tell about one. */
+interface Progress {
+  readonly group: string
+  readonly isEnabled: boolean | undefined
+  readonly outPerSecond: number
+  queues: QueueBacklog[]
+}
+
+/**
+ * The groups of a broker that has only RocketMQ's requests. Members, ages and dead letters need requests for
+ * each group. With many groups, only those with the largest lags get them.
+ */
+export async function rocketmqGroups(
+  survey: Survey,
+  broker: BrokerAddress,
+  wanted: Wanted,
+): Promise<GroupReport[]> {
+  const { detail, group, topic } = wanted
+  const all = await (group === undefined ? allGroups(survey, broker) : oneGroup(survey, broker, group, topic))
+  const sorted = all.map((each) => ({ each, lag: lagOf(each) })).sort((one, other) => other.lag - one.lag)
+  const budget = { topics: SINGLE_REQUESTS_MAX, groups: ASKED_GROUPS_MAX }
+  return mapTogether([...sorted.entries()], async ([index, { each: progress, lag }]) => {
+    if (index >= SINGLE_REQUESTS_MAX) return reportOf(progress, undefined)
+    // it creates no group, unlike the request for the settings of a group
+    const consumers = await consumersIfAny(survey, progress.group, broker.address)
+    const isBroadcasting = consumers?.messageModel === 'BROADCASTING'
+    if (isBroadcasting) progress.queues = progress.queues.map((each) => ({ ...each, ...noBacklog() }))
+    else if (detail !== 'members') await refine(survey, broker, progress, budget)
+    const mayDiffer = lag > 0 && (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
+    const isAsking = hasDetail(detail, 'queues') || (detail === 'ages' && (mayDiffer || group !== undefined))
+    const { queues, ...members } = await rocketmqMembers(survey, broker, { ...progress, consumers, isAsking })
+    const letters = hasDetail(detail, 'ages') ? await lettersOf(survey, broker, progress.group) : undefined
+    return {
+      ...reportOf({ ...progress, queues }, consumers, topic),
+      ...members,
+      deadLetters: letters,
+      // only a search for the copy of each letter would tell
+      deadLettersOpen: letters === 0 ? 0 : undefined,
+    }
+  })
+}
+
+/** A group of which only the name is known, and a topic that it consumes. */
+export function unknownGroup(group: string, topic: string): GroupReport {
+  const known = reportOf({ group, isEnabled: undefined, outPerSecond: 0, queues: [] }, undefined)
+  return { ...known, outPerSecond: undefined, topics: [{ topic, ...noBacklog() }] }
+}
+
+async function allGroups(survey: Survey, { address }: BrokerAddress): Promise<Progress[]> {
+  const configs = await groupsOfBroker(survey, address)
+  const stats = new Map<string, ConsumeStats[]>()
+  for await (const { consumeStats } of progressPagesAt(survey, address, false))
+    for (const [group, list] of consumeStats) stats.set(group, [...(stats.get(group) ?? []), ...list])
+  return Array.from(configs, ([group, config]) =>
+    progressOf(group, config.consumeEnable, stats.get(group) ?? []),
+  )
+}
+
+async function oneGroup(
+  survey: Survey,
+  { address }: BrokerAddress,
+  group: string,
+  topic: string | undefined,
+): Promise<Progress[]> {
+  const config = await groupAt(survey, address, group).catch((error: unknown) => {
+    if (isForbidden(error)) return { consumeEnable: undefined }
+    throw error
+  })
+  if (!config) return []
+  const { body } = await survey.broker(address, RequestCode.GET_CONSUME_STATS, { consumerGroup: group })
+  const progress = progressOf(group, config.consumeEnable, [decodeConsumeStats(body)])
+  const isWanted = (name: string): boolean =>
+    topic === undefined || name === retryTopicOf(group) || poppedTopicOf(group, name) === topic
+  return [{ ...progress, queues: progress.queues.filter((each) => isWanted(each.topic)) }]
+}
+
+function progressOf(group: string, isEnabled: boolean | undefined, list: readonly ConsumeStats[]): Progress {
+  const queues: QueueBacklog[] = []
+  for (const { offsetTable } of list)
+    for (const [{ queueId, topic }, { brokerOffset, consumerOffset }] of offsetTable) {
+      // a segment of a static topic in which the group has no offset
+      const committed = consumerOffset < 0 ? undefined : consumerOffset
+      const lag = committed === undefined ? undefined : Math.max(brokerOffset - committed, 0)
+      const place = { topic, queue: queueId, committed, maxOffset: brokerOffset, member: undefined }
+      queues.push({ ...place, lag, ageMs: lag === 0 ? 0 : undefined, stalledMs: undefined })
+    }
+  return { group, isEnabled, queues, outPerSecond: sumOf(list.map(({ consumeTps }) => consumeTps)) ?? 0 }
+}
+
+function lagOf({ queues }: Progress): number {
+  return sumOf(queues.map(({ lag }) => lag)) ?? 0
+}
+
+/** Takes expired messages out of the lags, and adds the ages. */
+async function refine(
+  survey: Survey,
+  { address }: BrokerAddress,
+  { group, outPerSecond, queues }: Progress,
+  budget: { topics: number },
+): Promise<void> {
+  const topics = [...new Set(queues.filter(({ lag }) => lag).map(({ topic }) => topic))]
+  await mapTogether(topics, async (topic) => {
+    if (budget.topics-- <= 0) return
+    const [stats, times] = await Promise.all([
+      statsOf(survey, address, topic),
+      unlessRefused(survey.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, { group, topic })),
+    ])
+    const ranges = new Map(Array.from(stats?.offsetTable ?? [], ([{ queueId }, range]) => [queueId, range]))
+    const spans = new Map(
+      (times ? decodeConsumeTimeSpans(times.body) : []).map((span) => [span.messageQueue.queueId, span]),
+    )
+    for (const queue of queues.filter((each) => each.topic === topic && each.lag)) {
+      const [span, minOffset = 0] = [spans.get(queue.queue), ranges.get(queue.queue)?.minOffset]
+      queue.lag = Math.min(queue.lag ?? 0, Math.max(queue.maxOffset - minOffset, 0))
+      queue.ageMs = queue.lag === 0 ? 0 : span && unreadAgeMs(span, survey.clock.nowMs())
+    }
+  })
+  // RocketMQ does not tell when an offset has moved, but whether the group has fetched in the last minute
+  if (outPerSecond === 0) for (const queue of queues) queue.stalledMs = queue.ageMs
+}
+
+/** Undefined if this user may not see them. */
+async function lettersOf(
+  survey: Survey,
+  { address }: BrokerAddress,
+  group: string,
+): Promise<number | undefined> {
+  try {
+    const { body } = await survey.broker(address, RequestCode.GET_TOPIC_STATS_INFO, {
+      topic: dlqTopicOf(group),
+    })
+    return messagesIn(decodeTopicStats(body))
+  } catch (error) {
+    if (isForbidden(error)) return undefined
+    if (error instanceof ClientError && error.code === 'topicNotExist') return 0
+    throw error
+  }
+}
+
+/** @param only the one topic that the report is about */
+function reportOf(progress: Progress, consumers: ConsumerConnection | undefined, only?: string): GroupReport {
+  const subscribed = [...(consumers?.subscriptionTable.keys() ?? [])]
+    .filter((topic) => !isRetryTopic(topic) && topic === (only ?? topic))
+    .map((topic) => ({ topic, ...noBacklog() }))
+  return {
+    ...progress,
+    isBroadcasting: consumers?.messageModel === 'BROADCASTING',
+    inFlight: undefined,
+    deadLetters: undefined,
+    deadLettersOpen: undefined,
+    topics: byTopic([...subscribed, ...progress.queues]),
+    members: undefined,
+    contradictions: undefined,
+  }
+}

@@ -1,0 +1,241 @@
+import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
+import { isSystemGroup } from '../../protocol/model/names.ts'
+import { flag, required, text } from '../option.ts'
+import { byTopicAndQueue, counted } from '../output/rows.ts'
+import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
+import { clientRows } from '../reports/client-list.ts'
+import { clusterProblems } from '../reports/cluster-problems.ts'
+import { disputedTopics, isSlow, lagSecondsOf, stateOf, stuckSeconds } from '../reports/group-health.ts'
+import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
+import { type Scope, Survey } from '../reports/survey.ts'
+import { topicRows } from '../reports/topic-summaries.ts'
+import { JsonOnly, type Row, table, type Value, type Verb, type VerbContext, verb } from '../verb.ts'
+import { choice } from './topic-verbs.ts'
+
+const brokerSummary = verb('broker', 'summary', {
+  about: 'show role, rates and disk of all brokers, also of slaves and members that are down',
+  options: choice,
+  async run(context, input) {
+    const survey = new Survey(context)
+    const rows = (await brokerSummaries(survey, input)).map((broker) => brokerRow(survey, broker))
+    const columns = ['broker', 'id', 'address', 'role', 'product', 'version']
+    return {
+      ...table(rows, [...columns, 'inPerSecond', 'outPerSecond', 'diskPercent', 'connections', 'problem']),
+      shown: {
+        inPerSecond: { heading: 'in/s' },
+        outPerSecond: { heading: 'out/s' },
+        diskPercent: { heading: 'disk', text: (percent: Value) => `${percent} %` },
+        connections: { heading: 'clients' },
+      },
+      spare: ['version', 'product', 'connections', 'id'],
+    }
+  },
+})
+
+const topicSummary = verb('topic', 'summary', {
+  about: 'show queues, messages, rate and largest lag of all topics',
+  empty: 'No topics exist. Create one with ternmq topic create.',
+  options: {
+    topic: text('topic', 'only this topic'),
+    system: flag('add system, retry and dead-letter topics'),
+    ...choice,
+  },
+  async run(context, { system, ...scope }) {
+    const rows = await topicRows(new Survey(context), scope, system)
+    return {
+      ...table(rows, [
+        'topic',
+        'type',
+        'queues',
+        'perm',
+        'messages',
+        'inPerSecond',
+        'groups',
+        'lag',
+        'lastStored',
+      ]),
+      shown: { inPerSecond: { heading: 'in/s' } },
+      spare: ['perm', 'type', 'lastStored'],
+    }
+  },
+})
+
+const groupSummary = verb('group', 'summary', {
+  about: 'show state, members, lag and dead letters of all consumer groups',
+  empty: ({ topic }) =>
+    topic === undefined
+      ? 'No groups exist. Create one with ternmq group create.'
+      : `No group consumes topic ${topic}.`,
+  options: {
+    group: text('group', 'only this group'),
+    topic: text('topic', 'only the groups of this topic, with their lag in it'),
+    system: flag('add the system groups of the brokers'),
+    stuckSeconds,
+    ...choice,
+  },
+  async run(context, input) {
+    const all = await groupSummaries(new Survey(context), input, 'ages')
+    const shown = all.filter(({ group }) => input.system || group === input.group || !isSystemGroup(group))
+    const columns = [
+      'group',
+      'state',
+      'members',
+      'lag',
+      'lagSeconds',
+      'outPerSecond',
+      'retryLag',
+      'deadLetters',
+    ]
+    return {
+      ...table(
+        shown.map((group) => groupRow(group, input.stuckSeconds * 1000)),
+        columns,
+      ),
+      shown: { outPerSecond: { heading: 'out/s' } },
+      spare: ['retryLag', 'outPerSecond'],
+    }
+  },
+})
+
+function groupRow(summary: GroupSummary, stuckMs: number): Row {
+  const { contradictions, group, members, topics } = summary
+  return {
+    group,
+    state: stateOf(summary, stuckMs),
+    members: members?.length,
+    lag: summary.lag,
+    lagSeconds: lagSecondsOf(summary),
+    outPerSecond: summary.outPerSecond,
+    inFlight: summary.inFlight,
+    retryLag: summary.retryLag,
+    deadLetters: summary.deadLetters,
+    deadLettersOpen: summary.deadLettersOpen,
+    topicList: new JsonOnly(
+      topics.map((each) => ({ topic: each.topic, lag: each.lag, lagSeconds: lagSecondsOf(each) })),
+    ),
+    isEnabled: summary.isEnabled,
+    isBroadcasting: summary.isBroadcasting,
+    hasContradiction: contradictions && contradictions.length > 0,
+  }
+}
+
+const ofGroup = {
+  group: required('group', 'name of the group'),
+  topic: text('topic', 'only the queues of this topic, and those for retries'),
+  ...choice,
+}
+
+async function oneGroup(
+  context: VerbContext,
+  scope: Scope & { readonly group: string },
+): Promise<GroupSummary> {
+  return (await groupSummaries(new Survey(context), scope, 'queues'))[0] as GroupSummary
+}
+
+const groupQueues = verb('group', 'queues', {
+  about: 'show the lag of a group in each queue, its age, and the member that consumes the queue',
+  empty: ({ group }) => `Group ${group} has no offsets and no members yet.`,
+  options: ofGroup,
+  positional: ['group'],
+  async run(context, input) {
+    const rows = queuesOf(await oneGroup(context, input)).map((each): Row => {
+      const { broker, client, committed, lag, maxOffset, queue, topic } = each
+      return {
+        topic,
+        broker,
+        queue,
+        committed,
+        maxOffset,
+        lag,
+        lagSeconds: lagSecondsOf(each),
+        member: client,
+      }
+    })
+    const columns = ['topic', 'broker', 'queue', 'committed', 'maxOffset', 'lag', 'lagSeconds', 'member']
+    return { ...table(rows.sort(byTopicAndQueue), columns), spare: ['maxOffset', 'committed'] }
+  },
+})
+
+const groupMembers = verb('group', 'members', {
+  about:
+    'show the members of a group with their lag, and find slow ones and those that contradict the others',
+  empty: ({ group }) => `No consumer of group ${group} is connected.`,
+  options: ofGroup,
+  positional: ['group'],
+  async run(context, input) {
+    const { contradictions = [], members = [] } = await oneGroup(context, input)
+    const isDivided = contradictions.some(({ kind }) => kind === 'topics' || kind === 'filter')
+    const disputed = isDivided ? disputedTopics(members) : []
+    const rows = members.map((member): Row => {
+      const { address, client, filters, language, protocol, queues, version } = member
+      const list = filters && Object.entries(filters).map(([topic, filter]) => ({ topic, filter }))
+      return {
+        ...{ client, address, language, version, protocol, queues },
+        lag: queues === 0 ? 0 : member.lag,
+        lagSeconds: queues === 0 ? 0 : lagSecondsOf(member),
+        isSlow: isSlow(member, members),
+        subscribed: list?.map(({ filter, topic }) => `${topic}(${filter})`).join(', '),
+        subscriptionList: new JsonOnly(list ?? []),
+        contradictionList: new JsonOnly(list?.length ? disputed : []),
+      }
+    })
+    const notes = contradictions.map(({ kind, text: how }) => {
+      const { effect, todo } = contradictionAdvice[kind]
+      return `The members contradict each other: ${how}. ${effect}. To correct it, ${todo}.`
+    })
+    const columns = [
+      'client',
+      'address',
+      'language',
+      'version',
+      'queues',
+      'lag',
+      'lagSeconds',
+      'isSlow',
+      'subscribed',
+    ]
+    return {
+      ...table(rows, columns, notes),
+      shown: { isSlow: { heading: 'slow' } },
+      spare: ['version', 'language', 'address', ...(isDivided ? [] : ['subscribed'])],
+    }
+  },
+})
+
+const clientList = verb('client', 'list', {
+  about: 'list the connected producers and consumers, each with its groups',
+  empty: ({ group }) =>
+    group === undefined ? 'No clients are connected.' : `No client of group ${group} is connected.`,
+  options: { group: text('group', 'only this producer group or consumer group'), ...choice },
+  async run(context, input) {
+    const columns = ['client', 'kind', 'group', 'address', 'language', 'version', 'protocol', 'lastHeartbeat']
+    return {
+      ...table(await clientRows(new Survey(context), input), columns),
+      spare: ['lastHeartbeat', 'protocol', 'version', 'address'],
+    }
+  },
+})
+
+const problems = verb('cluster', 'problems', {
+  about: 'list what is wrong with brokers and groups now, the worst first, each with a command',
+  empty: 'No problems were found.',
+  options: { stuckSeconds, ...choice },
+  async run(context, input) {
+    const found = await clusterProblems(new Survey(context), input, input.stuckSeconds * 1000)
+    const note =
+      found.leftOut > 0
+        ? `Left out: ${counted(found.leftOut, 'smaller problem')} of the same kinds.`
+        : undefined
+    return { ...table(found.problems, ['severity', 'finding', 'command'], note), isProse: true }
+  },
+})
+
+export const reportVerbs: readonly Verb[] = [
+  topicSummary,
+  groupSummary,
+  groupQueues,
+  groupMembers,
+  clientList,
+  brokerSummary,
+  problems,
+]

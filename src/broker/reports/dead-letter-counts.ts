@@ -1,0 +1,175 @@
+import { messageOf } from '../../base/errors.ts'
+import { STEPS_PER_READING } from '../../base/work-slices.ts'
+import { int64At } from '../../protocol/bytes/big-endian.ts'
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../broker.ts'
+import type { Topic } from '../metadata/topic-table.ts'
+import { ReportSlices } from './report-page.ts'
+
+/** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
+const OPEN_MAX = 500_000
+
+/** How long a report waits for the search of copies. The search goes on without it. */
+const WAIT_MS = 200
+
+/** The dead letters of one group. */
+interface Letters {
+  readonly topic: Topic
+  /** Offset of the first letter that was not looked at, by queue id. */
+  readonly ends: Map<number, number>
+  open: number
+  /** Whether a search has reached the end. */
+  isSearched: boolean
+  /** The search that is under way. */
+  search: Promise<void> | undefined
+}
+
+/**
+ * Counts dead letters, and those that `dlq redrive` has not sent again. It looks for the copy of each letter
+ * once, in the key index. The sender tells it of later copies.
+ */
+export class DeadLetterCounts {
+  readonly #broker: Broker
+  readonly #letters = new WeakMap<Topic, Letters>()
+  /** Letters without a copy, by their offset in the log. */
+  readonly #open = new Map<number, Letters>()
+  /** Start of the log when expired letters were last removed. */
+  #sweptFrom = 0
+  readonly #record = new RecordScan()
+  readonly #properties = new PropertyScan()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    broker.sender.onCopy = (original) => this.#close(logOffsetOf(original))
+  }
+
+  /** @returns `open` is undefined while it is unknown */
+  async of(group: string): Promise<{ all: number; open: number | undefined }> {
+    const { store, topics } = this.#broker
+    const topic = topics.get(dlqTopicOf(group))
+    const all = topic
+      ? this.#queuesOf(topic).reduce((sum, each) => sum + each.maxOffset - each.minOffset, 0)
+      : 0
+    if (!topic || all === 0) return { all, open: 0 }
+    // a slave does not notice the copies that arrive
+    if (topics.isCopy || !store.index) return { all, open: undefined }
+    const letters = this.#letters.get(topic) ?? {
+      topic,
+      ends: new Map(),
+      open: 0,
+      isSearched: false,
+      search: undefined,
+    }
+    this.#letters.set(topic, letters)
+    if (!letters.search && (this.#uncheckedOf(letters) > 0 || this.#sweptFrom !== store.log.minOffset)) {
+      letters.search = this.#search(group, letters)
+      await this.#waitFor(letters.search)
+    }
+    // new letters can arrive all the time. Only those of an unfinished first search are likely to have copies
+    const unchecked = this.#uncheckedOf(letters)
+    const isKnown = unchecked === 0 || (letters.isSearched && this.#open.size < OPEN_MAX)
+    return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
+  }
+
+  #queuesOf({ config, name, readQueueNums }: Topic): ConsumeQueue[] {
+    const existing = this.#broker.store.queues.finderOf(name)
+    const length = Math.max(readQueueNums, config.writeQueueNums)
+    return Array.from({ length }, (_, queueId) => existing(queueId) ?? []).flat()
+  }
+
+  #uncheckedOf({ ends, topic }: Letters): number {
+    return this.#queuesOf(topic).reduce(
+      (sum, { maxOffset, minOffset, queueId }) =>
+        sum + maxOffset - Math.max(ends.get(queueId) ?? 0, minOffset),
+      0,
+    )
+  }
+
+  #waitFor(search: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#broker.host.clock.after(WAIT_MS, resolve)
+      void search.then(() => {
+        timer.cancel()
+        resolve()
+      })
+    })
+  }
+
+  async #search(group: string, letters: Letters): Promise<void> {
+    const { host, store } = this.#broker
+    const slices = new ReportSlices(this.#broker)
+    try {
+      await this.#sweep(slices)
+      for (const queue of this.#queuesOf(letters.topic)) {
+        const { maxOffset, minOffset, queueId } = queue
+        let offset = Math.max(letters.ends.get(queueId) ?? 0, minOffset)
+        for (; offset < maxOffset && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
+          if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+          const entry = await store.search.entry(queue, offset)
+          if (entry) await this.#check(group, letters, entry.physicalOffset)
+          letters.ends.set(queueId, offset + 1)
+        }
+      }
+      letters.isSearched = true
+    } catch (error) {
+      if (store.isOpen) host.log.warn({ group, error: messageOf(error) }, 'could not count dead letters')
+    } finally {
+      letters.search = undefined
+    }
+  }
+
+  /** Forgets letters that have expired, or whose topic was deleted. */
+  async #sweep(slices: ReportSlices): Promise<void> {
+    const { minOffset } = this.#broker.store.log
+    if (minOffset === this.#sweptFrom && this.#open.size < OPEN_MAX) return
+    for (const [physicalOffset, { topic }] of this.#open) {
+      if (slices.isDue()) await slices.pause()
+      if (physicalOffset < minOffset || topic.isDeleted) this.#close(physicalOffset)
+    }
+    this.#sweptFrom = minOffset
+  }
+
+  async #check(group: string, letters: Letters, physicalOffset: number): Promise<void> {
+    const { messages, store } = this.#broker
+    // it is open from now on, so that a copy that arrives during the search closes it
+    if (!this.#open.has(physicalOffset)) letters.open++
+    this.#open.set(physicalOffset, letters)
+    const record = await store.search.recordAt(physicalOffset)
+    const properties = record && this.#propertiesOf(record)
+    const key = properties?.optionalText(PropertyName.UNIQ_KEY)
+    if (!properties || key === undefined) return
+    const origin =
+      properties.optionalText(PropertyName.RETRY_TOPIC) ??
+      properties.optionalText(PropertyName.DLQ_ORIGIN_TOPIC)
+    const times = { beginMs: this.#record.storeTimestampMs, endMs: Number.MAX_SAFE_INTEGER }
+    for (const topic of origin === undefined ? [retryTopicOf(group)] : [retryTopicOf(group), origin]) {
+      const found = await messages.byKey({ topic, key, isUniqueKey: true, countMax: 0, ...times })
+      const originals = found.map((each) => logOffsetOf(this.#propertiesOf(each)?.optionalText(COPIED_FROM)))
+      if (originals.includes(physicalOffset)) return this.#close(physicalOffset)
+    }
+  }
+
+  /** The result is valid until the next call. */
+  #propertiesOf(bytes: Buffer): PropertyScan | undefined {
+    const record = this.#record
+    if (record.read(bytes, 0, bytes.length, int64At(bytes, 28)) !== 'message') return undefined
+    this.#properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    return this.#properties
+  }
+
+  #close(physicalOffset: number): void {
+    const letters = this.#open.get(physicalOffset)
+    if (letters) letters.open--
+    this.#open.delete(physicalOffset)
+  }
+}
+
+/** Returns the log offset in an offset id: its last 16 digits. Not a number for other texts. */
+function logOffsetOf(offsetId: string | undefined): number {
+  return Number(`0x${offsetId?.slice(-16)}`)
+}

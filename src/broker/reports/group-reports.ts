@@ -1,0 +1,254 @@
+import { releaseOf } from '../../protocol/body/client-kind.ts'
+import {
+  addBacklog,
+  type Backlog,
+  type GroupReport,
+  hasDetail,
+  type MemberReport,
+  noBacklog,
+  type QueueBacklog,
+  type ReportDetail,
+  type TopicBacklog,
+} from '../../protocol/body/reports.ts'
+import { languageName } from '../../protocol/frame/language.ts'
+import { groupOfTopic, isRetryTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../broker.ts'
+import type { Client, ConsumerGroup } from '../clients/consumer-group.ts'
+import type { Topic } from '../metadata/topic-table.ts'
+import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
+import { firstUnread, hasLag, isSubscribed } from '../offsets/unread.ts'
+import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
+import { DeadLetterCounts } from './dead-letter-counts.ts'
+import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
+import { StoredTimes } from './stored-times.ts'
+
+interface GroupsRequest {
+  /** Undefined: all groups. */
+  readonly group: string | undefined
+  /** Only the groups of this topic, and only their backlog in it and in their retry topics. */
+  readonly topic: string | undefined
+  readonly detail: ReportDetail
+  /** Index of the first group. */
+  readonly seq: number
+}
+
+/** What all readings of one request share. */
+interface Parts {
+  readonly broker: Broker
+  readonly request: GroupsRequest
+  /** Of first unread messages. Groups without offsets have the topic as their owner. */
+  readonly times: StoredTimes<GroupTopicState | Topic>
+  readonly letters: DeadLetterCounts
+}
+
+/** Reports on the consumer groups of a broker (docs/protocol/requests.md#administration). */
+export class GroupReports {
+  readonly #parts: Omit<Parts, 'request'>
+
+  constructor(broker: Broker) {
+    this.#parts = { broker, times: new StoredTimes(broker.store), letters: new DeadLetterCounts(broker) }
+  }
+
+  page(request: GroupsRequest): Promise<ReportPage> {
+    const { broker } = this.#parts
+    const parts = { ...this.#parts, request }
+    const items = request.group === undefined ? broker.groups.configs() : [broker.groups.get(request.group)]
+    return reportPage(
+      broker,
+      { items, seq: request.seq },
+      async (config, slices) => config && new GroupReading(parts, config, slices).read(),
+    )
+  }
+}
+
+/** Reads the report of one group. */
+class GroupReading {
+  readonly #parts: Parts
+  readonly #config: SubscriptionGroupConfig
+  readonly #slices: ReportSlices
+  readonly #online: ConsumerGroup | undefined
+  readonly #members: MemberReport[] = []
+  /** Index in `#members` by connection id. */
+  readonly #indexes = new Map<number, number>()
+  readonly #queues: QueueBacklog[] = []
+  readonly #withAges: boolean
+  readonly #withQueues: boolean
+  #outPerSecond = 0
+  #inFlight = 0
+
+  constructor(parts: Parts, config: SubscriptionGroupConfig, slices: ReportSlices) {
+    this.#parts = parts
+    this.#config = config
+    this.#slices = slices
+    this.#online = parts.broker.clients.consumerGroup(config.groupName)
+    this.#withAges = hasDetail(parts.request.detail, 'ages')
+    this.#withQueues = hasDetail(parts.request.detail, 'queues')
+  }
+
+  /** @returns undefined if the request leaves the group out */
+  async read(): Promise<GroupReport | undefined> {
+    const { broker, letters, request } = this.#parts
+    const { consumeEnable, groupName: group } = this.#config
+    const online = this.#online
+    const names = request.detail === 'members' ? [] : this.#topicNames()
+    const isOther = request.topic !== undefined && !names.includes(request.topic)
+    if (request.group === undefined && (isOther || (request.detail === 'members' && !online)))
+      return undefined
+    if (online) await this.#addMembers(online)
+    const topics: TopicBacklog[] = []
+    for (const name of names) {
+      const topic = broker.topics.get(name)
+      if (topic) topics.push(await this.#backlogIn(topic))
+    }
+    const counts = this.#withAges ? await letters.of(group) : undefined
+    return {
+      group,
+      isEnabled: consumeEnable,
+      isBroadcasting: online?.isBroadcasting ?? false,
+      outPerSecond: rateOf(this.#outPerSecond),
+      inFlight: this.#inFlight,
+      deadLetters: counts?.all,
+      deadLettersOpen: counts?.open,
+      topics,
+      queues: this.#queues,
+      members: this.#members,
+      contradictions: online?.contradictions(broker.host.clock.nowMs()) ?? [],
+    }
+  }
+
+  /** The topics that the group consumes, and its retry topics. */
+  #topicNames(): string[] {
+    const { broker, request } = this.#parts
+    const group = this.#config.groupName
+    const online = this.#online
+    const stored = broker.offsets.topicsOf(group).filter((topic) => isSubscribed(broker, group, topic))
+    // members that contradict each other replace the group's subscriptions in turn
+    const declared = online?.clients.flatMap(({ connectionId }) => [
+      ...(online.declarationOf(connectionId)?.filters.keys() ?? []),
+    ])
+    const names = [...new Set([...stored, ...(declared ?? [])])].filter(
+      (name) => request.topic === undefined || poppedTopicOf(group, name) === request.topic,
+    )
+    const ofPops = names.flatMap((name) =>
+      isRetryTopic(name) ? [] : popRetryTopicsOf(group, name, broker.settings.pop),
+    )
+    // the name of the first version can also be that of the retry topic of another group
+    const own = ofPops.filter(
+      (name) => broker.topics.get(name) && !broker.groups.get(groupOfTopic(name) ?? ''),
+    )
+    return [...new Set([...names, retryTopicOf(group), ...own])]
+  }
+
+  async #addMembers(online: ConsumerGroup): Promise<void> {
+    const byId = new Map<string, number>()
+    for (const client of online.clients) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      byId.set(client.clientId, this.#members.length)
+      this.#indexes.set(client.connectionId, this.#members.length)
+      this.#members.push(this.#memberOf(online, client))
+    }
+    // a client of a Raft group can also pull through another member
+    for (const { clientId, connectionId } of online.connections) {
+      const index = this.#indexes.get(connectionId) ?? byId.get(clientId)
+      if (index !== undefined) this.#indexes.set(connectionId, index)
+    }
+  }
+
+  #memberOf(online: ConsumerGroup, client: Client): MemberReport {
+    const { address, channel, clientId, connectionId, language } = client
+    const { requestModes } = this.#parts.broker
+    const filters = online.declarationOf(connectionId)?.filters ?? new Map<string, string>()
+    const isPopping =
+      channel.popper !== undefined ||
+      [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP')
+    return {
+      client: clientId,
+      address,
+      language: languageName(language),
+      version: releaseOf(client),
+      protocol: channel.protocol,
+      heartbeatMs: online.heartbeatMsOf(connectionId),
+      queues: isPopping || online.isBroadcasting ? undefined : 0,
+      filters: this.#withQueues ? Object.fromEntries(filters) : undefined,
+      ...noBacklog(),
+    }
+  }
+
+  async #backlogIn(topic: Topic): Promise<TopicBacklog> {
+    const { host, offsets: table, store } = this.#parts.broker
+    const offsets = table.find(this.#config.groupName, topic.name)
+    const monoMs = host.clock.monoMs()
+    this.#outPerSecond += offsets?.gets.tps(monoMs) ?? 0
+    const sum: TopicBacklog = { topic: topic.name, ...noBacklog() }
+    const existing = store.queues.finderOf(topic.name)
+    for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const place = { topic, queueId, queue: existing(queueId), offsets }
+      const backlog = this.#lagIn(place)
+      const reading = this.#withAges ? this.#addAges(place, backlog, monoMs) : undefined
+      if (reading) await reading
+      addBacklog(sum, backlog)
+      this.#addQueue(place, backlog)
+    }
+    return sum
+  }
+
+  #lagIn({ offsets, queue, queueId, topic }: Place): Backlog {
+    const backlog = noBacklog()
+    // members that broadcast keep their offsets themselves
+    if (!this.#online?.isBroadcasting && (topic.isRetry || hasLag(this.#parts.broker, offsets, queueId)))
+      backlog.lag = queue ? queue.maxOffset - firstUnread(offsets, queue) : 0
+    return backlog
+  }
+
+  /** @returns undefined if it is done already */
+  #addAges(place: Place, backlog: Backlog, monoMs: number): Promise<void> | undefined {
+    const { offsets, queue, queueId, topic } = place
+    if (backlog.lag === 0) backlog.ageMs = 0
+    if (!queue || !backlog.lag) return undefined
+    const { times } = this.#parts
+    const [owner, next] = [offsets ?? topic, queue.maxOffset - backlog.lag]
+    const unmovedMs = offsets?.activity.unmovedMs(queueId, monoMs)
+    const known = times.known(owner, queue, next)
+    if (known === undefined)
+      return times.read(owner, queue, next).then((storedMs) => this.#setAges(backlog, storedMs, unmovedMs))
+    this.#setAges(backlog, known, unmovedMs)
+    return undefined
+  }
+
+  #setAges(backlog: Backlog, storedMs: number | undefined, unmovedMs = Number.POSITIVE_INFINITY): void {
+    if (storedMs === undefined) return
+    backlog.ageMs = Math.round(this.#parts.broker.store.time.ageMs(storedMs))
+    backlog.stalledMs = Math.round(Math.max(Math.min(backlog.ageMs, unmovedMs), 0))
+  }
+
+  #addQueue({ offsets, queue, queueId, topic }: Place, backlog: Backlog): void {
+    if (offsets) this.#inFlight += this.#parts.broker.pops.heldCount(offsets, queueId)
+    const index = this.#indexes.get(offsets?.activity.pullerOf(queueId) ?? -1)
+    const member = index === undefined ? undefined : this.#members[index]
+    if (member && !topic.isRetry && !this.#online?.isBroadcasting) {
+      member.queues = (member.queues ?? 0) + 1
+      addBacklog(member, backlog)
+    }
+    if (!this.#withQueues) return
+    this.#queues.push({
+      topic: topic.name,
+      queue: queueId,
+      committed: offsets?.get(queueId),
+      maxOffset: queue?.maxOffset ?? 0,
+      member: this.#online?.isBroadcasting ? undefined : index,
+      ...backlog,
+    })
+  }
+}
+
+/** A queue of a group. */
+interface Place {
+  readonly topic: Topic
+  readonly queueId: number
+  /** Undefined if it has never had a message. */
+  readonly queue: ConsumeQueue | undefined
+  readonly offsets: GroupTopicState | undefined
+}

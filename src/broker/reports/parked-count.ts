@@ -1,0 +1,31 @@
+import { SystemTopic } from '../../protocol/model/names.ts'
+import type { Broker } from '../broker.ts'
+import { ReportSlices } from './report-page.ts'
+
+/** Counts the parked transactions that were not resumed. */
+export class ParkedCount {
+  readonly #broker: Broker
+  /** The last count. Parking, resuming and expiry all change the range of the queue. */
+  #last = { minOffset: 0, maxOffset: 0, count: 0 }
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  async read(): Promise<number> {
+    const { store, transactions } = this.#broker
+    const queue = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
+    if (!queue) return 0
+    const { maxOffset, minOffset } = queue
+    if (minOffset === this.#last.minOffset && maxOffset === this.#last.maxOffset) return this.#last.count
+    const slices = new ReportSlices(this.#broker)
+    let count = 0
+    for (let offset = minOffset; offset < maxOffset; offset++) {
+      if (slices.isDue()) await slices.pause()
+      const entry = await store.search.entry(queue, offset)
+      if (entry && transactions.resumed.isParked(entry)) count++
+    }
+    this.#last = { minOffset, maxOffset, count }
+    return count
+  }
+}

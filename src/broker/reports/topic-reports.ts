@@ -1,0 +1,67 @@
+import type { TopicReport } from '../../protocol/body/reports.ts'
+import { groupOfTopic } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { Broker } from '../broker.ts'
+import type { Topic } from '../metadata/topic-table.ts'
+import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
+import { StoredTimes } from './stored-times.ts'
+
+interface TopicsRequest {
+  /** Undefined: all topics. */
+  readonly topic: string | undefined
+  /** Whether all topics include system, retry and dead-letter topics. */
+  readonly withSystem: boolean
+  /** Index of the first topic. */
+  readonly seq: number
+}
+
+/** Reports on the topics of a broker (docs/protocol/requests.md#administration). */
+export class TopicReports {
+  readonly #broker: Broker
+  readonly #times: StoredTimes<Topic>
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#times = new StoredTimes(broker.store)
+  }
+
+  page({ seq, topic, withSystem }: TopicsRequest): Promise<ReportPage> {
+    const { topics } = this.#broker
+    const items = topic === undefined ? topics.all() : [topics.get(topic)]
+    const isWanted = ({ isSystem, name }: Topic): boolean =>
+      withSystem || topic !== undefined || (!isSystem && groupOfTopic(name) === undefined)
+    return reportPage(this.#broker, { items, seq }, async (each, slices) =>
+      each && !each.isDeleted && isWanted(each) ? this.#reportOf(each, slices) : undefined,
+    )
+  }
+
+  async #reportOf(topic: Topic, slices: ReportSlices): Promise<TopicReport> {
+    const { host, mappings, store } = this.#broker
+    const { config, isSystem, name, puts, readQueueNums } = topic
+    const existing = store.queues.finderOf(name)
+    let messages = 0
+    let newest: ConsumeQueue | undefined
+    for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
+      if (slices.isDue()) await slices.pause()
+      const queue = existing(queueId)
+      if (!queue || queue.maxOffset <= queue.minOffset) continue
+      messages += queue.maxOffset - queue.minOffset
+      if (!newest || queue.lastRecordAt > newest.lastRecordAt) newest = queue
+    }
+    const last = (newest?.maxOffset ?? 0) - 1
+    return {
+      topic: name,
+      type: config.attributes.get('message.type'),
+      isSystem,
+      isOrdered: config.order,
+      perm: config.perm,
+      readQueues: config.readQueueNums,
+      writeQueues: config.writeQueueNums,
+      staticQueues: mappings.get(name)?.mapping.totalQueues,
+      messages,
+      inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
+      lastStoredMs:
+        newest && (this.#times.known(topic, newest, last) ?? (await this.#times.read(topic, newest, last))),
+    }
+  }
+}

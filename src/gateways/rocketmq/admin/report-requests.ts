@@ -1,0 +1,45 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { GroupReports } from '../../../broker/reports/group-reports.ts'
+import { ParkedCount } from '../../../broker/reports/parked-count.ts'
+import type { ReportPage } from '../../../broker/reports/report-page.ts'
+import { TopicReports } from '../../../broker/reports/topic-reports.ts'
+import { type ReportDetail, reportDetails } from '../../../protocol/body/reports.ts'
+import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { BODY_BYTES_MAX, tooLarge } from './whole-tables.ts'
+
+/** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
+export function reportHandlers(broker: Broker): HandlerFamily {
+  const [topics, groups, parked] = [
+    new TopicReports(broker),
+    new GroupReports(broker),
+    new ParkedCount(broker),
+  ]
+  return {
+    [RequestCode.TERN_REPORT_TOPICS]: async (request) =>
+      responseOf(await topics.page({ ...pageOf(request), withSystem: request.boolean('withSystem') })),
+    [RequestCode.TERN_REPORT_GROUPS]: async (request) => {
+      const group = request.optionalText('group') || undefined
+      return responseOf(await groups.page({ ...pageOf(request), group, detail: detailOf(request) }))
+    },
+    [RequestCode.TERN_COUNT_PARKED]: async () => ({ extFields: { count: String(await parked.read()) } }),
+  }
+}
+
+function pageOf(request: Request): { topic: string | undefined; seq: number } {
+  return { topic: request.optionalText('topic') || undefined, seq: request.optionalInteger('seq', 0) }
+}
+
+function detailOf(request: Request): ReportDetail {
+  const text = request.optionalText('detail') ?? 'ages'
+  const detail = reportDetails.find((each) => each === text)
+  if (detail) return detail
+  throw new MqError('invalidParameter', `detail must be one of ${reportDetails.join(', ')}`)
+}
+
+function responseOf({ body, nextSeq }: ReportPage): Response {
+  if (body.length > BODY_BYTES_MAX)
+    throw tooLarge({ entries: 'queues', advice: 'ask for one topic at a time' })
+  return { body, ...(nextSeq !== undefined && { extFields: { nextSeq: String(nextSeq) } }) }
+}

@@ -1,0 +1,184 @@
+import { JsonFields, readText } from '../json/json-fields.ts'
+import { type Contradiction, readContradiction } from './consumer-connection.ts'
+
+/**
+ * How much TERN_REPORT_GROUPS tells about each group. Each level includes those before it: the members, the
+ * lags, the ages of unread messages with dead letters, and all queues with the subscriptions of each member.
+ */
+export const reportDetails = ['members', 'lags', 'ages', 'queues'] as const
+
+export type ReportDetail = (typeof reportDetails)[number]
+
+/** Whether a level of detail includes another one. */
+export function hasDetail(detail: ReportDetail, wanted: ReportDetail): boolean {
+  return reportDetails.indexOf(detail) >= reportDetails.indexOf(wanted)
+}
+
+/** A topic on one broker. In all reports, undefined means unknown. */
+export interface TopicReport {
+  readonly topic: string
+  /** Its attribute `message.type`. */
+  readonly type: string | undefined
+  readonly isSystem: boolean
+  readonly isOrdered: boolean
+  readonly perm: number
+  readonly readQueues: number
+  readonly writeQueues: number
+  /** Only for a static topic: the number of its logical queues on all brokers. */
+  readonly staticQueues: number | undefined
+  readonly messages: number | undefined
+  readonly inPerSecond: number | undefined
+  readonly lastStoredMs: number | undefined
+}
+
+/** Unread messages of some queues. */
+export interface Backlog {
+  lag: number | undefined
+  /** Age of the oldest one. */
+  ageMs: number | undefined
+  /** The longest time in which one of the queues has had unread messages, and the same offset. */
+  stalledMs: number | undefined
+}
+
+export interface TopicBacklog extends Backlog {
+  readonly topic: string
+}
+
+export interface QueueBacklog extends Backlog {
+  readonly topic: string
+  readonly queue: number
+  readonly committed: number | undefined
+  readonly maxOffset: number
+  /** Index of the member that consumes it. */
+  readonly member: number | undefined
+}
+
+/** A member of a group, with the backlog of its queues outside of retry topics. */
+export interface MemberReport extends Backlog {
+  readonly client: string
+  readonly address: string
+  readonly language: string
+  /** Such as `5.3.3`. */
+  readonly version: string | undefined
+  readonly protocol: string
+  readonly heartbeatMs: number | undefined
+  /** Undefined also for a member that pops or broadcasts, as it has no queues of its own. */
+  queues: number | undefined
+  /** Its filters by topic. */
+  readonly filters: Readonly<Record<string, string>> | undefined
+}
+
+/** A consumer group on one broker. */
+export interface GroupReport {
+  readonly group: string
+  readonly isEnabled: boolean | undefined
+  readonly isBroadcasting: boolean
+  readonly outPerSecond: number | undefined
+  /** Messages that were popped, and are not acknowledged yet. */
+  readonly inFlight: number | undefined
+  readonly deadLetters: number | undefined
+  /** Dead letters that were not sent again. */
+  readonly deadLettersOpen: number | undefined
+  /** With its retry topics. */
+  readonly topics: readonly TopicBacklog[]
+  readonly queues: readonly QueueBacklog[]
+  readonly members: readonly MemberReport[] | undefined
+  readonly contradictions: readonly Contradiction[] | undefined
+}
+
+/** Returns the backlog of no queue. */
+export function noBacklog(): Backlog {
+  return { lag: undefined, ageMs: undefined, stalledMs: undefined }
+}
+
+/** Adds the backlog of more queues. A sum stays unknown only if all parts are. */
+export function addBacklog(sum: Backlog, { ageMs, lag, stalledMs }: Backlog): void {
+  if (lag !== undefined) sum.lag = (sum.lag ?? 0) + lag
+  if (ageMs !== undefined) sum.ageMs = Math.max(sum.ageMs ?? 0, ageMs)
+  if (stalledMs !== undefined) sum.stalledMs = Math.max(sum.stalledMs ?? 0, stalledMs)
+}
+
+/** Builds a page of reports, one by one: `{"reports":[...]}`. */
+export class ReportsWriter {
+  #items = ''
+
+  add(report: TopicReport | GroupReport): void {
+    this.#items += `${this.#items === '' ? '' : ','}${JSON.stringify(report)}`
+  }
+
+  /** Characters so far. */
+  get length(): number {
+    return this.#items.length
+  }
+
+  get body(): Buffer {
+    return Buffer.from(`{"reports":[${this.#items}]}`)
+  }
+}
+
+/** @throws MqError badBody */
+export function decodeTopicReports(body: Buffer): TopicReport[] {
+  return JsonFields.ofBody(body, 'topic reports').objects('reports', (fields) => ({
+    topic: fields.text('topic'),
+    type: fields.optionalText('type'),
+    isSystem: fields.flag('isSystem'),
+    isOrdered: fields.flag('isOrdered'),
+    perm: fields.integer('perm'),
+    readQueues: fields.integer('readQueues'),
+    writeQueues: fields.integer('writeQueues'),
+    staticQueues: fields.optionalInteger('staticQueues'),
+    messages: fields.optionalInteger('messages'),
+    inPerSecond: fields.number('inPerSecond'),
+    lastStoredMs: fields.optionalInteger('lastStoredMs'),
+  }))
+}
+
+/** @throws MqError badBody */
+export function decodeGroupReports(body: Buffer): GroupReport[] {
+  return JsonFields.ofBody(body, 'group reports').objects('reports', (fields) => ({
+    group: fields.text('group'),
+    isEnabled: fields.flag('isEnabled'),
+    isBroadcasting: fields.flag('isBroadcasting'),
+    outPerSecond: fields.number('outPerSecond'),
+    inFlight: fields.optionalInteger('inFlight'),
+    deadLetters: fields.optionalInteger('deadLetters'),
+    deadLettersOpen: fields.optionalInteger('deadLettersOpen'),
+    topics: fields.objects('topics', (each) => ({ topic: each.text('topic'), ...readBacklog(each) })),
+    queues: fields.objects('queues', readQueue),
+    members: fields.objects('members', readMember),
+    contradictions: fields.objects('contradictions', readContradiction),
+  }))
+}
+
+function readBacklog(fields: JsonFields): Backlog {
+  return {
+    lag: fields.optionalInteger('lag'),
+    ageMs: fields.optionalInteger('ageMs'),
+    stalledMs: fields.optionalInteger('stalledMs'),
+  }
+}
+
+function readQueue(fields: JsonFields): QueueBacklog {
+  return {
+    topic: fields.text('topic'),
+    queue: fields.integer('queue'),
+    committed: fields.optionalInteger('committed'),
+    maxOffset: fields.integer('maxOffset'),
+    member: fields.optionalInteger('member'),
+    ...readBacklog(fields),
+  }
+}
+
+function readMember(fields: JsonFields): MemberReport {
+  return {
+    client: fields.text('client'),
+    address: fields.text('address'),
+    language: fields.text('language'),
+    version: fields.optionalText('version'),
+    protocol: fields.text('protocol'),
+    heartbeatMs: fields.optionalInteger('heartbeatMs'),
+    queues: fields.optionalInteger('queues'),
+    filters: fields.has('filters') ? Object.fromEntries(fields.table('filters', readText)) : undefined,
+    ...readBacklog(fields),
+  }
+}

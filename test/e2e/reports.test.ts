@@ -1,0 +1,272 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import type { Broker } from '#ternmq/broker/broker.ts'
+import { ClientError, type ConsumerOptions, Reject } from '#ternmq/client/index.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
+import { FastClock } from './fast-clock.ts'
+import { TestCli } from './test-cli.ts'
+import { TestSystem, until } from './test-system.ts'
+
+type Row = Record<string, unknown>
+
+const OWN_CODES: readonly number[] = [
+  RequestCode.TERN_REPORT_TOPICS,
+  RequestCode.TERN_REPORT_GROUPS,
+  RequestCode.TERN_COUNT_PARKED,
+]
+
+/** Compares the fields that are expected. */
+function assertRows(rows: readonly Row[], expected: readonly Row[]): void {
+  const cut = rows.map((row, index) =>
+    Object.fromEntries(Object.keys(expected[index] ?? row).map((name) => [name, row[name] ?? undefined])),
+  )
+  assert.deepEqual(cut, expected)
+}
+
+/** A broker with the topic `orders` of two queues. `other` sees only the requests of RocketMQ. */
+async function setUp(t: TestContext, settings: Record<string, string> = {}) {
+  const clock = new FastClock()
+  const system = await TestSystem.start(t, { clock, settings })
+  const [cli, other] = [new TestCli(system), new TestCli(system)]
+  other.clock = clock
+  other.onRequest = ({ code }) => {
+    const responseCode = ResponseCode.REQUEST_CODE_NOT_SUPPORTED
+    if (OWN_CODES.includes(code)) throw new ClientError('notSupported', 'unknown request', { responseCode })
+  }
+  const client = await system.client()
+  const producer = client.producer()
+  const create = async (queueCount: number): Promise<void> => {
+    await cli.json('topic', 'create', 'orders', '--queues', '2')
+    await until(async () => (await client.admin.queues('orders').catch(() => [])).length === queueCount)
+  }
+  await create(2)
+  /** Sends so many messages to each queue. */
+  const send = async (count: number, tag = 'A'): Promise<void> => {
+    const sends = (await client.admin.queues('orders')).flatMap((queue) =>
+      Array.from({ length: count }, () => producer.send({ topic: 'orders', body: 'x', tag }, { queue })),
+    )
+    await Promise.all(sends)
+  }
+  const join = async (
+    name: string,
+    options: Partial<ConsumerOptions>,
+    handle: () => unknown = () => undefined,
+  ) => {
+    const member = await system.client({ instanceName: name })
+    const consumer = member.consumer({ group: 'billing', topic: 'orders', from: 'earliest', ...options })
+    void consumer.run(async () => void (await handle()))
+    return consumer
+  }
+  const rows = (...words: string[]): Promise<Row[]> => cli.json<Row[]>(...words)
+  const summary = async (group = 'billing'): Promise<Row> =>
+    (await rows('group', 'summary')).find((row) => row.group === group) ?? {}
+  const problems = async (of = cli): Promise<Row[]> =>
+    (await of.json<Row[]>('cluster', 'problems')).filter(({ kind }) => kind !== 'disk')
+  return { cli, client, clock, create, join, other, problems, rows, send, summary, system }
+}
+
+describe('summaries', () => {
+  it('count the lag of several brokers, and that of a slave only without its master', async (t) => {
+    const { cli, clock, create, other, problems, rows, send, system } = await setUp(t)
+    const [slave] = await Promise.all([system.startSlave(), system.addBroker('broker-b')])
+    await until(async () => (await rows('broker', 'list')).length === 3)
+    await create(4)
+    await send(5)
+    await cli.json('group', 'create', 'billing')
+    await cli.json('group', 'create', 'unused')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
+    system.broker?.offsets.of('billing', 'orders').commit(0, 3)
+    clock.aheadMs = 30_000
+    const counts = [system.broker?.topics.count, system.broker?.groups.count]
+    for (const each of [cli, other]) {
+      const [billing, unused] = await each.json<Row[]>('group', 'summary')
+      assertRows(
+        [billing ?? {}, unused ?? {}],
+        [
+          { group: 'billing', state: 'noMembers', members: 0, lag: 17, retryLag: 0, deadLetters: 0 },
+          { group: 'unused', state: 'idle', lag: undefined, lagSeconds: undefined, topicList: [] },
+        ],
+      )
+      assert.ok(Number(billing?.lagSeconds) >= 30)
+      const groupList = [{ group: 'billing', lag: 17 }]
+      const topic = {
+        topic: 'orders',
+        queues: 4,
+        readQueues: 2,
+        perm: 'RW',
+        messages: 20,
+        lag: 17,
+        groupList,
+      }
+      assertRows(await each.json('topic', 'summary'), [topic])
+      assertRows(await each.json('topic', 'summary', '--topic', 'orders'), [topic])
+      const queues = await each.json<Row[]>('group', 'queues', 'billing')
+      assert.deepEqual(
+        queues.map(({ broker, committed, lag }) => `${broker} ${committed} ${lag}`),
+        ['broker-a 3 2', 'broker-a 0 5', 'broker-b 0 5', 'broker-b 0 5'],
+      )
+      assertRows(
+        (await problems(each)).filter(({ group }) => group),
+        [
+          {
+            kind: 'noMembers',
+            group: 'billing',
+            topic: 'orders',
+            count: 17,
+            command: 'ternmq group queues billing',
+          },
+        ],
+      )
+      assert.match((await each.run('group', 'queues', 'typo')).error, /group typo does not exist/)
+      assert.match((await each.run('topic', 'summary', '--topic', 'typo')).error, /typo/)
+    }
+    assert.deepEqual([system.broker?.topics.count, system.broker?.groups.count], counts)
+    assert.match((await cli.run('check', 'lag', 'billing')).out, /17 messages behind/)
+    assertRows(await rows('broker', 'summary'), [
+      { broker: 'broker-a', id: 0, product: 'TernMQ', isUp: true, inTotal: 10 },
+      { broker: 'broker-a', id: 1, role: 'SLAVE', isUp: true, inTotal: undefined },
+      { broker: 'broker-b', id: 0, isUp: true, inTotal: 10, problem: undefined },
+    ])
+    await until(() => slave.broker.queries.max({ topic: 'orders', queueId: 1 }) === 5)
+    await until(() => slave.broker.topics.get('orders') !== undefined)
+    await system.stopBroker()
+    await until(async () => (await rows('broker', 'list')).length === 2)
+    assertRows(await rows('topic', 'summary'), [{ messages: 20 }])
+    assertRows((await problems()).slice(0, 1), [
+      { kind: 'noMaster', severity: 'critical', broker: 'broker-a' },
+    ])
+  })
+
+  it('find the member that hangs, and its group once that has lasted a minute', async (t) => {
+    const { cli, clock, join, other, problems, rows, send, summary } = await setUp(t)
+    let release = (): void => undefined
+    const released = new Promise<void>((resolve) => {
+      release = resolve
+    })
+    const consumers = [await join('a-quick', {}), await join('b-hanging', {}, () => released)]
+    try {
+      await until(async () => {
+        const members = await other.json<Row[]>('group', 'members', 'billing').catch(() => [])
+        return members.map(({ queues }) => queues).join() === '1,1'
+      })
+      await send(6)
+      await until(async () => {
+        await Promise.all(consumers.map((consumer) => consumer.commit()))
+        return (await summary()).lag === 6
+      })
+      assertRows([await summary()], [{ state: 'ok', members: 2 }])
+      clock.aheadMs = 20_000
+      for (const each of [cli, other]) {
+        const members = await each.json<Row[]>('group', 'members', 'billing')
+        const subscriptionList = [{ topic: 'orders', filter: '*' }]
+        assertRows(members, [
+          { queues: 1, lag: 0, isSlow: false, protocol: 'remoting', subscriptionList, contradictionList: [] },
+          { queues: 1, lag: 6, isSlow: true },
+        ])
+        const queues = (await each.json<Row[]>('group', 'queues', 'billing')).filter(
+          (row) => row.topic === 'orders',
+        )
+        assertRows(
+          queues,
+          members.map(({ client, lag }) => ({ member: client, lag })),
+        )
+        assertRows(await problems(each), [{ kind: 'slowMember', client: members[1]?.client, count: 6 }])
+        const listed = (await each.json<Row[]>('client', 'list')).filter(({ kind }) => kind === 'consumer')
+        assertRows(
+          listed,
+          members.map(({ client }) => ({ client, group: 'billing', brokers: 'broker-a' })),
+        )
+      }
+      assert.equal((await summary()).state, 'behind')
+      clock.aheadMs = 65_000
+      assertRows(await problems(), [{ kind: 'stuck', topic: 'orders', count: 6 }, { kind: 'slowMember' }])
+      // progress ends it, although the unread messages are as old as before
+      await cli.json('offset', 'reset', 'billing', 'orders', '--queue', '1', '--offset', '1')
+      assertRows(await rows('group', 'summary'), [{ state: 'behind', lag: 5 }])
+    } finally {
+      release()
+    }
+  })
+
+  it('show who contradicts whom', async (t) => {
+    const { cli, join, other, problems, summary } = await setUp(t)
+    await join('one', { filter: 'B || A' })
+    await join('two', { filter: 'C' })
+    await until(async () => (await summary()).members === 2)
+    assert.equal((await summary()).hasContradiction, true)
+    for (const each of [cli, other])
+      assertRows(
+        await each.json('group', 'members', 'billing'),
+        ['A || B', 'C'].map((filter) => ({
+          subscriptionList: [{ topic: 'orders', filter }],
+          contradictionList: ['orders'],
+        })),
+      )
+    assertRows(await problems(), [{ kind: 'contradiction', command: 'ternmq group members billing' }])
+  })
+
+  it('know no lag of a group that broadcasts, and count no message that a filter has rejected', async (t) => {
+    const { join, rows, send, summary, system } = await setUp(t)
+    await join('all', { group: 'news', mode: 'broadcast' })
+    const filtering = await join('some', { filter: 'B' })
+    await until(async () => (await summary()).members === 1 && (await summary('news')).members === 1)
+    await until(async () => (await rows('group', 'members', 'billing'))[0]?.queues === 2)
+    await filtering.commit()
+    await send(3)
+    assertRows(
+      [await summary(), await summary('news')],
+      [
+        { state: 'ok', lag: 0 },
+        { state: 'ok', lag: undefined, isBroadcasting: true, topicList: [{ topic: 'orders' }] },
+      ],
+    )
+    assert.ok((await lagsOf(system.broker as Broker)).every(({ behind }) => behind === 0))
+  })
+
+  it('count popped messages, and those that wait for their retry', async (t) => {
+    const { cli, client, send, summary, system } = await setUp(t)
+    await send(4)
+    await cli.json('group', 'create', 'billing')
+    const pop = (invisibleTime: number) => {
+      const fields = { consumerGroup: 'billing', topic: 'orders', queueId: 0, maxMsgNums: 2, invisibleTime }
+      const all = { ...fields, pollTime: 0, bornTime: Date.now(), initMode: 0 }
+      const extFields = Object.fromEntries(Object.entries(all).map(([name, value]) => [name, String(value)]))
+      return client.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, {
+        code: RequestCode.POP_MESSAGE,
+        extFields,
+      })
+    }
+    await pop(600_000)
+    assertRows([await summary()], [{ lag: 6, inFlight: 2, retryLag: 0 }])
+    await pop(100)
+    await until(async () => (await summary()).retryLag === 2)
+    assertRows([await summary()], [{ lag: 4, topicList: (await summary()).topicList }])
+    const lags = await lagsOf(system.broker as Broker)
+    assert.equal(lags.find(({ labels }) => labels.is_retry === 'false')?.behind, 4)
+  })
+
+  it('count the dead letters that were not sent again, also after a restart', async (t) => {
+    const { cli, client, join, other, problems, send, summary, system } = await setUp(t)
+    await send(3)
+    const consumer = await join('one', {}, () => Promise.reject(new Reject('no')))
+    await until(async () => (await summary()).deadLettersOpen === 6)
+    await consumer.close()
+    await until(async () => (await client.admin.queues('%DLQ%billing').catch(() => [])).length > 0)
+    await cli.json('dlq', 'redrive', 'billing', '--max', '1')
+    assertRows([await summary()], [{ deadLetters: 6, deadLettersOpen: 5, retryLag: 1 }])
+    assertRows(await problems(), [{ kind: 'deadLetters', count: 5 }])
+    assertRows(await other.json('group', 'summary'), [{ deadLetters: 6, deadLettersOpen: undefined }])
+    await system.stopBroker()
+    await system.startBroker()
+    await until(async () => (await summary().catch((): Row => ({}))).deadLettersOpen !== undefined)
+    assert.equal((await summary()).deadLettersOpen, 5)
+    await cli.json('dlq', 'redrive', 'billing', '--target', 'origin')
+    assertRows([await summary()], [{ deadLetters: 6, deadLettersOpen: 0, lag: 6 }])
+    await cli.json('group', 'create', 'billing', '--enable', 'false')
+    assertRows(await problems(), [
+      { kind: 'groupDisabled', command: 'ternmq group create billing --enable true' },
+    ])
+  })
+})
