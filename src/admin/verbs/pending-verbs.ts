@@ -19,7 +19,7 @@ const max = integer(100, { min: 1, max: PENDING_COUNT_MAX }, 'maximum number of 
 
 const list = verb('delay', 'list', {
   about: 'list delayed messages that are not due yet, the next ones first',
-  empty: 'No delayed messages are pending.',
+  empty: 'No pending delayed messages were found.',
   needs,
   options: { topic: text('topic', 'only messages for this topic'), max },
   async run(context, { topic, max: maxNum }) {

@@ -5,8 +5,7 @@ import { until } from './checks.mjs'
 
 const bodiesOf = (rows) => rows.map(({ body }) => body)
 
-export function messageChecks({ cli, client, producer, newTopic, isTernmq }) {
-  async function pages(...words) {
+  async function allPages(cli, words) {
     const all = []
     for (let more = []; ; ) {
       const rows = await cli.value('message', 'browse', ...words, ...more)
@@ -16,8 +15,14 @@ export function messageChecks({ cli, client, producer, newTopic, isTernmq }) {
     }
   }
 
-  return {
-    async browse() {
+/** The checks with the clients of cli.mjs. */
+export function messageChecks(context) {
+  return Object.fromEntries(Object.entries(checks).map(([name, check]) => [name, () => check(context)]))
+}
+
+const checks = {
+    async browse({ cli, producer, newTopic }) {
+    const pages = (...words) => allPages(cli, words)
       const topic = await newTopic('cli-browse', 3)
       const bodies = Array.from({ length: 150 }, (_, n) => `m${n}`)
       await Promise.all(
@@ -53,7 +58,7 @@ export function messageChecks({ cli, client, producer, newTopic, isTernmq }) {
       assert.deepEqual(await cli.value('message', 'find', topic, 'm7'), [row])
     },
 
-    async explain() {
+    async explain({ cli, client, producer, newTopic }) {
       const topic = await newTopic('cli-explain', 1)
       for (const body of ['good', 'other', 'bad', 'again'])
         await producer.send({ topic, body, tag: body === 'other' ? 'B' : 'A' })
@@ -78,7 +83,7 @@ export function messageChecks({ cli, client, producer, newTopic, isTernmq }) {
       await until(async () => (await stateAt(4)) === 'noMembers')
     },
 
-    async pending() {
+    async pending({ cli, isTernmq }) {
       for (const words of [
         ['delay', 'list'],
         ['delay', 'summary'],
@@ -88,4 +93,3 @@ export function messageChecks({ cli, client, producer, newTopic, isTernmq }) {
         else assert.match(await cli.fail(...words), /does not support TERN_\w+\n {2}Only brokers of TernMQ/)
     },
   }
-}

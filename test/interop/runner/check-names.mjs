@@ -53,10 +53,10 @@ export function goNames(program) {
 /** Checks of a program in Node.js and of the local modules that it imports. */
 export function nodeNames(program) {
   const source = readFileSync(join(interopDir, program), 'utf8')
-  const imported = [...source.matchAll(/ from '\.\/(sdk-[\w-]+\.mjs)'/g)].map(([, file]) =>
+  const imported = [...source.matchAll(/ from '\.\/((?:sdk|cli)-[\w-]+\.mjs)'/g)].map(([, file]) =>
     join('node', file),
   )
-  return namesIn([program, ...imported], /^ {2}async '?([\w-]+)'?\(\) \{$/gm)
+  return namesIn([program, ...imported], /^ {2}async '?([\w-]+)'?\((?:\{.*\})?\) \{$/gm)
 }
 
 export function pythonNames() {
