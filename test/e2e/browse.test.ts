@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { createServer } from 'node:net'
 import { describe, it } from 'node:test'
 import { deflateSync } from 'node:zlib'
-import type { Client } from '#ternmq/client/index.ts'
+import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
 import { TestCli } from './test-cli.ts'
@@ -89,6 +89,35 @@ describe('message browse', () => {
         within,
       )
     await stopOther()
+  })
+
+  it('goes on when messages expire between two pages, and warns of a broker that does not respond', async (t) => {
+    const settings = { mappedFileSizeCommitLog: '65536', maxMessageSize: '32768', fileReservedTime: '0' }
+    const system = await TestSystem.start(t, { settings })
+    const [client, cli] = [await system.client(), new TestCli(system)]
+    await client.admin.createTopic({ topic: 'orders', queueCount: 1 })
+    for (let i = 0; i < 60; i++) await client.producer().send({ topic: 'orders', body: randomBytes(3000) })
+    const cursorOf = async (...words: string[]): Promise<string> =>
+      (await cli.json<Shown[]>('message', 'browse', 'orders', '--max', '2', ...words))[1]?.cursor ?? ''
+    const [newest, oldest] = [await cursorOf(), await cursorOf('--oldest-first')]
+    const [queue = assert.fail()] = await client.admin.queues('orders')
+    const address = `127.0.0.1:${system.broker?.settings.advertised.port}`
+    await until(async () => {
+      await client.admin.ask(address, { code: RequestCode.DELETE_EXPIRED_COMMITLOG })
+      return (await client.admin.minOffset(queue)) >= 40
+    })
+    const min = await client.admin.minOffset(queue)
+    const offsetsOf = async (...words: string[]): Promise<number[]> =>
+      (await cli.json<Shown[]>('message', 'browse', 'orders', ...words)).map(({ offset }) => offset)
+    const kept = Array.from({ length: 60 - min }, (_, i) => min + i)
+    assert.deepEqual(await offsetsOf('--cursor', oldest, '--oldest-first'), kept)
+    assert.deepEqual(await offsetsOf('--cursor', newest), kept.slice(0, -2).reverse())
+    cli.onRequest = ({ code }) => {
+      if (code === RequestCode.PULL_MESSAGE) throw new ClientError('timeout', 'no response')
+    }
+    const silent = await cli.run('message', 'browse', 'orders')
+    assert.deepEqual([silent.exitCode, /messages of \S+ are left out/.test(silent.error)], [0, true])
+    assert.equal((await cli.run('message', 'export', 'orders')).exitCode, 1)
   })
 
   it('pages through 1,000 queues', async (t) => {

@@ -1,9 +1,9 @@
-import { RealNet } from '#ternmq/base/host/real/real-net.ts'
-import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
-import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { type Client, ClientError, sql } from '#ternmq/client/index.ts'
+import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { TestCli } from './test-cli.ts'
 import { FaultLog, TestSystem, until, untilTopic } from './test-system.ts'
@@ -30,7 +30,9 @@ async function scene(
   t: Parameters<typeof TestSystem.start>[0],
   messageDelayLevel = '0s 0s 0s 0s',
 ): Promise<Scene> {
-  const system = await TestSystem.start(t, { settings: { messageDelayLevel, enablePropertyFilter: 'true', grpcServerPort: '0' } })
+  const system = await TestSystem.start(t, {
+    settings: { messageDelayLevel, enablePropertyFilter: 'true', grpcServerPort: '0' },
+  })
   const [client, cli] = [await system.client(), new TestCli(system)]
   await client.admin.createTopic({ topic: 'orders', queueCount: 1 })
   for (const [n, tag] of ['A', 'B', 'A'].entries())
@@ -191,10 +193,15 @@ describe('message explain', () => {
     const { system, cli, reaches } = await scene(t)
     await cli.json('group', 'create', 'simple')
     await cli.json('offset', 'reset', 'simple', 'orders', '--to', 'earliest')
-    const grpc = new TestGrpcClient(await new RealNet(new FaultLog()).connect(system.grpcAddress ?? assert.fail(), 30_000))
+    const grpc = new TestGrpcClient(
+      await new RealNet(new FaultLog()).connect(system.grpcAddress ?? assert.fail(), 30_000),
+    )
     t.after(() => grpc.destroy())
     const [group, topic] = [{ name: 'simple' }, { name: 'orders' }]
-    const request = receiveRequest('simple', 'orders', { filterExpression: { type: 1, expression: 'A' }, invisibleDuration: { seconds: 600 } })
+    const request = receiveRequest('simple', 'orders', {
+      filterExpression: { type: 1, expression: 'A' },
+      invisibleDuration: { seconds: 600 },
+    })
     const [first, second] = messagesIn(await grpc.post('ReceiveMessage', request).ended)
     await reaches('simple', 0, 'waiting')
     await reaches('simple', 1, 'filtered')

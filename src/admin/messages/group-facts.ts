@@ -91,7 +91,8 @@ function isRetryOf(copy: MessageExt, message: MessageExt, group: string): boolea
   const originOf = (each: MessageExt): string =>
     each.properties.get(PropertyName.RETRY_TOPIC) ?? message.topic
   // the older segments of a static topic are in the logs of other brokers
-  const isLater = copy.storeTimestamp > message.storeTimestamp || copy.commitLogOffset > message.commitLogOffset
+  const isLater =
+    copy.storeTimestamp > message.storeTimestamp || copy.commitLogOffset > message.commitLogOffset
   return isLater && originOf(copy) === originOf(message)
 }
 
