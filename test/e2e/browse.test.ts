@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { createServer } from 'node:net'
 import { describe, it } from 'node:test'
 import { deflateSync } from 'node:zlib'
+import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
@@ -22,6 +23,13 @@ interface Shown {
   readonly propertyMap: Readonly<Record<string, string>>
 }
 
+/** No page ends early on a slow machine, as the time of this command line stands still. */
+function cliOf(system: TestSystem): TestCli {
+  const cli = new TestCli(system)
+  cli.clock = Object.assign(new RealClock(), { monoMs: () => 0 })
+  return cli
+}
+
 async function started(
   t: Parameters<typeof TestSystem.start>[0],
   queueCount: number,
@@ -29,7 +37,7 @@ async function started(
   const system = await TestSystem.start(t)
   const client = await system.client()
   await client.admin.createTopic({ topic: 'orders', queueCount })
-  return { cli: new TestCli(system), client }
+  return { cli: cliOf(system), client }
 }
 
 /** All pages of `orders`. */
@@ -61,7 +69,7 @@ describe('message browse', () => {
   it('shows each message once, in the order of time, with equal times, two brokers and new messages', async (t) => {
     const system = await TestSystem.start(t)
     const stopOther = await system.addBroker('broker-b')
-    const [client, cli] = [await system.client(), new TestCli(system)]
+    const [client, cli] = [await system.client(), cliOf(system)]
     await until(async () => (await client.admin.clusterInfo()).brokerAddrTable.size === 2)
     await client.admin.createTopic({ topic: 'orders', queueCount: 3 })
     const producer = client.producer()
@@ -94,7 +102,7 @@ describe('message browse', () => {
   it('goes on when messages expire between two pages, and warns of a broker that does not respond', async (t) => {
     const settings = { mappedFileSizeCommitLog: '65536', maxMessageSize: '32768', fileReservedTime: '0' }
     const system = await TestSystem.start(t, { settings })
-    const [client, cli] = [await system.client(), new TestCli(system)]
+    const [client, cli] = [await system.client(), cliOf(system)]
     await client.admin.createTopic({ topic: 'orders', queueCount: 1 })
     for (let i = 0; i < 60; i++) await client.producer().send({ topic: 'orders', body: randomBytes(3000) })
     const cursorOf = async (...words: string[]): Promise<string> =>
