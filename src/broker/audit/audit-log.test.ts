@@ -165,6 +165,18 @@ describe('the audit log', () => {
     }
   })
 
+  it('reads no older lines than a search needs', async () => {
+    const setup = new Setup()
+    for (let index = 0; index < 1000; index++) setup.log.add(EVENT, 'changes')
+    await setup.clock.advance(7_200_000)
+    const fromMs = setup.clock.nowMs()
+    await setup.add({ subject: 'new' })
+    let reads = 0
+    setup.disk.fail(({ kind }) => kind === 'read' && ++reads > 2, 'EIO')
+    assert.deepEqual(await setup.subjects({ fromMs }), ['new'])
+    assert.ok((setup.disk.statSync('/audit/changes-000003.ndjson')?.sizeBytes ?? 0) > 0)
+  })
+
   it('finds entries by user, request, text and time', async () => {
     const setup = new Setup()
     await setup.add({ subject: 'a', user: 'ann' })

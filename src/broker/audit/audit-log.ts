@@ -76,7 +76,7 @@ export class AuditLog {
       const chunk = await files.before(cursor, readAuditEntry)
       if (cursor === undefined) take(unwritten)
       take(chunk.values)
-      cursor = chunk.cursor
+      cursor = isBefore(chunk.values, query.fromMs) ? undefined : chunk.cursor
       // the first chunk has only lines in memory, which need not be the newest
       if (cursor === undefined || (count > 0 && found.size >= query.countMax)) break
     }
@@ -195,6 +195,12 @@ function entryOf({ count, first, lastMs }: Open): AuditEntry {
 function keyOf({ address, details, outcome, request, subject, user, via }: AuditEvent): string {
   const reason = outcome === 'ok' ? '' : cut(details, DETAILS_LENGTH_MAX)
   return JSON.stringify([user, address, via, request, outcome, cut(subject, SUBJECT_LENGTH_MAX), reason])
+}
+
+/** Whether the lines before these are too old as well. Counts are written late, so the order is not exact. */
+function isBefore(entries: readonly AuditEntry[], fromMs: number | undefined): boolean {
+  if (fromMs === undefined || entries.length === 0) return false
+  return entries.every(({ lastMs }) => lastMs < fromMs - ENTRY_MS_MAX)
 }
 
 function cut(text: string, lengthMax: number): string {

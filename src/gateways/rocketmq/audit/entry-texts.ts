@@ -4,6 +4,7 @@ import { type Access, decodeAcl, policyText } from '../../../auth/policy.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 
 type Fields = Readonly<Record<string, string>>
 
@@ -50,7 +51,14 @@ export function subjectText({ fields }: SeenRequest, accesses: readonly Access[]
   return [...new Set([...(fields.b ? [`Topic:${fields.b}`] : []), ...ofFields, ...named])].join(' ')
 }
 
-export function fieldDetails(fields: Readonly<Record<string, unknown>>): string[] {
+export function headerDetails({ code, fields }: SeenRequest): string[] {
+  // a pull has this field also if it commits nothing
+  const isPull = code === RequestCode.PULL_MESSAGE || code === RequestCode.LITE_PULL_MESSAGE
+  const commits = !isPull || (Number(fields.sysFlag) & PullSysFlag.COMMIT_OFFSET) !== 0
+  return fieldDetails(commits ? fields : { ...fields, commitOffset: undefined })
+}
+
+function fieldDetails(fields: Readonly<Record<string, unknown>>): string[] {
   const isPlain = (name: string): boolean =>
     fields[name] !== undefined && fields[name] !== '' && typeof fields[name] !== 'object'
   return [

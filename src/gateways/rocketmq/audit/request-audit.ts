@@ -18,7 +18,7 @@ import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispat
 import { rightOf } from '../guard/rights.ts'
 import type { Sources } from '../guard/sources.ts'
 import { type AuditRule, auditRuleOf } from './audited.ts'
-import { bodyDetails, fieldDetails, type SeenRequest, subjectText } from './entry-texts.ts'
+import { bodyDetails, headerDetails, type SeenRequest, subjectText } from './entry-texts.ts'
 import { isPullOfTool, isSendOfTool } from './tool-marks.ts'
 
 const NO_BODY = Buffer.alloc(0)
@@ -152,7 +152,7 @@ class WatchedRequest implements Watch {
     const secretOf = rule === 'secrets' ? fields.username : undefined
     const details = [
       // retries at other offsets would each get an entry
-      ...(isChange || outcome === 'ok' ? fieldDetails(fields) : []),
+      ...(isChange || outcome === 'ok' ? headerDetails(this.#request) : []),
       ...this.#orNothing(() => bodyDetails(this.#request, showsSetting)),
       ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
       ...(claimed === undefined ? [] : [`claimedAddress=${claimed}`]),
