@@ -30,6 +30,12 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     await until(() => consumed === 1)
     await consumer.close()
     await cli.json('group', 'progress', 'billing')
+    // the page asks for these every few seconds
+    await client.producer().send({ topic: 'orders', body: 'unread' })
+    for (const noun of ['broker', 'topic', 'group', 'delay']) await cli.json(noun, 'summary')
+    for (const name of ['queues', 'members']) await cli.run('group', name, 'billing')
+    await cli.run('cluster', 'problems')
+    await cli.json('client', 'list')
     await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest', '--preview')
     assert.deepEqual(await lines(cli, ['user', 'address', 'via', 'request', 'subject', 'outcome']), [
       '- | 127.0.0.1 | ternmq | UPDATE_AND_CREATE_TOPIC | Topic:orders | ok',
