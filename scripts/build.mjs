@@ -1,11 +1,12 @@
 // Builds dist/ if sources, build settings, dependencies or Node.js differ from those of the last
-// build. Prints a message only when it builds.
+// build. The page of the dashboard is built only if it has changed. Prints a message only when it builds.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 
 const STAMP = 'dist/.build'
+const PAGE_STAMP = 'dist/.build-page'
 
 /** Folders with sources, and where their compiled files are. */
 const sources = {
@@ -23,11 +24,12 @@ const settings = [
   'node_modules/.package-lock.json',
 ].filter((path) => existsSync(path))
 
-/** Folders in dist/ that scripts/bundle.mjs writes. */
-const bundled = ['program', 'entry-points', 'types']
+/** Folders in dist/ that the bundlers write. */
+const bundled = ['page', 'program', 'entry-points', 'types']
 
-const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), 'engine/raft.wasm'])}`
-const last = existsSync(STAMP) ? readFileSync(STAMP, 'utf8') : ''
+const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('dashboard', /\.\w+$/)])
+const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), 'engine/raft.wasm'])}\n${pageStamp}`
+const last = stampIn(STAMP)
 if (last !== stamp) {
   process.stderr.write('Building TernMQ. This takes about 15 s.\n')
   rmSync(STAMP, { force: true })
@@ -35,8 +37,17 @@ if (last !== stamp) {
   if (!last.startsWith(hashOf(settings))) rmSync('dist/.tsbuildinfo', { recursive: true, force: true })
   removeStale()
   run('node_modules/typescript/bin/tsc', '-b')
+  if (stampIn(PAGE_STAMP) !== pageStamp || !existsSync('dist/page')) {
+    rmSync(PAGE_STAMP, { force: true })
+    run('scripts/bundle-page.mjs')
+    writeFileSync(PAGE_STAMP, pageStamp)
+  }
   run('scripts/bundle.mjs')
   writeFileSync(STAMP, stamp)
+}
+
+function stampIn(file) {
+  return existsSync(file) ? readFileSync(file, 'utf8') : ''
 }
 
 /** Runs a program of Node.js with its output on standard error. Ends this process if it fails. */

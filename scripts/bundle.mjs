@@ -13,6 +13,7 @@ import { execFileSync } from 'node:child_process'
 import {
   chmodSync,
   copyFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -124,6 +125,7 @@ async function bundleProgram(folder) {
   chmodSync(`${folder}/main.js`, 0o755)
   const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs))
   writeFileSync(`${folder}/LICENSES.txt`, licences(inputs))
+  cpSync('dist/page', `${folder}/dashboard`, { recursive: true })
   copyEngine(folder)
   keepCode('program', folder)
 }

@@ -1,0 +1,81 @@
+// Rows of the verbs that several pages use. Other rows are declared where they are shown.
+
+/** A value that the broker may not know. */
+export type Maybe<Value> = Value | null | undefined
+
+/** `broker summary` */
+export interface BrokerRow {
+  readonly cluster: string
+  readonly broker: string
+  readonly id: Maybe<number>
+  readonly address: Maybe<string>
+  readonly role: Maybe<string>
+  readonly product: Maybe<string>
+  readonly version: Maybe<string>
+  readonly isUp: boolean
+  readonly problem: Maybe<string>
+  readonly inPerSecond: Maybe<number>
+  readonly outPerSecond: Maybe<number>
+  readonly inTotal: Maybe<number>
+  readonly outTotal: Maybe<number>
+  readonly atMs: Maybe<number>
+  readonly diskPercent: Maybe<number>
+  readonly diskFreeBytes: Maybe<number>
+  readonly startedMs: Maybe<number>
+  readonly connections: Maybe<number>
+}
+
+/** `topic summary`. Of `topic list`, only the name is known. */
+export interface TopicRow {
+  readonly topic: string
+  readonly type?: Maybe<string>
+  readonly queues?: Maybe<number>
+  readonly readQueues?: Maybe<number>
+  readonly writeQueues?: Maybe<number>
+  readonly perm?: Maybe<string>
+  readonly messages?: Maybe<number>
+  readonly inPerSecond?: Maybe<number>
+  readonly lag?: Maybe<number>
+  readonly groupList?: Maybe<readonly { readonly group: string; readonly lag: Maybe<number> }[]>
+  readonly lastStoredMs?: Maybe<number>
+}
+
+/** `group summary` */
+export interface GroupRow {
+  readonly group: string
+  readonly state: Maybe<string>
+  readonly members: Maybe<number>
+  readonly lag: Maybe<number>
+  readonly lagSeconds: Maybe<number>
+  readonly outPerSecond: Maybe<number>
+  readonly retryLag: Maybe<number>
+  readonly deadLetters: Maybe<number>
+  readonly deadLettersOpen: Maybe<number>
+  readonly topicList: Maybe<readonly { readonly topic: string; readonly lag: Maybe<number> }[]>
+  readonly hasContradiction: Maybe<boolean>
+}
+
+/** Where a message is stored. */
+export interface MessagePlace {
+  readonly topic: string
+  readonly broker: string
+  readonly queue: number
+  readonly offset: number
+}
+
+/** All verbs that return messages. */
+export interface MessageRow extends MessagePlace {
+  readonly id: string
+  readonly offsetId: string
+  readonly tag: string
+  readonly keys: string
+  readonly storedMs: number
+  readonly bornMs: Maybe<number>
+  readonly bornHost: string
+  readonly sizeBytes: number
+  readonly retries?: number
+  readonly body: string
+  /** Only for a body that is not UTF-8. */
+  readonly bodyBase64?: string
+  readonly propertyMap: Readonly<Record<string, string>>
+}

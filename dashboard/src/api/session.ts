@@ -1,0 +1,43 @@
+import { type UseQueryResult, useQuery } from '@tanstack/react-query'
+import { request, urlOf } from './http.ts'
+import { queries, SESSION_KEY } from './queries.ts'
+
+export interface Session {
+  readonly user: string | null
+  readonly needsLogin: boolean
+  readonly isLoggedIn: boolean
+  /** Why no login is possible at this address. */
+  readonly loginProblem?: string
+  readonly isReadOnly: boolean
+  readonly version: string
+  readonly namesrv: readonly string[]
+  readonly idleMinutes: number
+}
+
+const SESSION_URL = urlOf('session')
+
+/** A page without requests of its own must also notice that its session has ended. */
+const CHECK_MS = 30_000
+
+export function useSession(): UseQueryResult<Session> {
+  return useQuery({
+    queryKey: SESSION_KEY,
+    queryFn: () => request<Session>(SESSION_URL),
+    staleTime: CHECK_MS,
+    refetchInterval: CHECK_MS,
+    refetchOnWindowFocus: 'always',
+  })
+}
+
+export async function logIn(credentials: { user: string; secret: string }): Promise<void> {
+  const session = await request<Session>(SESSION_URL, { method: 'POST', body: JSON.stringify(credentials) })
+  // the previous user may have had more rights
+  queries.removeQueries({ queryKey: ['verb'] })
+  queries.setQueryData(SESSION_KEY, session)
+}
+
+export async function logOut(): Promise<void> {
+  await request(SESSION_URL, { method: 'DELETE' })
+  // nothing of this user stays in the memory of the page
+  location.reload()
+}

@@ -1,0 +1,108 @@
+import { Text, TextInput } from '@mantine/core'
+import { type ReactNode, useState } from 'react'
+import { useVerb } from '../../api/queries.ts'
+import type { Maybe } from '../../api/rows.ts'
+import { DataTable } from '../../parts/data-table.tsx'
+import { Pill } from '../../parts/notice.tsx'
+import { Page } from '../../parts/page.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { SearchForm } from '../../parts/search-form.tsx'
+import { TimeInput } from '../../parts/time-input.tsx'
+import { useFields } from '../../parts/use-fields.ts'
+import { UNKNOWN } from '../../text/format.ts'
+import { t } from '../../text/language.ts'
+import { ExportLinks } from '../messages/export-links.tsx'
+
+interface Entry {
+  readonly atMs: number
+  readonly broker: string
+  readonly user: Maybe<string>
+  readonly address: string
+  readonly via: Maybe<string>
+  readonly request: string
+  readonly subject: Maybe<string>
+  readonly details: Maybe<string>
+  readonly outcome: string
+}
+
+const LISTED_MAX = 200
+const EXPORTED_MAX = 10_000
+const REFRESH_MS = 15_000
+
+export function AuditPage(): ReactNode {
+  const { values, text, choice } = useFields({ user: '', grep: '', from: '', to: '' })
+  const [search, setSearch] = useState(values)
+  const query = useVerb<Entry>('broker audit', { ...search, max: LISTED_MAX }, { refreshMs: REFRESH_MS })
+  return (
+    <Page title={t('Audit log')}>
+      <SearchForm onSubmit={() => (values === search ? void query.refetch() : setSearch(values))}>
+        <TextInput label={t('User')} {...text('user')} />
+        <TimeInput label={t('From')} {...choice('from')} />
+        <TimeInput label={t('Until')} {...choice('to')} />
+        <TextInput label={t('Text')} {...text('grep')} />
+      </SearchForm>
+      <VerbPanel
+        title={t('Changes, and reads of messages')}
+        query={query}
+        actions={
+          query.isSuccess && <ExportLinks verb="broker audit" input={{ ...search, max: EXPORTED_MAX }} />
+        }
+      >
+        {(rows) => (
+          <>
+            {rows.length >= LISTED_MAX && (
+              <Text size="sm">
+                {t('These are the newest {count}. Search by time to see others.', {
+                  count: String(LISTED_MAX),
+                })}
+              </Text>
+            )}
+            <DataTable
+              label={t('Audit log')}
+              empty={t('No entries match.')}
+              rows={rows}
+              pageSize={25}
+              columns={[
+                { title: t('Time'), key: 'atMs', kind: 'time' },
+                {
+                  title: t('User'),
+                  key: 'user',
+                  cell: ({ user, address, via }) => linesOf(user, [address, via].filter(Boolean).join(' ')),
+                },
+                {
+                  title: t('Request'),
+                  key: 'request',
+                  kind: 'long',
+                  cell: ({ request, broker }) => linesOf(request, broker),
+                },
+                {
+                  title: t('Resource'),
+                  key: 'subject',
+                  kind: 'long',
+                  cell: ({ subject, details }) => linesOf(subject, details),
+                },
+                { title: t('Result'), key: 'outcome', cell: outcomeOf },
+              ]}
+            />
+          </>
+        )}
+      </VerbPanel>
+    </Page>
+  )
+}
+
+function linesOf(first: Maybe<string>, second: Maybe<string>): ReactNode {
+  return (
+    <>
+      {first || UNKNOWN}
+      <Text size="xs" c="dimmed">
+        {second}
+      </Text>
+    </>
+  )
+}
+
+function outcomeOf({ outcome }: Entry): ReactNode {
+  if (outcome === 'ok') return <Pill tone="good">{t('OK')}</Pill>
+  return <Pill tone="bad">{outcome === 'refused' ? t('Denied') : t('Failed')}</Pill>
+}

@@ -1,0 +1,38 @@
+import { Button, Group } from '@mantine/core'
+import { useMutation } from '@tanstack/react-query'
+import { type ReactNode, useRef } from 'react'
+import { change, type Input } from '../../api/http.ts'
+import { refreshAll } from '../../api/queries.ts'
+import { ErrorNotice, Notice } from '../../parts/notice.tsx'
+import { t } from '../../text/language.ts'
+
+export interface UndoCall {
+  readonly verb: string
+  readonly input: Input
+}
+
+/** Restores offsets. That takes one call per broker. After an error the button continues with the rest. */
+export function Undo({ calls }: { readonly calls: readonly UndoCall[] }): ReactNode {
+  const doneCount = useRef(0)
+  const undo = useMutation({
+    async mutationFn() {
+      for (const { verb, input } of calls.slice(doneCount.current)) {
+        await change(verb, input)
+        doneCount.current++
+      }
+    },
+    onSettled: refreshAll,
+  })
+  if (calls.length === 0) return null
+  if (undo.isSuccess) return <Notice tone="good">{t('The previous offsets are restored.')}</Notice>
+  return (
+    <>
+      <ErrorNotice error={undo.error} />
+      <Group>
+        <Button variant="default" loading={undo.isPending} onClick={() => undo.mutate()}>
+          {t('Undo')}
+        </Button>
+      </Group>
+    </>
+  )
+}

@@ -1,0 +1,106 @@
+import { Progress, SimpleGrid, Stack, Text } from '@mantine/core'
+import { lazy, type ReactNode, Suspense } from 'react'
+import { useVerb, type VerbQuery } from '../../api/queries.ts'
+import type { BrokerRow, GroupRow } from '../../api/rows.ts'
+import { DataTable } from '../../parts/data-table.tsx'
+import { NameLink } from '../../parts/links.tsx'
+import { Figures, Page } from '../../parts/page.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { bytesText, isKnown, numberText, percentText, sumOf, UNKNOWN } from '../../text/format.ts'
+import { t } from '../../text/language.ts'
+import { LettersTable } from '../dead-letters/letters-table.tsx'
+import { GroupState } from '../groups/group-state.tsx'
+import { DoctorButton } from './doctor.tsx'
+import { Problems } from './problems.tsx'
+import { CHART_HEIGHT, RATES_REFRESH_MS, useRates } from './rates.ts'
+
+const RateChart = lazy(async () => ({ default: (await import('./rate-chart.tsx')).RateChart }))
+
+const LARGEST_COUNT = 10
+
+export function OverviewPage(): ReactNode {
+  const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: RATES_REFRESH_MS })
+  const groups = useVerb<GroupRow>('group summary')
+  const rates = useRates(brokers.data?.rows, brokers.dataUpdatedAt)
+  const now = brokers.isError ? undefined : rates.at(-1)
+  const [brokerRows, groupRows] = [brokers.data?.rows, groups.data?.rows]
+  const upCount = brokerRows?.filter(({ isUp }) => isUp).length
+  return (
+    <Page title={t('Overview')} actions={<DoctorButton />}>
+      <Figures
+        figures={[
+          [t('In per second'), numberText(now?.inPerSecond)],
+          [t('Out per second'), numberText(now?.outPerSecond)],
+          [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
+          [
+            t('Dead letters'),
+            numberText(sumOf(groupRows?.map((row) => row.deadLettersOpen ?? row.deadLetters))),
+          ],
+          [t('Brokers up'), brokerRows && !brokers.isError ? `${upCount} / ${brokerRows.length}` : UNKNOWN],
+        ]}
+      />
+      <SimpleGrid cols={{ base: 1, lg: 2 }}>
+        <Stack>
+          <Problems />
+          <VerbPanel title={t('Disks')} query={brokers}>
+            {(rows) =>
+              rows.map((row) => <Disk key={`${row.broker} ${row.id} ${row.address}`} broker={row} />)
+            }
+          </VerbPanel>
+        </Stack>
+        <Stack>
+          <VerbPanel title={t('Messages per second')} query={brokers}>
+            {() => (
+              <Suspense fallback={<div style={{ height: CHART_HEIGHT }} />}>
+                <RateChart rates={rates} />
+              </Suspense>
+            )}
+          </VerbPanel>
+          <Backlogs query={groups} />
+          <VerbPanel title={t('Dead letters')} query={groups}>
+            {(rows) => <LettersTable groups={rows} pageSize={LARGEST_COUNT} />}
+          </VerbPanel>
+        </Stack>
+      </SimpleGrid>
+    </Page>
+  )
+}
+
+function Backlogs({ query }: { readonly query: VerbQuery<GroupRow> }): ReactNode {
+  return (
+    <VerbPanel title={t('Largest backlogs')} query={query}>
+      {(rows) => (
+        <DataTable
+          label={t('Largest backlogs')}
+          empty={t('No group has unread messages.')}
+          rows={rows
+            .filter(({ lag }) => (lag ?? 0) > 0)
+            .sort((one, other) => (other.lag ?? 0) - (one.lag ?? 0))
+            .slice(0, LARGEST_COUNT)}
+          columns={[
+            { title: t('Group'), key: 'group', cell: ({ group }) => <NameLink page="group" name={group} /> },
+            { title: t('State'), cell: (row) => <GroupState group={row} /> },
+            { title: t('Lag'), key: 'lag', kind: 'number' },
+            { title: t('Lag in time'), key: 'lagSeconds', kind: 'seconds' },
+          ]}
+        />
+      )}
+    </VerbPanel>
+  )
+}
+
+function Disk({
+  broker: { address, broker, diskFreeBytes, diskPercent },
+}: {
+  readonly broker: BrokerRow
+}): ReactNode {
+  const name = `${broker} (${address ?? UNKNOWN})`
+  return (
+    <div>
+      <Text size="sm">
+        {`${name}: ${t('{percent} used, {free} free', { percent: percentText(diskPercent), free: bytesText(diskFreeBytes) })}`}
+      </Text>
+      {isKnown(diskPercent) && <Progress value={diskPercent} aria-label={name} />}
+    </div>
+  )
+}

@@ -1,0 +1,145 @@
+import { Button, Group, Stack, Text } from '@mantine/core'
+import { type ReactNode, useState } from 'react'
+import { useVerb } from '../../api/queries.ts'
+import type { Maybe } from '../../api/rows.ts'
+import { Command } from '../../parts/command.tsx'
+import { Notice, Pill } from '../../parts/notice.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { hrefOf } from '../../shell/route.ts'
+import { bytesText, numberText, UNKNOWN } from '../../text/format.ts'
+import { type Phrase, t, useLanguage } from '../../text/language.ts'
+
+interface Problem {
+  readonly severity: string
+  readonly kind: string
+  readonly group?: Maybe<string>
+  readonly topic?: Maybe<string>
+  readonly broker?: Maybe<string>
+  readonly address?: Maybe<string>
+  readonly client?: Maybe<string>
+  readonly count?: Maybe<number>
+  readonly finding: string
+  readonly command: Maybe<string>
+}
+
+/** The sentence for a kind of problem, and the page on which it is fixed. */
+interface Advice {
+  readonly sentence: Phrase
+  readonly button: Phrase
+  readonly page: string
+  readonly tab?: string
+}
+
+const toGroup = { button: 'Open the group', page: 'group' } as const
+const toMembers = { button: 'Show the members', page: 'group', tab: 'members' } as const
+const toBrokers = { button: 'Show the brokers', page: 'brokers' } as const
+
+const adviceByKind: Readonly<Record<string, Advice>> = {
+  noMembers: { sentence: 'Group {group} has no members. Unread messages: {count}.', ...toGroup },
+  stuck: { sentence: 'Group {group} makes no progress. Unread messages: {count}.', ...toGroup },
+  groupDisabled: {
+    sentence: 'Group {group} may not consume. Unread messages: {count}.',
+    ...toGroup,
+    tab: 'settings',
+  },
+  slowMember: { sentence: 'Member {client} of {group} is slow. Unread messages: {count}.', ...toMembers },
+  contradiction: {
+    sentence: 'The subscriptions of the members of {group} contradict each other.',
+    ...toMembers,
+  },
+  deadLetters: {
+    sentence: 'Group {group} has dead letters: {count}.',
+    button: 'Inspect and redrive',
+    page: 'group-letters',
+  },
+  brokerDown: { sentence: 'Broker {broker} ({address}) does not respond.', ...toBrokers },
+  noMaster: { sentence: 'Broker {broker} has no master.', ...toBrokers },
+  replicaBehind: { sentence: 'A replica of {broker} ({address}) is {bytes} behind.', ...toBrokers },
+  disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
+  refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers },
+  parkedTransactions: {
+    sentence: 'Transactions are parked: {count}.',
+    button: 'Show the transactions',
+    page: 'pending',
+    tab: 'transactions',
+  },
+}
+
+const REFRESH_MS = 10_000
+const SHOWN_AT_FIRST = 8
+
+/** What `ternmq cluster problems` finds, each with its command and the button to its page. */
+export function Problems(): ReactNode {
+  const query = useVerb<Problem>('cluster problems', {}, { refreshMs: REFRESH_MS })
+  const [showsAll, setShowsAll] = useState(false)
+  return (
+    <VerbPanel title={t('Problems')} query={query}>
+      {(rows, { warnings }) => (
+        <>
+          {rows.length === 0 && warnings.length === 0 && !query.isError && (
+            <Notice tone="good">{t('No problems were found.')}</Notice>
+          )}
+          <Stack component="ul" m={0} p={0} gap="xs">
+            {(showsAll ? rows : rows.slice(0, SHOWN_AT_FIRST)).map((problem) => (
+              <ProblemItem
+                key={[
+                  problem.kind,
+                  problem.group,
+                  problem.topic,
+                  problem.client,
+                  problem.broker,
+                  problem.address,
+                ].join()}
+                problem={problem}
+              />
+            ))}
+          </Stack>
+          {!showsAll && rows.length > SHOWN_AT_FIRST && (
+            <Button variant="default" onClick={() => setShowsAll(true)}>
+              {t('Show all {count}', { count: numberText(rows.length) })}
+            </Button>
+          )}
+        </>
+      )}
+    </VerbPanel>
+  )
+}
+
+function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
+  const { address, broker, client, command, count, finding, group, kind, severity } = problem
+  const advice = adviceByKind[kind]
+  const names = {
+    group: group ?? UNKNOWN,
+    broker: broker ?? UNKNOWN,
+    address: address ?? UNKNOWN,
+    client: client ?? UNKNOWN,
+  }
+  // the sentence of the server has more detail, and is in English
+  const isTranslated = useLanguage() !== 'en' && advice !== undefined
+  return (
+    <Stack component="li" className="problem" gap={4}>
+      <Text size="sm">
+        <Pill tone={severity === 'critical' ? 'bad' : 'warning'}>
+          {severity === 'critical' ? t('Critical') : t('Warning')}
+        </Pill>{' '}
+        {isTranslated
+          ? t(advice.sentence, { ...names, count: numberText(count), bytes: bytesText(count) })
+          : finding}
+      </Text>
+      <Group justify="space-between" gap={4}>
+        {command && <Command text={command} />}
+        {advice && (
+          <Button
+            component="a"
+            variant="default"
+            size="compact-sm"
+            ml="auto"
+            href={hrefOf(advice.page, { name: group ?? undefined, tab: advice.tab })}
+          >
+            {t(advice.button)}
+          </Button>
+        )}
+      </Group>
+    </Stack>
+  )
+}

@@ -1,0 +1,45 @@
+import { useState } from 'react'
+import type { BrokerRow } from '../../api/rows.ts'
+import { isKnown, sumOf } from '../../text/format.ts'
+
+export const RATES_REFRESH_MS = 2000
+export const CHART_HEIGHT = 170
+
+const HISTORY_MS = 5 * 60_000
+
+/** Over a longer pause, as in a hidden tab, an average would not be the present rate. */
+const PAUSE_MS_MAX = 30_000
+
+/** Messages per second of the whole cluster. */
+export interface Rate {
+  readonly atMs: number
+  readonly inPerSecond: number | undefined
+  readonly outPerSecond: number | undefined
+}
+
+interface History {
+  readonly rates: readonly Rate[]
+  readonly brokers: readonly BrokerRow[] | undefined
+}
+
+/** The rates since the page was opened, for at most five minutes. */
+export function useRates(brokers: readonly BrokerRow[] | undefined, atMs: number): readonly Rate[] {
+  const [history, setHistory] = useState<History>({ rates: [], brokers: undefined })
+  if (brokers && brokers !== history.brokers) {
+    const before = new Map(history.brokers?.map((row) => [row.address, row]))
+    const total = (way: 'in' | 'out'): number | undefined =>
+      sumOf(brokers.map((row) => rateOf(way, row, before.get(row.address))))
+    const rate = { atMs, inPerSecond: total('in'), outPerSecond: total('out') }
+    setHistory({ brokers, rates: [...history.rates.filter((old) => old.atMs > atMs - HISTORY_MS), rate] })
+  }
+  return history.rates
+}
+
+/** From the counters of a broker. Without two of them, as after its restart, from its own average. */
+function rateOf(way: 'in' | 'out', now: BrokerRow, before: BrokerRow | undefined): number | undefined {
+  const [count, countBefore] = [now[`${way}Total`], before?.[`${way}Total`]]
+  const spanMs = (now.atMs ?? 0) - (before?.atMs ?? 0)
+  if (isKnown(count) && isKnown(countBefore) && count >= countBefore && spanMs > 0 && spanMs < PAUSE_MS_MAX)
+    return ((count - countBefore) * 1000) / spanMs
+  return now[`${way}PerSecond`] ?? undefined
+}

@@ -1,0 +1,61 @@
+import { NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
+import type { ReactNode } from 'react'
+import type { Input } from '../../api/http.ts'
+import { useVerb } from '../../api/queries.ts'
+import type { BrokerRow, TopicRow } from '../../api/rows.ts'
+import { ChangeForm } from '../../parts/change-form.tsx'
+import { useNames } from '../../parts/name-input.tsx'
+import { Notice } from '../../parts/notice.tsx'
+import { useFields } from '../../parts/use-fields.ts'
+import { t } from '../../text/language.ts'
+
+const TYPES = ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION']
+
+/** Creates a topic, or changes the given one. */
+export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
+  const first = {
+    topic: topic?.topic ?? '',
+    queues: String(topic ? (topic.writeQueues ?? '') : 8),
+    type: topic?.type ?? 'UNSPECIFIED',
+    perm: topic?.perm ?? 'RW',
+    broker: '',
+  }
+  const { values, text } = useFields(first)
+  const names = useNames('topic')
+  const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: false }).data?.rows ?? []
+  const input: Input = {
+    topic: values.topic.trim(),
+    broker: values.broker,
+    // what the user has not touched may differ between brokers, and stays so
+    queues: topic && values.queues === first.queues ? undefined : values.queues,
+    perm: values.perm === first.perm ? undefined : values.perm,
+    attributes: values.type === first.type ? undefined : `+message.type=${values.type}`,
+  }
+  const perms = [
+    { value: 'RW', label: t('Read and write') },
+    { value: 'R', label: t('Only read') },
+    { value: 'W', label: t('Only write') },
+  ]
+  return (
+    <ChangeForm verb="topic create" input={input} action={topic ? t('Save') : t('Create')}>
+      {!topic && <TextInput data-autofocus label={t('Name')} required {...text('topic')} />}
+      {!topic && names?.includes(values.topic.trim()) && (
+        <Notice tone="warning">{t('This topic exists. You would change it.')}</Notice>
+      )}
+      <SimpleGrid cols={{ base: 1, xs: 2 }}>
+        <TextInput label={t('Queues per broker')} type="number" min={1} {...text('queues')} />
+        <NativeSelect label={t('Type')} data={[...new Set([...TYPES, first.type])]} {...text('type')} />
+        <NativeSelect
+          label={t('Permissions')}
+          data={perms.some(({ value }) => value === first.perm) ? perms : [...perms, first.perm]}
+          {...text('perm')}
+        />
+        <NativeSelect
+          label={t('Brokers')}
+          data={[{ value: '', label: t('All brokers') }, ...new Set(brokers.map(({ broker }) => broker))]}
+          {...text('broker')}
+        />
+      </SimpleGrid>
+    </ChangeForm>
+  )
+}

@@ -1,0 +1,127 @@
+import { Button } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { useVerb } from '../../api/queries.ts'
+import type { GroupRow, Maybe, TopicRow } from '../../api/rows.ts'
+import { ChangeForm } from '../../parts/change-form.tsx'
+import { DataTable } from '../../parts/data-table.tsx'
+import { ChangeButton } from '../../parts/dialog.tsx'
+import { Link } from '../../parts/links.tsx'
+import { Notice } from '../../parts/notice.tsx'
+import { Figures, Page } from '../../parts/page.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { go, hrefOf, useRoute } from '../../shell/route.ts'
+import { numberText, UNKNOWN } from '../../text/format.ts'
+import { t } from '../../text/language.ts'
+import { groupColumns } from '../groups/group-columns.tsx'
+import { SendButton } from '../messages/send-form.tsx'
+import { TopicForm } from './topic-form.tsx'
+
+interface QueueRow {
+  readonly broker: string
+  readonly queue: number
+  readonly minOffset: number
+  readonly maxOffset: number
+  readonly messages: number
+  readonly lastStoredMs: Maybe<number>
+}
+
+export function TopicPage(): ReactNode {
+  const { name: topic = '' } = useRoute().params
+  const summary = useVerb<TopicRow>('topic summary', { topic }).data?.rows?.[0]
+  const groups = useVerb<GroupRow>('group summary', { topic })
+  return (
+    <Page kind={t('Topic')} title={topic} actions={<Actions topic={topic} summary={summary} />}>
+      <Figures
+        figures={[
+          [t('Messages'), numberText(summary?.messages)],
+          [t('In per second'), numberText(summary?.inPerSecond)],
+          [t('Queues'), numberText(summary?.queues)],
+          [t('Type'), summary?.type ?? UNKNOWN],
+          [t('Permissions'), summary?.perm ?? UNKNOWN],
+        ]}
+      />
+      <VerbPanel title={t('Groups')} query={groups}>
+        {(rows) => (
+          <DataTable
+            label={t('Groups')}
+            empty={t('No group consumes this topic.')}
+            rows={rows}
+            columns={groupColumns()}
+            order={{ key: 'lag', direction: 'descending' }}
+            pageSize={20}
+          />
+        )}
+      </VerbPanel>
+      <Queues topic={topic} />
+    </Page>
+  )
+}
+
+function Actions({
+  topic,
+  summary,
+}: {
+  readonly topic: string
+  readonly summary: TopicRow | undefined
+}): ReactNode {
+  return (
+    <>
+      <Button component="a" href={hrefOf('messages', { topic })}>
+        {t('Show messages')}
+      </Button>
+      <SendButton topic={topic} />
+      {summary && (
+        <ChangeButton label={t('Edit')} title={t('Edit topic {topic}', { topic })}>
+          <TopicForm topic={summary} />
+        </ChangeButton>
+      )}
+      <ChangeButton label={t('Delete')} title={t('Delete topic {topic}', { topic })}>
+        <ChangeForm
+          verb="topic delete"
+          input={{ topic }}
+          confirm={topic}
+          action={t('Delete')}
+          onDone={() => go('topics')}
+        >
+          <Notice tone="warning">
+            {t(
+              'This deletes the topic and cannot be undone. Messages: {messages}. Groups that consume it: {groups}.',
+              {
+                messages: numberText(summary?.messages),
+                groups: numberText(summary?.groupList?.length),
+              },
+            )}
+          </Notice>
+        </ChangeForm>
+      </ChangeButton>
+    </>
+  )
+}
+
+function Queues({ topic }: { readonly topic: string }): ReactNode {
+  const query = useVerb<QueueRow>('topic status', { topic })
+  const messagesOf = ({ broker, queue, messages }: QueueRow): ReactNode => (
+    <Link page="messages" params={{ topic, tab: 'offset', broker, queue }}>
+      {numberText(messages)}
+    </Link>
+  )
+  return (
+    <VerbPanel title={t('Queues')} query={query}>
+      {(rows) => (
+        <DataTable
+          label={t('Queues')}
+          empty={t('The topic has no queues.')}
+          rows={rows}
+          columns={[
+            { title: t('Broker'), key: 'broker' },
+            { title: t('Queue'), key: 'queue', kind: 'number' },
+            { title: t('First offset'), key: 'minOffset', kind: 'number' },
+            { title: t('End offset'), key: 'maxOffset', kind: 'number' },
+            { title: t('Messages'), key: 'messages', kind: 'number', cell: messagesOf },
+            { title: t('Last message'), key: 'lastStoredMs', kind: 'time' },
+          ]}
+        />
+      )}
+    </VerbPanel>
+  )
+}

@@ -1,0 +1,121 @@
+import { Checkbox, Group, NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { useVerb } from '../../api/queries.ts'
+import { acrossBrokers } from '../../parts/across-brokers.ts'
+import { ChangeForm } from '../../parts/change-form.tsx'
+import { DataTable } from '../../parts/data-table.tsx'
+import { ChangeButton } from '../../parts/dialog.tsx'
+import { Notice, Pill } from '../../parts/notice.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { useFields } from '../../parts/use-fields.ts'
+import { t } from '../../text/language.ts'
+
+/** RocketMQ's names, which commands and files have too. */
+export const ACTIONS: readonly string[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
+
+interface Policy {
+  readonly broker: string
+  readonly subject: string
+  readonly resource: string
+  readonly actions: string
+  readonly decision: string
+  readonly from: string
+}
+
+export function Policies(): ReactNode {
+  const query = useVerb<Policy>('acl list')
+  return (
+    <VerbPanel title={t('Policies')} query={query} actions={query.isSuccess && <GrantButton user="" />}>
+      {(rows) => (
+        <DataTable
+          label={t('Policies')}
+          empty={t('No policies exist, so only super users may do something.')}
+          rows={acrossBrokers(rows)}
+          searched={['subject', 'resource', 'actions']}
+          keyOf={(policy) => JSON.stringify(policy)}
+          columns={[
+            { title: t('User'), key: 'subject', kind: 'long' },
+            { title: t('Resource'), key: 'resource', kind: 'long' },
+            { title: t('Operations'), key: 'actions', kind: 'long' },
+            {
+              title: t('Decision'),
+              key: 'decision',
+              cell: ({ decision }) => <Decision isAllowed={decision === 'Allow'} />,
+            },
+            { title: t('Source addresses'), key: 'from', kind: 'long', cell: ({ from }) => from || t('Any') },
+            { title: t('Brokers'), key: 'broker' },
+            { title: t('Actions'), kind: 'actions', cell: revokeButtonOf },
+          ]}
+        />
+      )}
+    </VerbPanel>
+  )
+}
+
+export function Decision({ isAllowed }: { readonly isAllowed: boolean }): ReactNode {
+  return isAllowed ? <Pill tone="good">{t('Allowed')}</Pill> : <Pill tone="bad">{t('Denied')}</Pill>
+}
+
+function revokeButtonOf({ subject, resource }: Policy): ReactNode {
+  return (
+    <ChangeButton look="row" label={t('Remove')}>
+      <ChangeForm verb="acl revoke" input={{ subject, resource }} confirm={subject} action={t('Remove')}>
+        <Notice tone="warning">
+          {t('This removes the policy of {user} for {resource}.', { user: subject, resource })}
+        </Notice>
+      </ChangeForm>
+    </ChangeButton>
+  )
+}
+
+export function GrantButton({ user }: { readonly user: string }): ReactNode {
+  return (
+    <ChangeButton look="row" label={t('Add policy')}>
+      <GrantForm user={user} />
+    </ChangeButton>
+  )
+}
+
+function GrantForm({ user }: { readonly user: string }): ReactNode {
+  const { values, text, set } = useFields({
+    user,
+    resources: '',
+    actions: '',
+    decision: 'Allow',
+    sourceIps: '',
+  })
+  const { user: name, ...policy } = values
+  const decisions = [
+    { value: 'Allow', label: t('Allowed') },
+    { value: 'Deny', label: t('Denied') },
+  ]
+  return (
+    <ChangeForm verb="acl grant" input={{ ...policy, subject: `User:${name.trim()}` }} action={t('Save')}>
+      <TextInput label={t('User')} required {...text('user')} />
+      <TextInput
+        data-autofocus
+        label={t('Resources')}
+        description={t('A consumer needs Sub for its topics and for its group.')}
+        placeholder="Topic:orders*,Group:billing"
+        required
+        {...text('resources')}
+      />
+      <Checkbox.Group
+        label={t('Operations')}
+        required
+        value={values.actions.split(',').filter(Boolean)}
+        onChange={(actions) => set('actions', actions.join(','))}
+      >
+        <Group mt={4} gap="sm">
+          {[...ACTIONS, 'All'].map((action) => (
+            <Checkbox key={action} value={action} label={action} />
+          ))}
+        </Group>
+      </Checkbox.Group>
+      <SimpleGrid cols={{ base: 1, xs: 2 }}>
+        <NativeSelect label={t('Decision')} data={decisions} {...text('decision')} />
+        <TextInput label={t('Source addresses')} placeholder={t('Any')} {...text('sourceIps')} />
+      </SimpleGrid>
+    </ChangeForm>
+  )
+}

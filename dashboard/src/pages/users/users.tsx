@@ -1,0 +1,121 @@
+import { Checkbox, Group, TextInput } from '@mantine/core'
+import type { ReactNode } from 'react'
+import { useVerb } from '../../api/queries.ts'
+import { acrossBrokers } from '../../parts/across-brokers.ts'
+import { ChangeForm } from '../../parts/change-form.tsx'
+import { DataTable } from '../../parts/data-table.tsx'
+import { ChangeButton } from '../../parts/dialog.tsx'
+import { Notice, Pill } from '../../parts/notice.tsx'
+import { VerbPanel } from '../../parts/panel.tsx'
+import { useFields } from '../../parts/use-fields.ts'
+import { t } from '../../text/language.ts'
+import { GrantButton } from './policies.tsx'
+
+interface User {
+  readonly broker: string
+  readonly user: string
+  readonly type: string
+  readonly status: string
+}
+
+export function Users(): ReactNode {
+  const query = useVerb<User>('acl users')
+  const create = query.isSuccess && (
+    <ChangeButton look="row" label={t('Create user')}>
+      <UserForm />
+    </ChangeButton>
+  )
+  return (
+    <VerbPanel title={t('Users')} query={query} actions={create}>
+      {(rows) => (
+        <DataTable
+          label={t('Users')}
+          empty={t('No users exist.')}
+          rows={acrossBrokers(rows)}
+          searched={['user']}
+          keyOf={({ user, broker }) => `${user} ${broker}`}
+          columns={[
+            { title: t('User'), key: 'user', kind: 'long' },
+            {
+              title: t('Type'),
+              key: 'type',
+              cell: ({ type }) => (type === 'Super' ? t('Super user') : t('Normal user')),
+            },
+            {
+              title: t('State'),
+              key: 'status',
+              cell: ({ status }) =>
+                status === 'disable' ? (
+                  <Pill tone="warning">{t('Disabled')}</Pill>
+                ) : (
+                  <Pill tone="good">{t('Enabled')}</Pill>
+                ),
+            },
+            { title: t('Brokers'), key: 'broker' },
+            { title: t('Actions'), kind: 'actions', cell: (user) => <Actions user={user} /> },
+          ]}
+        />
+      )}
+    </VerbPanel>
+  )
+}
+
+function Actions({ user }: { readonly user: User }): ReactNode {
+  const name = user.user
+  return (
+    <Group gap={6} justify="flex-end">
+      <GrantButton user={name} />
+      <ChangeButton look="row" label={t('Edit')} title={t('Edit user {user}', { user: name })}>
+        <UserForm user={user} />
+      </ChangeButton>
+      <ChangeButton look="row" label={t('Delete')} title={t('Delete user {user}', { user: name })}>
+        <ChangeForm verb="acl delete-user" input={{ username: name }} confirm={name} action={t('Delete')}>
+          <Notice tone="warning">
+            {t('This deletes the user and its policies. Its clients are refused from now on.')}
+          </Notice>
+        </ChangeForm>
+      </ChangeButton>
+    </Group>
+  )
+}
+
+/** Creates a user, or changes the given one. */
+function UserForm({ user }: { readonly user?: User }): ReactNode {
+  const { values, text, flag } = useFields({
+    username: user?.user ?? '',
+    password: '',
+    isSuper: String(user?.type === 'Super'),
+    isEnabled: String(user?.status !== 'disable'),
+  })
+  const input = {
+    username: values.username.trim(),
+    password: values.password,
+    type: values.isSuper === 'true' ? 'Super' : 'Normal',
+    ...(user && { status: values.isEnabled === 'true' ? 'enable' : 'disable' }),
+  }
+  return (
+    <ChangeForm
+      verb={user ? 'acl update-user' : 'acl create-user'}
+      input={input}
+      action={user ? t('Save') : t('Create')}
+    >
+      {!user && (
+        <TextInput data-autofocus label={t('Name')} required autoComplete="off" {...text('username')} />
+      )}
+      <TextInput
+        label={t('Secret key')}
+        description={user && t('Leave it empty to keep the present one.')}
+        type="password"
+        autoComplete="new-password"
+        required={!user}
+        {...text('password')}
+      />
+      <Checkbox
+        label={t('Super user')}
+        description={t('A super user may do everything.')}
+        {...flag('isSuper')}
+      />
+      {user && <Checkbox label={t('Enabled')} {...flag('isEnabled')} />}
+    </ChangeForm>
+  )
+}

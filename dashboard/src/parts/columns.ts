@@ -1,0 +1,63 @@
+import type { ReactNode } from 'react'
+import { bytesText, flagText, isKnown, numberText, secondsText, timeText, UNKNOWN } from '../text/format.ts'
+
+/** A column of a `DataTable`. */
+export interface Column<Row> {
+  readonly title: string
+  /** The field that it shows and is sorted by. */
+  readonly key?: keyof Row
+  /** `long` and `code` may break anywhere. Default: `text`. */
+  readonly kind?: 'text' | 'long' | 'code' | 'number' | 'seconds' | 'bytes' | 'time' | 'actions'
+  /** Default: the field, in the format of its kind. */
+  readonly cell?: (row: Row) => ReactNode
+}
+
+export interface Order<Row> {
+  readonly key: keyof Row
+  readonly direction: 'ascending' | 'descending'
+}
+
+/** Sorts `topic-2` before `topic-10`. */
+const NAMES = new Intl.Collator('en', { numeric: true })
+
+const formats: Readonly<Record<string, (value: number) => string>> = {
+  number: numberText,
+  seconds: secondsText,
+  bytes: bytesText,
+  time: timeText,
+}
+
+export function cellOf<Row>(row: Row, { key, kind = 'text', cell }: Column<Row>): ReactNode {
+  const value = cell ? cell(row) : key && row[key]
+  if (!isKnown(value) || value === '') return kind === 'actions' ? null : UNKNOWN
+  if (typeof value === 'number') return (formats[kind] ?? String)(value)
+  if (typeof value === 'boolean') return flagText(value)
+  return cell ? (value as ReactNode) : String(value)
+}
+
+/** Rows with an unknown value come last in both directions. */
+export function sorted<Row>(rows: readonly Row[], order: Order<Row> | undefined): readonly Row[] {
+  if (!order) return rows
+  const sign = order.direction === 'ascending' ? 1 : -1
+  return rows.toSorted(({ [order.key]: one }, { [order.key]: other }) => {
+    if (!isKnown(one) || !isKnown(other)) return Number(isKnown(other)) - Number(isKnown(one))
+    return sign * (typeof one === 'string' ? NAMES.compare(one, String(other)) : Number(one) - Number(other))
+  })
+}
+
+/** The rows in whose fields all words of a text occur. */
+export function filtered<Row>(
+  rows: readonly Row[],
+  keys: readonly (keyof Row)[],
+  text: string,
+): readonly Row[] {
+  const words = text.toLowerCase().split(/\s+/).filter(Boolean)
+  if (words.length === 0) return rows
+  return rows.filter((row) => {
+    const all = keys
+      .map((key) => row[key] ?? '')
+      .join('\n')
+      .toLowerCase()
+    return words.every((word) => all.includes(word))
+  })
+}

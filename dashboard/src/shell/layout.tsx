@@ -1,0 +1,119 @@
+import { AppShell, Burger, Button, Group, NavLink, Stack, Text } from '@mantine/core'
+import { useDisclosure, useMediaQuery, useWindowEvent } from '@mantine/hooks'
+import { useMutation } from '@tanstack/react-query'
+import type { ReactNode } from 'react'
+import { logOut, type Session } from '../api/session.ts'
+import { ErrorNotice, Notice, Pill } from '../parts/notice.tsx'
+import { Page } from '../parts/page.tsx'
+import { timeZone } from '../text/format.ts'
+import { t } from '../text/language.ts'
+import { ErrorBoundary } from './error-boundary.tsx'
+import { GoTo } from './go-to.tsx'
+import { type Section, sections } from './pages.ts'
+import { ColorButton, LanguageButton } from './preferences.tsx'
+import { hrefOf, useRoute } from './route.ts'
+
+/** Header, navigation, and the page of the address. */
+export function Layout({ session }: { readonly session: Session }): ReactNode {
+  const { page, params } = useRoute()
+  const [isOpen, menu] = useDisclosure()
+  const isWide = useMediaQuery('(min-width: 62em)', true, { getInitialValueInEffect: false })
+  useWindowEvent('hashchange', menu.close)
+  const section = sections.find((each) => each.page === page || each.detail?.page === page)
+  const View = section?.detail?.page === page ? section.detail.View : (section?.List ?? UnknownPage)
+  return (
+    <AppShell
+      header={{ height: 52 }}
+      navbar={{ width: 224, breakpoint: 'md', collapsed: { mobile: !isOpen } }}
+      padding={{ base: 'xs', sm: 'md' }}
+    >
+      <AppShell.Header>
+        <Group h="100%" px="sm" gap="xs" wrap="nowrap">
+          <Button className="skip" size="xs" onClick={() => document.querySelector('h1')?.focus()}>
+            {t('Skip to the content')}
+          </Button>
+          <Burger
+            opened={isOpen}
+            onClick={menu.toggle}
+            hiddenFrom="md"
+            size="sm"
+            aria-label={t('Menu')}
+            aria-expanded={isOpen}
+          />
+          <img src="favicon.svg" alt="" width={28} height={28} />
+          <Text fw={700} size="lg" mr="auto" style={{ whiteSpace: 'nowrap' }}>
+            TernMQ
+          </Text>
+          <GoTo />
+          <LanguageButton />
+          <ColorButton />
+        </Group>
+      </AppShell.Header>
+      <AppShell.Navbar p="xs" inert={!isWide && !isOpen} aria-label={t('Menu')} style={{ overflowY: 'auto' }}>
+        <Navigation current={section} onChosen={menu.close} />
+        <Account session={session} />
+      </AppShell.Navbar>
+      <AppShell.Main inert={!isWide && isOpen}>
+        <ErrorBoundary key={`${page} ${params.name}`}>
+          <View />
+        </ErrorBoundary>
+      </AppShell.Main>
+    </AppShell>
+  )
+}
+
+function Navigation({
+  current,
+  onChosen,
+}: {
+  readonly current: Section | undefined
+  readonly onChosen: () => void
+}): ReactNode {
+  return sections.map((section) => (
+    <NavLink
+      key={section.page}
+      href={hrefOf(section.page)}
+      label={t(section.title)}
+      leftSection={<section.Icon size={17} />}
+      active={section === current}
+      aria-current={section === current ? 'page' : undefined}
+      variant="filled"
+      onClick={onChosen}
+      px={10}
+      bdrs="md"
+    />
+  ))
+}
+
+function Account({ session }: { readonly session: Session }): ReactNode {
+  const logout = useMutation({ mutationFn: logOut })
+  return (
+    <Stack gap={6} mt="auto" p="xs" align="flex-start">
+      {session.isReadOnly && <Pill tone="warning">{t('Read-only')}</Pill>}
+      {session.user !== null && (
+        <Group gap="xs" justify="space-between" w="100%">
+          <Text size="sm" fw={600}>
+            {session.user}
+          </Text>
+          <Button variant="default" size="compact-sm" onClick={() => logout.mutate()}>
+            {t('Log out')}
+          </Button>
+        </Group>
+      )}
+      <ErrorNotice error={logout.error} />
+      <Text size="xs" c="dimmed">
+        {t('Time zone: {zone}', { zone: timeZone() })}
+        <br />
+        {t('Version {version}', { version: session.version })}
+      </Text>
+    </Stack>
+  )
+}
+
+function UnknownPage(): ReactNode {
+  return (
+    <Page title={t('Unknown page')}>
+      <Notice tone="plain">{t('This address has no page. Choose one from the menu.')}</Notice>
+    </Page>
+  )
+}

@@ -1,0 +1,61 @@
+import { Button, Center, Group, Stack, Text, TextInput, Title } from '@mantine/core'
+import { useMutation } from '@tanstack/react-query'
+import type { ReactNode } from 'react'
+import { logIn, type Session } from '../api/session.ts'
+import { ErrorNotice, Notice } from '../parts/notice.tsx'
+import { useFields } from '../parts/use-fields.ts'
+import { t } from '../text/language.ts'
+import { ColorButton, LanguageButton } from './preferences.tsx'
+
+export function Login({ session }: { readonly session: Session }): ReactNode {
+  const { values, text } = useFields({ user: '', secret: '' })
+  // the secret is not an argument, which the cache of mutations would keep
+  const login = useMutation({ mutationFn: () => logIn(values), gcTime: 0 })
+  return (
+    <Center component="main" mih="100dvh" p="md">
+      <form
+        className="panel"
+        onSubmit={(event) => {
+          event.preventDefault()
+          login.mutate()
+        }}
+      >
+        <Stack w={320} maw="100%">
+          <Group justify="space-between">
+            <Group gap="xs">
+              <img src="favicon.svg" alt="" width={32} height={32} />
+              <Title order={1}>TernMQ</Title>
+            </Group>
+            <Group gap="xs">
+              <LanguageButton />
+              <ColorButton />
+            </Group>
+          </Group>
+          {session.loginProblem === undefined ? (
+            <>
+              <TextInput label={t('User')} autoComplete="username" required autoFocus {...text('user')} />
+              <TextInput
+                label={t('Secret key')}
+                type="password"
+                autoComplete="current-password"
+                required
+                {...text('secret')}
+              />
+              <ErrorNotice error={login.error} />
+              <Button type="submit" loading={login.isPending}>
+                {t('Log in')}
+              </Button>
+              <Text size="xs" c="dimmed">
+                {t('Use a user of the broker. You are logged out after {count} idle minutes.', {
+                  count: String(session.idleMinutes),
+                })}
+              </Text>
+            </>
+          ) : (
+            <Notice tone="bad">{session.loginProblem}</Notice>
+          )}
+        </Stack>
+      </form>
+    </Center>
+  )
+}

@@ -1,0 +1,80 @@
+import {
+  Cable,
+  Clock,
+  Gauge,
+  Layers,
+  type LucideIcon,
+  Mail,
+  MailWarning,
+  ScrollText,
+  Server,
+  Settings,
+  ShieldCheck,
+  Users,
+} from 'lucide-react'
+import type { ComponentType } from 'react'
+import { AuditPage } from '../pages/audit/audit-page.tsx'
+import { BrokersPage } from '../pages/brokers/brokers-page.tsx'
+import { ClientsPage } from '../pages/clients/clients-page.tsx'
+import { DeadLettersPage } from '../pages/dead-letters/dead-letters-page.tsx'
+import { GroupLettersPage } from '../pages/dead-letters/group-letters-page.tsx'
+import { GroupPage } from '../pages/groups/group-page.tsx'
+import { GroupsPage } from '../pages/groups/groups-page.tsx'
+import { MessagePage } from '../pages/messages/message-page.tsx'
+import { MessagesPage } from '../pages/messages/messages-page.tsx'
+import { OverviewPage } from '../pages/overview/overview-page.tsx'
+import { PendingPage } from '../pages/pending/pending-page.tsx'
+import { SettingsPage } from '../pages/settings/settings-page.tsx'
+import { TopicPage } from '../pages/topics/topic-page.tsx'
+import { TopicsPage } from '../pages/topics/topics-page.tsx'
+import { UsersPage } from '../pages/users/users-page.tsx'
+import type { Phrase } from '../text/language.ts'
+
+/** An entry of the navigation. */
+export interface Section {
+  /** Its name in addresses. */
+  readonly page: string
+  readonly title: Phrase
+  readonly Icon: LucideIcon
+  readonly List: ComponentType
+  /** The page of one of its items. */
+  readonly detail?: { readonly page: string; readonly View: ComponentType }
+}
+
+export const sections: readonly Section[] = [
+  { page: '', title: 'Overview', Icon: Gauge, List: OverviewPage },
+  {
+    page: 'topics',
+    title: 'Topics',
+    Icon: Layers,
+    List: TopicsPage,
+    detail: { page: 'topic', View: TopicPage },
+  },
+  {
+    page: 'messages',
+    title: 'Messages',
+    Icon: Mail,
+    List: MessagesPage,
+    detail: { page: 'message', View: MessagePage },
+  },
+  {
+    page: 'groups',
+    title: 'Groups',
+    Icon: Users,
+    List: GroupsPage,
+    detail: { page: 'group', View: GroupPage },
+  },
+  {
+    page: 'dead-letters',
+    title: 'Dead letters',
+    Icon: MailWarning,
+    List: DeadLettersPage,
+    detail: { page: 'group-letters', View: GroupLettersPage },
+  },
+  { page: 'pending', title: 'Delays and transactions', Icon: Clock, List: PendingPage },
+  { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },
+  { page: 'brokers', title: 'Brokers', Icon: Server, List: BrokersPage },
+  { page: 'users', title: 'Users and policies', Icon: ShieldCheck, List: UsersPage },
+  { page: 'audit', title: 'Audit log', Icon: ScrollText, List: AuditPage },
+  { page: 'settings', title: 'Settings', Icon: Settings, List: SettingsPage },
+]
