@@ -1,10 +1,11 @@
-// `npm run test:crash` and `npm run test:faults`. A first word chooses another suite of the same
-// kind.
+// `npm run test:browser`, `test:crash` and `test:faults`. A first word chooses another suite of the
+// same kind.
 import { spawnSync } from 'node:child_process'
 import { runProgram } from './run-program.mjs'
 
 /** By kind and suite: the program to run. */
 const suites = {
+  browser: { '': 'dist/test/browser/run.js' },
   crash: { '': 'dist/test/crash/run.js', replication: 'dist/test/crash/replication/run.js' },
   faults: {
     '': 'dist/test/faults/run.js',

@@ -1,0 +1,191 @@
+// What docs/dashboard.md promises beyond the ten tasks.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { type Checks, eventually } from './check.ts'
+import { DESKTOP, type Visitor } from './visitor.ts'
+
+export const promises: Checks = {
+  async 'text-stays-text'({ visitor }) {
+    await visitor.visit('messages?topic=odd-text')
+    await visitor.rows('Results', '<img src=x').first().waitFor()
+    const links = await visitor.rows('Results').getByRole('link').all()
+    for (const href of await Promise.all(links.map((link) => link.getAttribute('href')))) {
+      await visitor.visit('groups')
+      await visitor.visit(href?.slice('#/'.length))
+      await visitor.panel('Properties').waitFor()
+      await assertNoMarkup(visitor)
+    }
+    for (const route of [
+      'messages?topic=odd-text',
+      'clients',
+      'group?name=odd-readers&tab=members',
+      'topic?name=<img src=x>',
+    ]) {
+      await visitor.visit(route)
+      await visitor.sees(/<img|<script/)
+      await assertNoMarkup(visitor)
+    }
+  },
+
+  async 'body-views'({ visitor }) {
+    const body = visitor.panel('Body').locator('pre')
+    await visitor.visit('topic?name=odd-text')
+    await visitor.click('Send a message')
+    await visitor.fill({ Body: '{"id":9007199254740993,"list":[],"text":"a,\\"{b"}', Keys: 'sent-by-page' })
+    await visitor.click('Send')
+    await visitor.dialog.getByRole('link').click()
+    assert.equal(
+      String(await body.textContent()),
+      '{\n  "id": 9007199254740993,\n  "list": [],\n  "text": "a,\\"{b"\n}',
+    )
+    await visitor.panel('Body').getByText('Hex', { exact: true }).click()
+    assert.match(
+      String(await body.textContent()),
+      /^0000 {2}7b22 6964 223a 3930 3037 3139 3932 3534 {2}\{"id":9007199254\n0010/,
+    )
+    await visitor.screenshot('hex')
+  },
+
+  async 'filters-and-export'({ visitor, scene }) {
+    const producer = scene.client.producer()
+    for (const total of [5, 50, 500])
+      await producer.send({
+        topic: 'odd-text',
+        tag: 'sum',
+        body: `=SUM(${total})`,
+        properties: { total: String(total) },
+      })
+    await visitor.visit('messages')
+    await visitor.fill({ Topic: 'odd-text', Tags: 'sum', 'SQL filter on properties': 'total > 10' })
+    await visitor.click('Search')
+    await visitor.rows('Results', '=SUM(50)').waitFor()
+    assert.equal(await visitor.rows('Results').count(), 2)
+    const csv = await download(visitor, 'Export as CSV')
+    assert.ok(csv.includes('SUM(500)') && !csv.includes('SUM(5)'))
+    assert.doesNotMatch(csv, /(^|,)"?=SUM/m)
+    const lines = (await download(visitor, 'Export as NDJSON')).trim().split('\n')
+    assert.deepEqual(lines.map((line) => JSON.parse(line).body).sort(), ['=SUM(50)', '=SUM(500)'])
+    await visitor.fill({ 'SQL filter on properties': 'total >' })
+    await visitor.click('Search')
+    await visitor.panel('Results').getByRole('alert').waitFor()
+  },
+
+  async 'live-tail'({ visitor }) {
+    await visitor.visit('messages?topic=orders&tab=live')
+    await visitor.fill({ Tags: 'created' })
+    await visitor.click('Start')
+    await visitor.rows('Newest messages').nth(5).waitFor()
+    await visitor.click('Stop')
+    await visitor.sees('Stopped')
+    const tags = await visitor.rows('Newest messages').locator('[data-title=Tag]').allInnerTexts()
+    assert.deepEqual([...new Set(tags)], ['created'])
+    await visitor.screenshot('live-tail')
+  },
+
+  async 'time-zone'({ another, scene }) {
+    const { storedMs } = await scene.ternmq<{ storedMs: number }>(
+      'message',
+      'at',
+      'orders',
+      'broker-a',
+      '0',
+      '0',
+    )
+    const inKathmandu = new Date(storedMs + 345 * 60_000).toISOString().replace('T', ' ').slice(0, -1)
+    const visitor = await another({ ...DESKTOP, timezoneId: 'Asia/Kathmandu' })
+    await visitor.logIn(scene)
+    await visitor.visit('message?topic=orders&broker=broker-a&queue=0&offset=0')
+    await visitor.sees(inKathmandu)
+    // typed times are local too: as UTC this one would be hours ahead, and so match all messages
+    const earlier = new Date(storedMs + 335 * 60_000).toISOString().slice(0, 16)
+    await visitor.visit('messages?topic=orders')
+    await visitor.rows('Results').first().waitFor()
+    await visitor.fill({ Until: earlier })
+    await visitor.click('Search')
+    await visitor.sees('No messages match.')
+  },
+
+  async 'keyboard-only'({ visitor, scene }) {
+    const { keyboard } = visitor.page
+    await scene.ternmq('topic', 'create', 'by-keyboard')
+    await keyboard.press('Control+k')
+    await visitor.dialog.locator('input:focus').waitFor()
+    await keyboard.type('by-keyboard')
+    await visitor.dialog.getByRole('link', { name: 'by-keyboard' }).waitFor()
+    await keyboard.press('Enter')
+    await visitor.page.locator('h1:focus', { hasText: 'by-keyboard' }).waitFor()
+    await visitor.page.getByRole('button', { name: 'Edit' }).waitFor()
+    for (let presses = 0; presses < 4; presses++) await keyboard.press('Tab')
+    await keyboard.press('Enter')
+    await visitor.dialog.locator('input:focus').waitFor()
+    await keyboard.type('by-keyboar')
+    assert.ok(await visitor.dialog.getByRole('button', { name: 'Delete' }).isDisabled())
+    await keyboard.type('d\n')
+    await visitor.dialog.locator('button:focus', { hasText: 'Close' }).waitFor()
+    await keyboard.press('Enter')
+    await visitor.page.getByRole('heading', { level: 1, name: 'Topics' }).waitFor()
+    await eventually(() => assert.rejects(scene.ternmq('topic', 'route', 'by-keyboard')))
+  },
+
+  async 'rights-of-the-user'({ another, scene }) {
+    await scene.ternmq('acl', 'create-user', 'reader', '--password', 'secret of reader')
+    await scene.ternmq('acl', 'grant', 'User:reader', 'Topic:clicks', 'Get,Sub')
+    const visitor = await another()
+    await visitor.visit()
+    await visitor.fill({ User: 'reader', 'Secret key': 'wrong' })
+    await visitor.click('Log in')
+    await visitor.page.getByRole('alert').waitFor()
+    await visitor.logIn({ user: 'reader', secret: 'secret of reader' })
+    await visitor.sees(/no permission/)
+    // unknown figures are not 0
+    assert.equal(await visitor.page.locator('dt:text-is("Unread messages") + dd').textContent(), '-')
+    await visitor.screenshot('without-rights')
+    await visitor.visit('messages?topic=clicks')
+    await visitor.rows('Results').first().waitFor()
+    await visitor.visit('messages?topic=payments')
+    await visitor
+      .panel('Results')
+      .getByText(/no permission/)
+      .waitFor()
+    await visitor.visit('topic?name=clicks')
+    await visitor.click('Delete')
+    await visitor.fill({ 'Type clicks to confirm': 'clicks' })
+    await visitor.click('Delete')
+    await visitor.dialog.getByText(/no permission/).waitFor()
+    await visitor.click('Cancel')
+    await visitor.click('Log out', visitor.page.getByRole('navigation'))
+    await visitor.page.getByRole('button', { name: 'Log in' }).waitFor()
+  },
+
+  async 'other-broker'({ another, scene }) {
+    const visitor = await another(DESKTOP, scene.otherUrl)
+    await visitor.logIn(scene)
+    await visitor.menu('Brokers')
+    await visitor.rows('All brokers').nth(2).waitFor()
+    await visitor.visit('topic?name=orders')
+    await visitor.rows('Queues', 'broker-a').nth(3).waitFor()
+  },
+
+  async 'language-and-colours'({ another, scene }) {
+    const visitor = await another()
+    await visitor.logIn(scene)
+    await visitor.click('Use dark colours', visitor.page.getByRole('banner'))
+    await visitor.click('中文', visitor.page.getByRole('banner'))
+    await visitor.panel('堆积最多的消费组').getByText('无成员').first().waitFor()
+    await visitor.page.reload()
+    await visitor.panel('问题').getByText('消费组 billing 没有在线成员').waitFor()
+    assert.equal(await visitor.page.getAttribute('html', 'data-mantine-color-scheme'), 'dark')
+    await visitor.screenshot('overview-dark-chinese')
+    assert.deepEqual(await visitor.accessibilityProblems(), [])
+  },
+}
+
+async function assertNoMarkup({ page }: Visitor): Promise<void> {
+  assert.equal(await page.locator('main :is(img, script, iframe)').count(), 0)
+  assert.equal(await page.evaluate('window.wasRun'), undefined)
+}
+
+async function download(visitor: Visitor, link: string): Promise<string> {
+  const [file] = await Promise.all([visitor.page.waitForEvent('download'), visitor.click(link)])
+  return readFileSync(await file.path(), 'utf8')
+}
