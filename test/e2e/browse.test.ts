@@ -8,7 +8,7 @@ import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
 import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { TestSystem, until, untilTopic } from './test-system.ts'
 
 interface Shown {
   readonly broker: string
@@ -109,6 +109,10 @@ describe('message browse', () => {
       (await cli.json<Shown[]>('message', 'browse', 'orders', '--max', '2', ...words))[1]?.cursor ?? ''
     const [newest, oldest] = [await cursorOf(), await cursorOf('--oldest-first')]
     const [queue = assert.fail()] = await client.admin.queues('orders')
+    // files are deleted only after a checkpoint
+    await system.stopBroker()
+    await system.startBroker()
+    await untilTopic(client, 'orders')
     const address = `127.0.0.1:${system.broker?.settings.advertised.port}`
     await until(async () => {
       await client.admin.ask(address, { code: RequestCode.DELETE_EXPIRED_COMMITLOG })
