@@ -27,7 +27,12 @@ export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>)
   const { preview, confirm, ...texts } = textsOf(offer, options)
   const { ownPreview, changesWith, verb } = offer
   const isAsked = preview !== undefined && offer.options.preview?.parse('preview', preview) === true
-  const given = { ...texts, ...offer.fixed, ...(isAsked && ownPreview && { [ownPreview]: 'true' }) }
+  const given = {
+    ...offer.defaults,
+    ...texts,
+    ...offer.fixed,
+    ...(isAsked && ownPreview && { [ownPreview]: 'true' }),
+  }
   const input = inputOf(verb.options, given, (name) => name)
   const changes = offer.changes && (changesWith === undefined || changesWith in given)
   const isPreview = changes && (isAsked || (ownPreview !== undefined && input[ownPreview] === true))

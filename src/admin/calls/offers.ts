@@ -1,4 +1,4 @@
-import { flag, type OptionTable, text } from '../option.ts'
+import { flag, type Option, type OptionTable, text } from '../option.ts'
 import type { Verb } from '../verb.ts'
 import { verbs } from '../verbs.ts'
 
@@ -11,12 +11,17 @@ interface Terms {
   readonly without?: readonly string[]
   /** Options that always have this value. */
   readonly fixed?: Readonly<Record<string, string>>
+  /** Defaults that differ from those of the command line. */
+  readonly defaults?: Readonly<Record<string, string>>
   /** Whether it follows new messages until it is aborted, unless `max` ends it. */
   readonly isEndless?: boolean
 }
 
 const READS: Terms = { changes: false }
 const CHANGES: Terms = { changes: true }
+
+/** A user whom the NameServer does not know could not log in at its dashboard. */
+const CHANGES_USERS: Terms = { changes: true, defaults: { withNamesrv: 'true' } }
 
 /** The verbs that other programs may call. A verb that is not listed here is for the command line only. */
 export const offeredTerms: Readonly<Record<string, Terms>> = {
@@ -67,13 +72,13 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'cluster problems': READS,
   'namesrv config': READS,
   'trace show': READS,
-  'acl create-user': { changes: true, without: ['passwordFile'] },
-  'acl update-user': { changes: true, without: ['passwordFile'] },
-  'acl delete-user': CHANGES,
+  'acl create-user': { ...CHANGES_USERS, without: ['passwordFile'] },
+  'acl update-user': { ...CHANGES_USERS, without: ['passwordFile'] },
+  'acl delete-user': CHANGES_USERS,
   'acl users': READS,
-  'acl grant': CHANGES,
-  'acl change': CHANGES,
-  'acl revoke': CHANGES,
+  'acl grant': CHANGES_USERS,
+  'acl change': CHANGES_USERS,
+  'acl revoke': CHANGES_USERS,
   'acl list': READS,
   'acl test': READS,
   doctor: { changes: false, without: ['from'], fixed: { readOnly: 'true' } },
@@ -119,9 +124,13 @@ function offerOf(verb: Verb, words: string, { without = [], ...terms }: Terms): 
     ([name]) => !without.includes(name) && terms.fixed?.[name] === undefined,
   )
   const options = {
-    ...Object.fromEntries(given),
+    ...Object.fromEntries(given.map(([name, option]) => [name, withDefault(option, terms.defaults?.[name])])),
     ...(terms.changes && { preview: PREVIEW }),
     ...(verb.destroys && { confirm: CONFIRM }),
   }
   return { ...terms, words, verb, options, ownPreview }
+}
+
+function withDefault(option: Option<unknown>, text: string | undefined): Option<unknown> {
+  return text === undefined ? option : { ...option, fallback: option.parse('', text) }
 }

@@ -6,12 +6,24 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { changeUsers, type UserPlaces, withNamesrv } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { joined, oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
-import { done, NothingDeletedError, type Output, type Row, table, type Verb, verb } from '../verb.ts'
+import {
+  done,
+  NothingDeletedError,
+  type Output,
+  type Row,
+  table,
+  type Verb,
+  type VerbContext,
+  verb,
+} from '../verb.ts'
 import { choice } from './topic-verbs.ts'
+
+const places = { ...choice, withNamesrv }
 
 const brokerFlags = { 'b,brokerAddr': 'broker', 'c,clusterName': 'cluster' } as const
 const userTypes = ['Normal', 'Super'] as const
@@ -32,7 +44,7 @@ const createUser = verb('acl', 'create-user', {
     password: text('password', 'secret key of the user. Without it, a terminal asks for it'),
     passwordFile,
     type: oneOf('Normal', userTypes, 'a Super user may do everything'),
-    ...choice,
+    ...places,
   },
   positional: ['username'],
   mqadmin: {
@@ -40,12 +52,11 @@ const createUser = verb('acl', 'create-user', {
     flags: { ...brokerFlags, 'u,username': 'username', 'p,password': 'password', 't,userType': 'type' },
   },
   async run(context, input) {
-    const { cluster } = context
     const password = (await givenPassword(context, input)) ?? (await typedPassword(context))
     if (password === undefined)
       throw new ClientError('invalidParameter', 'Missing password: give --password-file or --password.')
     const user = { password, userType: input.type, username: input.username }
-    return onAll(cluster, input, RequestCode.AUTH_CREATE_USER, {
+    return onAll(context, input, RequestCode.AUTH_CREATE_USER, {
       fields: { username: input.username },
       body: user,
       text: `Created user ${input.username}`,
@@ -61,7 +72,7 @@ const updateUser = verb('acl', 'update-user', {
     passwordFile,
     type: optionalOneOf(userTypes, 'a Super user may do everything'),
     status: optionalOneOf(statuses, 'requests of a disabled user are refused'),
-    ...choice,
+    ...places,
   },
   positional: ['username'],
   mqadmin: {
@@ -75,7 +86,6 @@ const updateUser = verb('acl', 'update-user', {
     },
   },
   async run(context, input) {
-    const { cluster } = context
     const password = await givenPassword(context, input)
     if ((password ?? input.type ?? input.status) === undefined)
       throw new ClientError(
@@ -88,7 +98,7 @@ const updateUser = verb('acl', 'update-user', {
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
     }
-    return onAll(cluster, input, RequestCode.AUTH_UPDATE_USER, {
+    return onAll(context, input, RequestCode.AUTH_UPDATE_USER, {
       fields: { username: input.username },
       body: user,
       text: `Changed user ${input.username}`,
@@ -98,12 +108,13 @@ const updateUser = verb('acl', 'update-user', {
 
 const deleteUser = verb('acl', 'delete-user', {
   about: 'delete a user and its permissions',
-  options: { username, ...choice },
+  options: { username, ...places },
   positional: ['username'],
   destroys: (input) => input.username,
   effect: (input) => `This deletes user ${input.username} and its permissions.`,
   mqadmin: { name: 'deleteUser', flags: { ...brokerFlags, 'u,username': 'username' } },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const { cluster } = context
     const fields = { username: input.username }
     const masters = await cluster.masters(input)
     const found = await Promise.all(
@@ -111,7 +122,7 @@ const deleteUser = verb('acl', 'delete-user', {
     )
     const text = `Deleted user ${input.username}`
     // without the user, brokers may still have its permissions
-    const output = await onAll(cluster, input, RequestCode.AUTH_DELETE_USER, { fields, text })
+    const output = await onAll(context, input, RequestCode.AUTH_DELETE_USER, { fields, text })
     if (found.every(({ body }) => body.length === 0))
       throw new NothingDeletedError(
         'notFound',
@@ -157,7 +168,7 @@ const rights = {
   actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
   decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
   sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
-  ...choice,
+  ...places,
 }
 
 const aclFlags = {
@@ -176,15 +187,15 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
     options: rights,
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
-    async run({ cluster }, input) {
-      const added = code === RequestCode.AUTH_UPDATE_ACL ? await newResources(cluster, input) : []
+    async run(context, input) {
+      const added = code === RequestCode.AUTH_UPDATE_ACL ? await newResources(context.cluster, input) : []
       const addition = `new permissions for ${added.join(', ')}`
       const changed = `Changed the permissions of ${input.subject}`
       const isAllNew = added.length === partsOf(input.resources).length
       const both = isAllNew
         ? `Found nothing to change, and gave ${input.subject} ${addition}`
         : `${changed}, and added ${addition}`
-      return onAll(cluster, input, code, {
+      return onAll(context, input, code, {
         fields: { subject: input.subject },
         body: aclOf(input),
         text: added.length === 0 ? changed : both,
@@ -225,7 +236,7 @@ const change = rightsVerb('change', 'change the permissions of a user for these 
 
 const revoke = verb('acl', 'revoke', {
   about: "remove a user's permissions for one resource, or all of them",
-  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...choice },
+  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...places },
   positional: ['subject'],
   destroys: (input) => input.subject,
   effect: ({ subject, resource }) =>
@@ -234,7 +245,8 @@ const revoke = verb('acl', 'revoke', {
     name: 'deleteAcl',
     flags: { ...brokerFlags, 's,subject': 'subject', 'r,resources': 'resource' },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const { cluster } = context
     const fields = { subject: input.subject, resource: input.resource }
     const masters: BrokerAddress[] = []
     for (const master of await cluster.masters(input)) {
@@ -244,8 +256,11 @@ const revoke = verb('acl', 'revoke', {
     const which = input.resource === undefined ? '' : ` for ${input.resource}`
     if (masters.length === 0)
       throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
-    for (const { address } of masters) await cluster.broker(address, RequestCode.AUTH_DELETE_ACL, fields)
-    return done(`Removed permissions of ${input.subject} on ${namesOf(masters)}.`, {
+    const names = await changeUsers(context, { masters, places: input }, [
+      RequestCode.AUTH_DELETE_ACL,
+      fields,
+    ])
+    return done(`Removed permissions of ${input.subject} on ${names}.`, {
       brokers: masters.length,
     })
   },
@@ -436,8 +451,8 @@ async function withSecret(cluster: Cluster, address: string, listed: JsonFields)
 }
 
 async function onAll(
-  cluster: Cluster,
-  where: BrokerChoice,
+  context: VerbContext,
+  where: UserPlaces,
   code: number,
   {
     fields,
@@ -450,9 +465,13 @@ async function onAll(
     readonly text: string
   },
 ): Promise<Output> {
-  const masters = await cluster.masters(where)
-  for (const { address } of masters) await cluster.broker(address, code, fields, body && fastJsonBytes(body))
-  return done(`${text} on ${namesOf(masters)}.`, { brokers: masters.length })
+  const masters = await context.cluster.masters(where)
+  const names = await changeUsers(context, { masters, places: where }, [
+    code,
+    fields,
+    body && fastJsonBytes(body),
+  ])
+  return done(`${text} on ${names}.`, { brokers: masters.length })
 }
 
 function aclOf(input: {

@@ -36,6 +36,9 @@ export const GRPC_OFF_INFO = 'grpcOffReason'
  */
 export const KEPT_OUT_NAMESPACE = 'TERNMQ_KEPT_OUT'
 
+/** Among the settings of a NameServer, `true` if it has users that no broker shares. Otherwise it is missing. */
+export const OWN_USERS_SETTING = 'hasOwnUsers'
+
 /** All brokers registered at a NameServer: the body of the response to GET_BROKER_CLUSTER_INFO. */
 export interface ClusterInfo {
   /** By broker name. */

@@ -9,7 +9,12 @@ import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
-import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
+import {
+  GRPC_ADDRESS_INFO,
+  GRPC_OFF_INFO,
+  OWN_USERS_SETTING,
+  TERNMQ_VERSION_INFO,
+} from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText } from '../config/addresses.ts'
@@ -113,12 +118,17 @@ export function makeNamesrvGateway({
   auth,
   budget,
   config,
+  hasBroker,
   hasOwnBrokers,
   histories,
   host,
   mayChangeSettings,
   turn,
-}: SharedParts & { readonly host: Host; readonly hasOwnBrokers: boolean }): NamesrvGateway {
+}: SharedParts & {
+  readonly host: Host
+  readonly hasBroker: boolean
+  readonly hasOwnBrokers: boolean
+}): NamesrvGateway {
   const { bindAddress, brokerClusterName: clusterName, namesrvPort } = config.values
   const nameServer = new NameServer({
     host,
@@ -128,7 +138,11 @@ export function makeNamesrvGateway({
     settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
     startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),
-    facts: { listenPort: String(namesrvPort), bindAddress },
+    facts: {
+      listenPort: String(namesrvPort),
+      bindAddress,
+      ...(config.values.authenticationEnabled && !hasBroker && { [OWN_USERS_SETTING]: 'true' }),
+    },
   })
   const audit = auditPartsOf(auth, histories.namesrvAudit)
   const namesrv = new NamesrvGateway(nameServer, { audit, host, turn, budget, clusterName })

@@ -308,7 +308,7 @@ export class System {
 
   async #startNamesrv(parts: SharedParts): Promise<void> {
     const { host, config, hasBroker, hasOwnBrokers = hasBroker } = this.#options
-    const namesrv = makeNamesrvGateway({ ...parts, host, hasOwnBrokers })
+    const namesrv = makeNamesrvGateway({ ...parts, host, hasBroker, hasOwnBrokers })
     this.#namesrv = namesrv
     const use = { what: 'the NameServer', setting: 'namesrvPort', port: config.values.namesrvPort } as const
     this.namesrvEndpoint = await openPort(namesrv, config.values.bindAddress, use)

@@ -1,0 +1,50 @@
+import { messageOf } from '../../base/errors.ts'
+import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
+import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { flag } from '../option.ts'
+import { namesOf } from '../output/rows.ts'
+import type { VerbContext } from '../verb.ts'
+import type { BrokerAddress, BrokerChoice, Fields } from './cluster.ts'
+
+export const withNamesrv = flag(
+  'also on NameServers that have users of their own, as that of --shards and --replicas. No effect with --broker',
+)
+
+/** The servers on which users or permissions are changed. */
+export interface UserPlaces extends BrokerChoice {
+  readonly withNamesrv: boolean
+}
+
+/**
+ * Changes users or permissions on brokers, and then on the NameServers that have their own: a user whom those do
+ * not know gets no routes. A NameServer that fails causes a warning.
+ * @returns the names of the changed servers
+ */
+export async function changeUsers(
+  { cluster, warn }: VerbContext,
+  { masters, places }: { readonly masters: readonly BrokerAddress[]; readonly places: UserPlaces },
+  [code, fields, body]: readonly [code: number, fields: Fields, body?: Buffer | undefined],
+): Promise<string> {
+  const those = async (
+    addresses: readonly string[],
+    isOne: (address: string) => Promise<unknown>,
+  ): Promise<string[]> => {
+    const results = await Promise.allSettled(addresses.map(isOne))
+    return addresses.filter((address, index) => {
+      const result = results[index]
+      if (result?.status === 'rejected')
+        warn(`NameServer ${address} was left out: ${messageOf(result.reason)}`)
+      return result?.status === 'fulfilled' && result.value
+    })
+  }
+  const asked = places.withNamesrv && places.broker === undefined ? cluster.client.admin.namesrvAddresses : []
+  // before the change, which can be one of the caller's own secret
+  const owners = await those(asked, async (address) => {
+    const config = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
+    return parseJavaProperties(config.body.toString()).get(OWN_USERS_SETTING) === 'true'
+  })
+  for (const { address } of masters) await cluster.broker(address, code, fields, body)
+  const changed = await those(owners, (address) => cluster.broker(address, code, fields, body))
+  return [namesOf(masters), ...changed.map((address) => `NameServer ${address}`)].join(', ')
+}
