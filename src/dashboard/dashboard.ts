@@ -1,8 +1,7 @@
-import type { Authority } from '../auth/authority.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Logger, Random } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
-import { isAccount } from './access/accounts.ts'
+import { type Accounts, isAccount } from './access/accounts.ts'
 import { BASIC_CHALLENGE, basicCredentials, Logins } from './access/logins.ts'
 import { cookieHeader, tokensOf } from './access/session-cookie.ts'
 import { type Session, Sessions } from './access/sessions.ts'
@@ -47,7 +46,7 @@ export interface DashboardParts {
   readonly version: string
   readonly needsLogin: boolean
   /** The users who can log in. Undefined until the server has read them. */
-  readonly users: () => Authority | undefined
+  readonly users: () => Accounts | undefined
   readonly namesrv: () => readonly string[]
   readonly readFile: ReadPageFile
   readonly runner: CallRunner

@@ -1,3 +1,6 @@
+import { offers } from '#ternmq/admin/calls/offers.ts'
+import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
+import { API_PREFIX } from '#ternmq/dashboard/routes.ts'
 import { brokerMetrics } from '#ternmq/server/http/broker-metrics.ts'
 import { processMetrics } from '#ternmq/server/http/process-metrics.ts'
 import type { Entry } from './entry.ts'
@@ -6,10 +9,42 @@ import type { HttpObservation } from './product.ts'
 /** Routes with their methods and the content type of their responses. */
 export function publishedRoutes({ routes, contentTypes }: HttpObservation): Entry[] {
   const urls = [...new Set(routes.map(({ url }) => url))]
-  return urls.map((url) => {
+  const probes = urls.map((url) => {
     const methods = routes.filter((route) => route.url === url).flatMap(({ method }) => method)
     return received(url, [...methods, contentTypes.get(url) ?? ''])
   })
+  return [...probes, ...apiRoutes()]
+}
+
+/** The routes of the API with their methods, and the options that each verb takes there. */
+function apiRoutes(): Entry[] {
+  const given = (name: string, facts: readonly string[], isOptional = false): Entry => ({
+    name,
+    facts,
+    isOptional,
+    isGiven: true,
+    isReceived: false,
+  })
+  // in a name, a dot would begin a member
+  const uses = new Map<string, string[]>()
+  for (const [path, operations] of Object.entries(openApiDocument('').paths)) {
+    const [name = '', ending] = path.split('.')
+    const methods = Object.keys(operations).map(
+      (method) => method.toUpperCase() + (ending ? ` .${ending}` : ''),
+    )
+    uses.set(name, [...(uses.get(name) ?? []), ...methods])
+  }
+  const routes = [...uses].map(([name, methods]) => given(name, [...methods, '{}']))
+  const options = offers.flatMap(({ options, words }) =>
+    Object.entries(options).map(([name, { form, isRequired }]) =>
+      given(
+        `${API_PREFIX}${words.replace(' ', '/')} ${name}`,
+        [form === '' ? 'switch' : 'value'],
+        !isRequired,
+      ),
+    ),
+  )
+  return [given('/', ['GET']), ...routes, ...options]
 }
 
 /** Metrics with type, unit and labels, including those without values. */

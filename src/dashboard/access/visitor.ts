@@ -50,7 +50,7 @@ export function visitorOf(request: WebRequest, rules: AccessRules, isPage = fals
   const problem = `A login from another machine needs TLS. Use https with ${certificate}, or add a proxy that provides TLS to ${proxies}.`
   return {
     address: isProxied ? forwardedAddress(request) : isLocal ? peer : notLoopback(peer),
-    isHttps: isTls || (isProxied && !isLoopbackHost),
+    isHttps: isTls || (isProxied && (isForwarded || !isLoopbackHost)),
     port: host.port,
     loginProblem: isTls || isLocal || isProxied ? undefined : problem,
   }
