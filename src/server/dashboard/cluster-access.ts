@@ -1,3 +1,4 @@
+import type { Authority } from '../../auth/authority.ts'
 import type { Siblings } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { Caller } from '../../dashboard/api/api-request.ts'
@@ -13,7 +14,7 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
   const ownPorts = [system.namesrvEndpoint, system.brokerEndpoint].flatMap((each) => each?.port ?? [])
   return {
     namesrv: system.namesrvAddrs(),
-    origin: { key: system.originKey, isRequired: caller !== undefined && needsAddress(system, caller) },
+    origin: { key: system.originKey, isRequired: caller !== undefined && needsAddress(system.users, caller) },
     security: {
       client: client && { ...client },
       siblings: server?.siblings && { ...siblings, ports: [...siblings.ports, ...ownPorts] },
@@ -22,7 +23,7 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
 }
 
 /** Whether a server that sees only the address of this machine could give the caller too many rights. */
-function needsAddress({ users }: System, { address, credentials }: Caller): boolean {
+export function needsAddress(users: Authority | undefined, { address, credentials }: Caller): boolean {
   if (!credentials || isLoopback(address)) return false
   return users?.principal(credentials.accessKey)?.dependsOnAddress === true
 }
