@@ -191,7 +191,14 @@ describe('a backlog', () => {
     assert.ok(Math.min(...counts) >= 31, counts.join())
     // like a run that was interrupted before its last commit: no message is moved again
     offsets?.commit(0, 290)
+    const inTarget = system.broker?.offsets.of('billing', 'orders-rescue')
+    inTarget?.commit(7, 3)
     const [again] = await rescue()
+    // a consumer that starts at the end must not skip the moved messages
+    assert.deepEqual(
+      counts.map((_, queueId) => inTarget?.get(queueId)),
+      [0, 0, 0, 0, 0, 0, 0, 3],
+    )
     assert.deepEqual([again?.moved, again?.skipped], [0, 10])
   })
 

@@ -102,6 +102,8 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   const count = Math.min(Math.ceil((order.rate ?? Number.POSITIVE_INFINITY) / 10), BATCH_COUNT)
   let done = 0
   context.progress(0, total, `messages of ${order.topic}`)
+  const targets = new Map(backlogs.filter(({ from, end }) => end > from).map((each) => [each.address, each]))
+  for (const backlog of targets.values()) await prepareTarget(context, order, backlog)
   for (const backlog of backlogs) {
     const mover = new BacklogMover(context, order, backlog)
     for await (const handled of mover.moveAll(pace, count)) {
@@ -112,6 +114,32 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
     pushAll(skipped, mover.skipped)
   }
   return { rows, consumed: await consumedOf(context, order.group, skipped) }
+}
+
+/**
+ * Creates the target topic on the broker of a backlog, and gives the group offsets in it. Without
+ * offsets its lag would not be shown, and a consumer that starts at the end would skip the messages.
+ */
+async function prepareTarget(
+  { cluster }: VerbContext,
+  { group, into, queueCount }: RescueOrder,
+  { address, queue: { brokerName } }: Backlog,
+): Promise<void> {
+  const known = await cluster.topicConfig(address, into)
+  if (!known) await cluster.client.admin.createTopic({ topic: into, queueCount, brokerName })
+  const queueIds = Array.from({ length: known?.readQueueNums ?? queueCount }, (_, queueId) => queueId)
+  await mapTogether(queueIds, async (queueId) => {
+    const fields = { consumerGroup: group, topic: into, queueId, lo: false }
+    try {
+      await cluster.broker(address, RequestCode.QUERY_CONSUMER_OFFSET, {
+        ...fields,
+        setZeroIfNotFound: false,
+      })
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.responseCode !== ResponseCode.QUERY_NOT_FOUND) throw error
+      await cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, { ...fields, commitOffset: 0 })
+    }
+  })
 }
 
 /** Counts how many of these messages the group has consumed. */
@@ -173,25 +201,12 @@ class BacklogMover {
   async *moveAll(pace: Pace, countMax: number): AsyncGenerator<number> {
     const { signal } = this.#context
     const { from, end } = this.#backlog
-    if (end > from && !signal.aborted) await this.#prepare()
+    if (end > from && !signal.aborted) await this.#acceptReset()
     while (!this.#isAtEnd && this.#reader.offset < end) {
       await pace.step(Math.min(countMax, end - this.#reader.offset))
       if (signal.aborted) return
       yield await this.#moveNext(countMax)
     }
-  }
-
-  /**
-   * Creates the target topic if it does not exist, and makes sure that the broker accepts commits
-   * for the group.
-   */
-  async #prepare(): Promise<void> {
-    await this.#acceptReset()
-    const { cluster } = this.#context
-    const { into, queueCount } = this.#order
-    const { address, queue } = this.#backlog
-    if (await cluster.topicConfig(address, into)) return
-    await cluster.client.admin.createTopic({ topic: into, queueCount, brokerName: queue.brokerName })
   }
 
   /**
