@@ -5,6 +5,7 @@ import { decodeBrokerStats } from '../../protocol/body/broker-stats-data.ts'
 import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
+import { DYNAMIC_SETTINGS } from '../../protocol/model/unused-settings.ts'
 import { progressPagesAt } from '../cluster/broker-progress.ts'
 import { topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -70,9 +71,15 @@ const config = verb('broker', 'config', {
   async run({ cluster }, input) {
     const rows: Row[] = []
     for (const { brokerName, address } of await cluster.readable(input)) {
-      const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
+      const { body, extFields } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
+      const dynamic = extFields[DYNAMIC_SETTINGS]?.split(',')
       for (const row of settingRows(body))
-        if (input.name === undefined || input.name === row.name) rows.push({ broker: brokerName, ...row })
+        if (input.name === undefined || input.name === row.name)
+          rows.push({
+            broker: brokerName,
+            ...row,
+            isDynamic: new JsonOnly(dynamic?.includes(String(row.name))),
+          })
     }
     return settingsTable(rows, 'broker')
   },

@@ -9,6 +9,9 @@ import type { Response } from '../frame/request.ts'
  */
 export const WITHOUT_EFFECT = 'settingsWithoutEffect'
 
+/** Header field beside the settings of a broker: those that it changes while it runs, joined by commas. */
+export const DYNAMIC_SETTINGS = 'dynamicSettings'
+
 /** Keys that a server was given at run time and does not know, with their values. */
 export type UnusedSettings = ReadonlyMap<string, string>
 

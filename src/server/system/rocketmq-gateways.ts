@@ -65,6 +65,7 @@ export const rocketmqGateway = {
         get version() {
           return config.version
         },
+        dynamicNames: settingNames.filter((name) => settingOf(name).isDynamic),
         properties: () => config.shown(),
         change: (texts) => changeSettings(parts, texts),
         mayChange: mayChangeSettings,

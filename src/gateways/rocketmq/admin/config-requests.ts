@@ -6,7 +6,7 @@ import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
 import { type DataVersion, dataVersionJson } from '../../../protocol/model/data-version.ts'
-import { changeResponse } from '../../../protocol/model/unused-settings.ts'
+import { changeResponse, DYNAMIC_SETTINGS } from '../../../protocol/model/unused-settings.ts'
 
 /**
  * Configuration of a running broker, provided by its server (R24: an allow-list of typed settings).
@@ -14,6 +14,8 @@ import { changeResponse } from '../../../protocol/model/unused-settings.ts'
 export interface BrokerConfigPort {
   /** Changes with every change of a setting. */
   readonly version: DataVersion
+  /** Settings that can change while the broker runs. Default: tools are not told. */
+  readonly dynamicNames?: readonly string[]
   /** Returns all settings by name, without secrets. */
   properties(): Record<string, string>
   /**
@@ -47,7 +49,10 @@ export function brokerConfigHandlers(config: BrokerConfigPort): HandlerFamily {
       const properties = Object.entries(all).sort(([one], [other]) => (one < other ? -1 : 1))
       return {
         body: Buffer.from(javaPropertiesText(properties)),
-        extFields: { version: writeFastJson(dataVersionJson(config.version)) },
+        extFields: {
+          version: writeFastJson(dataVersionJson(config.version)),
+          ...(config.dynamicNames && { [DYNAMIC_SETTINGS]: config.dynamicNames.join(',') }),
+        },
       }
     },
     [RequestCode.UPDATE_BROKER_CONFIG]: ({ body, peer }) => {
