@@ -129,7 +129,7 @@ export const promises: Checks = {
 
   async 'rights-of-the-user'({ another, scene }) {
     await scene.ternmq('acl', 'create-user', 'reader', '--password', 'secret of reader')
-    await scene.ternmq('acl', 'grant', 'User:reader', 'Topic:clicks', 'Get,Sub')
+    await scene.ternmq('acl', 'grant', 'User:reader', 'Topic:clicks,Group:TOOLS_CONSUMER', 'Get,Sub')
     const visitor = await another()
     await visitor.visit()
     await visitor.fill({ User: 'reader', 'Secret key': 'wrong' })

@@ -6,6 +6,8 @@ import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-c
 /** Time for anything that a test waits for. A busy machine needs much of it. */
 const WAIT_MS = 30_000
 
+const SCREENSHOT_HEIGHT_MAX = 2000
+
 export const DESKTOP: BrowserContextOptions = { viewport: { width: 1280, height: 800 }, locale: 'en-US' }
 export const PHONE: BrowserContextOptions = {
   viewport: { width: 375, height: 740 },
@@ -123,7 +125,7 @@ export class Visitor {
   /** Waits until each panel has its data or its error. */
   async settle(): Promise<void> {
     await this.page.locator('h1').waitFor()
-    await this.page.waitForFunction(`!document.querySelector('.mantine-Loader-root')`)
+    await this.page.locator('.mantine-Loader-root').first().waitFor({ state: 'detached' })
   }
 
   /** Saves a screenshot, and fails if something on it is cut off. */
@@ -135,9 +137,16 @@ export class Visitor {
   }
 
   async saveScreen(name: string): Promise<void> {
-    const fullPage = !(await this.dialog.isVisible())
-    if (fullPage) await this.page.evaluate('scrollTo(0, 0)')
-    await this.page.screenshot({ path: join(this.#folder, `${name}.png`), fullPage })
+    const size = this.page.viewportSize()
+    assert.ok(size)
+    // a higher window, as the menu of a full-page screenshot would end early
+    const height = await this.page.evaluate<number>(
+      `scrollTo(0, 0), document.querySelector('[role=dialog]') ? 0 : document.body.scrollHeight`,
+    )
+    if (height > size.height)
+      await this.page.setViewportSize({ ...size, height: Math.min(height, SCREENSHOT_HEIGHT_MAX) })
+    await this.page.screenshot({ path: join(this.#folder, `${name}.png`) })
+    if (height > size.height) await this.page.setViewportSize(size)
   }
 
   /** Serious and critical problems that axe finds. */

@@ -56,9 +56,13 @@ export async function request<Body>(url: string, init: RequestInit = {}): Promis
   return JSON.parse(text || 'null')
 }
 
-/** Calls a verb that may change something, and waits for its result. */
-export function change<Row, Fields>(verb: string, input: Input): Promise<Result<Row, Fields>> {
-  return request(urlOf(verb), postOf(input))
+/** Calls a verb and waits for its result. The options are in the body, as a cursor is too long for an address. */
+export function call<Row, Fields>(
+  verb: string,
+  input: Input,
+  signal: AbortSignal | null = null,
+): Promise<Result<Row, Fields>> {
+  return request(urlOf(verb), { ...postOf(input), signal })
 }
 
 /**

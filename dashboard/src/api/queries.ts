@@ -1,5 +1,5 @@
 import { QueryCache, QueryClient, type UseQueryResult, useQuery } from '@tanstack/react-query'
-import { ApiError, type Input, type Result, request, urlOf } from './http.ts'
+import { ApiError, call, type Input, type Result, urlOf } from './http.ts'
 
 export const SESSION_KEY: readonly string[] = ['session']
 
@@ -43,7 +43,7 @@ export function useVerb<Row = never, Fields = never>(
     enabled: isEnabled,
     async queryFn({ signal }) {
       const startMs = performance.now()
-      const result = await request<Result<Row, Fields>>(url, { signal })
+      const result = await call<Row, Fields>(verb, input, signal)
       return { ...result, url, tookMs: performance.now() - startMs }
     },
     refetchInterval: ({ state: { data, error } }) =>

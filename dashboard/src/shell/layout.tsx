@@ -24,7 +24,7 @@ export function Layout({ session }: { readonly session: Session }): ReactNode {
   return (
     <AppShell
       header={{ height: 52 }}
-      navbar={{ width: 224, breakpoint: 'md', collapsed: { mobile: !isOpen } }}
+      navbar={{ width: 236, breakpoint: 'md', collapsed: { mobile: !isOpen } }}
       padding={{ base: 'xs', sm: 'md' }}
     >
       <AppShell.Header>

@@ -1,7 +1,7 @@
 import { Button, Group } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import { type ReactNode, useRef } from 'react'
-import { change, type Input } from '../../api/http.ts'
+import { call, type Input } from '../../api/http.ts'
 import { refreshAll } from '../../api/queries.ts'
 import { ErrorNotice, Notice } from '../../parts/notice.tsx'
 import { t } from '../../text/language.ts'
@@ -17,7 +17,7 @@ export function Undo({ calls }: { readonly calls: readonly UndoCall[] }): ReactN
   const undo = useMutation({
     async mutationFn() {
       for (const { verb, input } of calls.slice(doneCount.current)) {
-        await change(verb, input)
+        await call(verb, input)
         doneCount.current++
       }
     },

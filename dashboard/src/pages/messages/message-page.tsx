@@ -1,4 +1,4 @@
-import { SimpleGrid, Text } from '@mantine/core'
+import { SimpleGrid, Stack } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { MessageRow } from '../../api/rows.ts'
@@ -20,19 +20,22 @@ export function MessagePage(): ReactNode {
   return (
     <Page kind={t('Message')} title={`${topic} ${placeText(place)}`}>
       <SimpleGrid cols={{ base: 1, lg: message ? 2 : 1 }}>
-        <VerbPanel title={t('Details')} query={query}>
-          {() => message && <Details message={message} />}
-        </VerbPanel>
+        <Stack>
+          <VerbPanel title={t('Details')} query={query}>
+            {() => message && <Details message={message} />}
+          </VerbPanel>
+          {message && (
+            <Panel title={t('Properties')}>
+              <Facts facts={Object.entries(message.propertyMap)} />
+            </Panel>
+          )}
+        </Stack>
         {message && <MessageBody key={message.offsetId} message={message} />}
       </SimpleGrid>
       {message && (
         <>
           <Consumption place={place} />
           <Trace id={message.id} />
-          <Panel title={t('Properties')}>
-            <Facts facts={Object.entries(message.propertyMap)} />
-            {Object.keys(message.propertyMap).length === 0 && <Text size="sm">{t('None')}</Text>}
-          </Panel>
         </>
       )}
     </Page>

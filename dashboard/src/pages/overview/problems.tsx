@@ -7,7 +7,7 @@ import { Notice, Pill } from '../../parts/notice.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { hrefOf } from '../../shell/route.ts'
 import { bytesText, numberText, UNKNOWN } from '../../text/format.ts'
-import { type Phrase, t, useLanguage } from '../../text/language.ts'
+import { type Phrase, t } from '../../text/language.ts'
 
 interface Problem {
   readonly severity: string
@@ -28,6 +28,8 @@ interface Advice {
   readonly button: Phrase
   readonly page: string
   readonly tab?: string
+  /** Whether the sentence of the server is shown too, as it has the cause. */
+  readonly hasCause?: boolean
 }
 
 const toGroup = { button: 'Open the group', page: 'group' } as const
@@ -52,11 +54,11 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     button: 'Inspect and redrive',
     page: 'group-letters',
   },
-  brokerDown: { sentence: 'Broker {broker} ({address}) does not respond.', ...toBrokers },
-  noMaster: { sentence: 'Broker {broker} has no master.', ...toBrokers },
+  brokerDown: { sentence: 'Broker {broker} ({address}) does not respond.', ...toBrokers, hasCause: true },
+  noMaster: { sentence: 'Broker {broker} has no master.', ...toBrokers, hasCause: true },
   replicaBehind: { sentence: 'A replica of {broker} ({address}) is {bytes} behind.', ...toBrokers },
   disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
-  refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers },
+  refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers, hasCause: true },
   parkedTransactions: {
     sentence: 'Transactions are parked: {count}.',
     button: 'Show the transactions',
@@ -114,19 +116,18 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
     address: address ?? UNKNOWN,
     client: client ?? UNKNOWN,
   }
-  // the sentence of the server has more detail, and is in English
-  const isTranslated = useLanguage() !== 'en' && advice !== undefined
   return (
     <Stack component="li" className="problem" gap={4}>
       <Text size="sm">
         <Pill tone={severity === 'critical' ? 'bad' : 'warning'}>
           {severity === 'critical' ? t('Critical') : t('Warning')}
         </Pill>{' '}
-        {isTranslated
+        {advice
           ? t(advice.sentence, { ...names, count: numberText(count), bytes: bytesText(count) })
           : finding}
       </Text>
-      <Group justify="space-between" gap={4}>
+      {advice?.hasCause && <Text size="xs">{finding}</Text>}
+      <Group justify="space-between" gap={4} wrap="nowrap">
         {command && <Command text={command} />}
         {advice && (
           <Button
@@ -134,6 +135,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
             variant="default"
             size="compact-sm"
             ml="auto"
+            flex="none"
             href={hrefOf(advice.page, { name: group ?? undefined, tab: advice.tab })}
           >
             {t(advice.button)}

@@ -58,7 +58,7 @@ function optionsOf(width: number, colors: (typeof COLORS)['light']): Plot.Option
     legend: { show: false },
     cursor: { show: false },
     scales: {
-      x: { range: (_, first, last) => [first, Math.max(last, first + SPAN_SECONDS_MIN)] },
+      x: { range: ({ data: [times] }) => spanOf(times[0] ?? 0, times[times.length - 1] ?? 0) },
       y: { range: (_, __, max) => [0, Math.max(max * 1.15, 5)] },
     },
     axes: [
@@ -76,4 +76,8 @@ function optionsOf(width: number, colors: (typeof COLORS)['light']): Plot.Option
       { stroke: colors.out, width: 2, dash: [6, 4] },
     ],
   }
+}
+
+function spanOf(first: number, last: number): [number, number] {
+  return [first, Math.max(last, first + SPAN_SECONDS_MIN)]
 }

@@ -6,7 +6,7 @@ import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Link } from '../../parts/links.tsx'
-import { Notice } from '../../parts/notice.tsx'
+import { Notice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, hrefOf, useRoute } from '../../shell/route.ts'
@@ -30,13 +30,17 @@ export function TopicPage(): ReactNode {
   const summary = useVerb<TopicRow>('topic summary', { topic }).data?.rows?.[0]
   const groups = useVerb<GroupRow>('group summary', { topic })
   return (
-    <Page kind={t('Topic')} title={topic} actions={<Actions topic={topic} summary={summary} />}>
+    <Page
+      kind={t('Topic')}
+      title={topic}
+      state={summary?.type && <Pill tone="plain">{summary.type}</Pill>}
+      actions={<Actions topic={topic} summary={summary} />}
+    >
       <Figures
         figures={[
           [t('Messages'), numberText(summary?.messages)],
           [t('In per second'), numberText(summary?.inPerSecond)],
           [t('Queues'), numberText(summary?.queues)],
-          [t('Type'), summary?.type ?? UNKNOWN],
           [t('Permissions'), summary?.perm ?? UNKNOWN],
         ]}
       />
