@@ -39,13 +39,7 @@ export function shownRow(fields: Fields, limits: TextLimits): Fields {
   const isMessage = 'keys' in fields || 'body' in fields
   if (!isMessage) return cutFields(fields, limits.charactersMax)
   const { body, bodyBase64, isBodyCut, ...others } = fields
-  const row: Fields = {}
-  const userData: Fields = {}
-  for (const [name, value] of Object.entries(others)) {
-    const userName = USER_CELLS[name]
-    if (userName !== undefined) userData[userName] = name === 'propertyMap' ? withoutRepeats(value) : value
-    else if (!REPEATED_CELLS.includes(name)) row[name] = value
-  }
+  const { row, userData } = setApart(others)
   const { charactersMax, bodyFrom } = limits
   const whole = bodyBase64 ?? body
   const part = typeof whole === 'string' ? partOf(whole, bodyFrom, charactersMax) : undefined
@@ -57,6 +51,17 @@ export function shownRow(fields: Fields, limits: TextLimits): Fields {
       ...(part && { [bodyBase64 === undefined ? 'body' : 'bodyBase64']: part.text }),
     },
   }
+}
+
+function setApart(fields: Fields): { row: Fields; userData: Fields } {
+  const row: Fields = {}
+  const userData: Fields = {}
+  for (const [name, value] of Object.entries(fields)) {
+    const userName = USER_CELLS[name]
+    if (userName !== undefined) userData[userName] = name === 'propertyMap' ? withoutRepeats(value) : value
+    else if (!REPEATED_CELLS.includes(name)) row[name] = value
+  }
+  return { row, userData }
 }
 
 function withoutRepeats(properties: unknown): Fields {
