@@ -23,7 +23,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
   admin: ['base', 'protocol', 'auth', 'client'],
   dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
-  mcp: ['base', 'client', 'admin'],
+  mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],

@@ -1,5 +1,5 @@
 import { realHost } from '../base/host/real/real-host.ts'
-import type { Host, Logger, Net } from '../base/host.ts'
+import type { ClientTls, Host, Logger } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
 import { abortable } from './async/abortable.ts'
 import {
@@ -171,7 +171,9 @@ export async function connectAs(
     const credentials = credentialsOf(checked)
     const namesrv = namesrvAddresses(checked.namesrv)
     const plain = checked.host ?? realHost(checked.log ?? silent)
-    const host = checked.tls ? { ...plain, net: securedNet(plain.net, checked.tls) } : plain
+    const host = checked.tls
+      ? { ...plain, net: plain.net.secured({ client: clientTlsOf(checked.tls) }) }
+      : plain
     const { instanceName, signal, trace = false, instrumentation = [] } = checked
     const opening = ClientInstance.open({ host, namesrv, instanceName, instrumentation, credentials, origin })
     const instance = await abortable(opening, signal).catch((error: unknown) => {
@@ -187,7 +189,8 @@ export async function connectAs(
   }
 }
 
-function securedNet(net: Net, tls: true | TlsOptions): Net {
+/** The option `tls` as the network takes it. Not published. */
+export function clientTlsOf(tls: true | TlsOptions): ClientTls {
   const {
     ca,
     cert,
@@ -197,7 +200,7 @@ function securedNet(net: Net, tls: true | TlsOptions): Net {
     rejectUnauthorized = true,
   }: TlsOptions = tls === true ? {} : tls
   const credentials = { trusted: ca, certificate: cert, privateKey: key, passphrase }
-  return net.secured({ client: { verifiesServer: rejectUnauthorized, serverName, credentials } })
+  return { verifiesServer: rejectUnauthorized, serverName, credentials }
 }
 
 function credentialsOf({ accessKey, secretKey, securityToken }: ConnectOptions): Credentials | undefined {

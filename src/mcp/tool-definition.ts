@@ -1,5 +1,6 @@
 import type { StandardSchemaWithJSON, ToolAnnotations } from '@modelcontextprotocol/server'
-import type { Option, OptionTable } from '../admin/option.ts'
+import { schemaOf } from '../admin/calls/option-schema.ts'
+import type { OptionTable } from '../admin/option.ts'
 import type { Tool } from './tools.ts'
 
 type Values = Record<string, unknown>
@@ -63,8 +64,4 @@ function objectSchemaOf(options: OptionTable): Values {
     required: entries.filter(([, { isRequired }]) => isRequired).map(([name]) => name),
     additionalProperties: false,
   }
-}
-
-function schemaOf({ about, form }: Option<unknown>): Values {
-  return { type: form === '' ? 'boolean' : form === '<n>' ? 'integer' : 'string', description: about }
 }

@@ -1,4 +1,5 @@
 import { type CallToolResult, McpServer, type ServerContext } from '@modelcontextprotocol/server'
+import type { Call } from '../admin/calls/call.ts'
 import { type CallEvent, callVerb } from '../admin/calls/call-verb.ts'
 import type { FailedVerb } from '../admin/cli/error-text.ts'
 import type { Row } from '../admin/verb.ts'
@@ -19,8 +20,13 @@ const PROGRESS_INTERVAL_MS = 500
 /** Who calls the tools. All requests to the cluster have this user's rights. */
 export interface Caller {
   readonly user: string | undefined
-  /** @throws ClientError when the cluster cannot be reached */
-  client(): Promise<Client>
+  /** Aborted when its connection has closed. */
+  readonly signal: AbortSignal
+  /**
+   * Lends a client of the user.
+   * @throws ClientError when the cluster cannot be reached
+   */
+  use<Result>(call: Pick<Call, 'isChange'>, work: (client: Client) => Promise<Result>): Promise<Result>
   /** The text of an error, with the hints that this caller can follow. */
   errorText(error: unknown, failed: FailedVerb): string
 }
@@ -89,17 +95,11 @@ export class ToolServer {
 
   #runner({ caller, request }: Asking): ToolCall['run'] {
     const { host, reach } = this.#parts
-    return async (call, onRow) => {
+    const signal = AbortSignal.any([request.signal, caller.signal])
+    return (call, onRow) => {
+      const context = { user: caller.user, clock: host.clock, signal, reach }
       const onEvent = onRow && this.#listener(request, onRow)
-      const client = await caller.client()
-      return callVerb(call, {
-        client,
-        user: caller.user,
-        clock: host.clock,
-        signal: request.signal,
-        reach,
-        onEvent,
-      })
+      return caller.use(call, (client) => callVerb(call, { ...context, client, onEvent }))
     }
   }
 

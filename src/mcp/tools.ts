@@ -1,5 +1,6 @@
 import { type Offer, offerNamed } from '../admin/calls/offers.ts'
 import { integer, type OptionTable, text } from '../admin/option.ts'
+import { MqError } from '../base/errors.ts'
 import { type ToolTerms, toolTable } from './tool-table.ts'
 
 /** A verb as a tool. */
@@ -43,7 +44,8 @@ const PREVIEW_OPTIONS = ['preview', 'dryRun', 'confirm']
 export function toolsOf({ allowsChanges }: { readonly allowsChanges: boolean }): Tool[] {
   return Object.entries(toolTable).flatMap(([words, terms]) => {
     const offer = offerNamed(words)
-    return offer && (allowsChanges || !offer.changes) ? [toolOf(offer, terms)] : []
+    if (!offer) throw new MqError('internal', `${words} is not an offered verb`)
+    return allowsChanges || !offer.changes ? [toolOf(offer, terms)] : []
   })
 }
 

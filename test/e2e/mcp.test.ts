@@ -5,18 +5,9 @@ import { describe, it } from 'node:test'
 import { type Client, Reject } from '#ternmq/client/index.ts'
 import { RESULT_CHARACTERS_MAX } from '#ternmq/mcp/tool-result.ts'
 import { freePorts } from '../free-ports.ts'
-import { Agent, type Fields, type ToolResult } from './mcp-agent.ts'
+import { Agent, AS_ROOT, type Fields, guarded, ROOT, type ToolResult } from './mcp-agent.ts'
 import { ServerProcess, testFolder } from './server-process.ts'
 import { TestSystem, until } from './test-system.ts'
-
-const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
-const AS_ROOT = { TERNMQ_ACCESS_KEY: 'root', TERNMQ_SECRET_KEY: 'root-secret' }
-const guarded = {
-  authenticationEnabled: 'true',
-  authorizationEnabled: 'true',
-  initAuthenticationUser: '{"username":"root","password":"root-secret"}',
-  innerClientAuthenticationCredentials: '{"accessKey":"inner","secretKey":"inner-secret"}',
-}
 
 const [group, topic] = ['billing', 'orders']
 const queue = { topic, brokerName: 'broker-a', queueId: 0 }
@@ -25,16 +16,14 @@ const queue = { topic, brokerName: 'broker-a', queueId: 0 }
 async function fill(client: Client): Promise<void> {
   await client.admin.createTopic({ topic, queueCount: 1 })
   const send = (from: number, length: number): Promise<unknown> =>
-    client
-      .producer()
-      .sendBatch(
-        Array.from({ length }, (_, i) => ({
-          topic,
-          keys: `order-${from + i}`,
-          tag: 'new',
-          body: `${from + i}`,
-        })),
-      )
+    client.producer().sendBatch(
+      Array.from({ length }, (_, i) => ({
+        topic,
+        keys: `order-${from + i}`,
+        tag: 'new',
+        body: `${from + i}`,
+      })),
+    )
   await send(0, 30)
   const consumer = client.consumer({ group, topic, from: 'earliest', manualAck: true })
   for (let count = 0; count < 30; )
@@ -82,6 +71,43 @@ describe('ternmq mcp on standard input and output', () => {
       assert.match(String(failure), /checks failed/)
       assert.ok(Number(before) > 0)
       assert.equal(logEnd(), before)
+    })
+
+    await t.test('finds a backlog, and why a message of it was not consumed', async () => {
+      const { rows: problems } = await agent.call('cluster_problems')
+      assert.deepEqual(problems.map(({ kind, count }) => `${kind} ${count}`).sort(), [
+        'deadLetters 30',
+        'noMembers 10',
+      ])
+      const { rows: groups } = await agent.call('group_summary', { contains: 'BILL' })
+      assert.deepEqual(
+        groups.map((row) => [row.group, row.lag]),
+        [[group, 10]],
+      )
+      assert.equal((await agent.call('group_summary', { contains: 'other' })).total, 0)
+      const [{ broker, offset, queue: queueId } = {}] = (
+        await agent.call('message_find', { topic, key: 'order-35' })
+      ).rows
+      const { rows } = await agent.call('message_explain', { topic, broker, queue: queueId, offset })
+      assert.equal(rows[0]?.state, 'noMembers')
+    })
+
+    await t.test('leaves out no message when a page does not fit', async () => {
+      await client.admin.createTopic({ topic: 'wide', queueCount: 1 })
+      const properties = Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`p${i}`, 'x'.repeat(150)]))
+      const bodies = Array.from({ length: 20 }, (_, i) => `${i}`)
+      await client.producer().sendBatch(bodies.map((body) => ({ topic: 'wide', properties, body })))
+      const pages = [await agent.call('message_browse', { topic: 'wide', oldestFirst: true })]
+      for (const { cursor } of pages)
+        if (cursor)
+          pages.push(await agent.call('message_browse', { topic: 'wide', oldestFirst: true, cursor }))
+      assert.ok(pages.length > 1)
+      assert.deepEqual(pages.flatMap(bodiesOf), bodies)
+    })
+
+    await t.test('is named in the audit log', async () => {
+      const { rows } = await agent.call('broker_audit', { grep: 'wide' })
+      assert.ok(rows.some(({ user, via }) => user === 'root' && via === 'mcp'))
     })
 
     await t.test('returns dead letters in pages', async () => {

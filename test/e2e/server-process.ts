@@ -72,12 +72,24 @@ export class ServerProcess {
         .slice(0, -1)
         .map((line): Record<string, unknown> => JSON.parse(line))
         .find((line) => line.msg === text && line[field] !== undefined)
+    return this.#until(find, `logging "${text}"`)
+  }
+
+  /**
+   * Waits for a text on standard output.
+   * @throws Error if the process ends before
+   */
+  printed(pattern: RegExp): Promise<string> {
+    return this.#until(() => pattern.exec(this.stdout)?.[0], `printing ${pattern}`)
+  }
+
+  async #until<Found>(find: () => Found | undefined, what: string): Promise<Found> {
     for (;;) {
       const found = find()
       if (found) return found
       const more = new Promise((resolve) => this.#child.stdout?.once('data', () => resolve(undefined)))
       const ended = await Promise.race([more, this.ended])
-      if (ended) throw new Error(`the process ended without logging "${text}": ${this.stdout}${this.stderr}`)
+      if (ended) throw new Error(`the process ended without ${what}: ${this.stdout}${this.stderr}`)
     }
   }
 

@@ -1,5 +1,5 @@
 import { type Offer, offers } from '../../admin/calls/offers.ts'
-import type { Option } from '../../admin/option.ts'
+import { schemaOf } from '../../admin/calls/option-schema.ts'
 import { API_PREFIX } from '../routes.ts'
 import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
 import { schemas } from './schemas.ts'
@@ -101,11 +101,4 @@ function pathsOf(offer: Offer): [string, Operations][] {
   }
   if (changes) return [[path, own]]
   return [[path, own], download('csv', 'Csv', 'text/csv'), download('ndjson', 'Ndjson', NDJSON_TYPE)]
-}
-
-function schemaOf({ about: description, fallback, form }: Option<unknown>): object {
-  const initial = fallback === undefined ? {} : { default: fallback }
-  if (form === '' || form === '<true|false>') return { type: 'boolean', description, ...initial }
-  if (form === '<n>') return { type: 'integer', description, ...initial }
-  return { type: 'string', description, ...initial, ...(!form.startsWith('<') && { enum: form.split('|') }) }
 }

@@ -1,9 +1,11 @@
 import type { Command } from 'commander'
 import { namesrvOf } from '../../admin/cli/contexts.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
-import type { Security } from '../mcp/mcp-settings.ts'
+import { flagOf } from '../../admin/option.ts'
+import { MqError } from '../../base/errors.ts'
+import type { HttpFlags, Security } from '../mcp/mcp-settings.ts'
 
-interface Flags {
+interface Flags extends Partial<HttpFlags> {
   readonly namesrv?: string
   readonly context?: string
   readonly allowChanges?: boolean
@@ -16,17 +18,43 @@ interface Flags {
 export function addMcpCommand(program: Command, environment: CliEnvironment, security: () => Security): void {
   const command = program
     .command('mcp')
+    .helpGroup('Servers:')
     .description('serve tools to agents over the Model Context Protocol')
     .option('--allow-changes', 'add the tools that change the cluster, each with a preview')
   for (const option of program.options)
     if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
-  command.action(async (own: Flags) => {
-    const flags: Flags = { ...program.opts(), ...own }
-    const namesrv = await namesrvOf(environment, { namesrv: flags.namesrv, context: flags.context })
-    const { serveMcp } = await import('../mcp/mcp-code.ts')
-    await serveMcp(
-      { namesrv, security: security(), allowsChanges: flags.allowChanges === true },
-      environment.signal,
+  command
+    .optionsGroup('HTTP, instead of standard input and output:')
+    .option('--port <port>', 'serve Streamable HTTP at this port, path /mcp. 0: any free port')
+    .option('--bind-address <address>', 'address to listen on (default 127.0.0.1)')
+    .option(
+      '--hosts <hosts>',
+      'names by which clients reach this server, joined by commas. Others are refused',
     )
+    .option(
+      '--tls-server-cert-path <file>',
+      'certificate with its chain, PEM. Logins from other machines need TLS',
+    )
+    .option('--tls-server-key-path <file>', 'private key of the certificate, PEM')
+    .option('--tls-proxies <addresses>', 'proxies that provide TLS. Their X-Forwarded-For is used')
+    .option('--insecure-open', 'let other machines use a cluster that has no users')
+  command.action(async (own: Flags) => {
+    const { namesrv, context } = { ...program.opts<Flags>(), ...own }
+    const settings = {
+      http: httpFlagsOf(own),
+      namesrv: await namesrvOf(environment, { namesrv, context }),
+      security: security(),
+      allowsChanges: own.allowChanges === true,
+    }
+    const { serveMcp } = await import('../mcp/mcp-code.ts')
+    await serveMcp(settings, environment.signal)
   })
+}
+
+/** @throws MqError invalidParameter for a flag that would have no effect */
+function httpFlagsOf({ allowChanges, context, namesrv, port, ...others }: Flags): HttpFlags | undefined {
+  if (port !== undefined) return { ...others, port }
+  const [name] = Object.keys(others)
+  if (name === undefined) return undefined
+  throw new MqError('invalidParameter', `--${flagOf(name)} is for HTTP. Add --port.`)
 }

@@ -11,6 +11,9 @@ const IDLE_MS = 60_000
 /** Each has a connection to every broker. */
 const KEPT_MAX = 16
 
+/** Without an address, the process acts for itself. */
+export type ClientUser = Omit<Caller, 'address'> & { readonly address?: string }
+
 interface Kept {
   readonly owner: string
   readonly client: Promise<Client>
@@ -18,7 +21,7 @@ interface Kept {
   idle?: Timer
 }
 
-/** The clients of the worker: one for each caller, which signs with that caller's key. */
+/** The clients of the worker, or of `ternmq mcp`: one for each caller, which signs with that caller's key. */
 export class CallerClients {
   readonly #host: Host
   /** The one that was used last is last. */
@@ -37,7 +40,7 @@ export class CallerClients {
       caller,
       access,
       isOwn,
-    }: { readonly caller: Caller; readonly access: ClusterAccess; readonly isOwn: boolean },
+    }: { readonly caller: ClientUser; readonly access: ClusterAccess; readonly isOwn: boolean },
     work: (client: Client) => Promise<Result>,
   ): Promise<Result> {
     const key = JSON.stringify([caller, access])
@@ -65,6 +68,11 @@ export class CallerClients {
     for (const [key, kept] of this.#kept) if (kept.owner === owner) this.#drop(key)
   }
 
+  /** Closes all clients, each after its last call. */
+  close(): void {
+    for (const key of this.#kept.keys()) this.#drop(key)
+  }
+
   #keep(key: string, kept: Kept): void {
     this.#kept.delete(key)
     this.#kept.set(key, kept)
@@ -87,19 +95,16 @@ export class CallerClients {
       )
   }
 
-  async #connect(caller: Caller, { namesrv, origin, security }: ClusterAccess): Promise<Client> {
+  async #connect(caller: ClientUser, { namesrv, origin, security }: ClusterAccess): Promise<Client> {
     if (namesrv.length === 0)
       throw new MqError(
         'notFound',
         'This server knows no NameServer. It is still starting, or namesrvAddr is not set.',
       )
     const host = { ...this.#host, net: this.#host.net.secured(security) }
-    const instanceName = `ternmq-dashboard-${host.random.bytes(4).toString('hex')}`
+    const instanceName = `ternmq-${origin.via}-${host.random.bytes(4).toString('hex')}`
     const { credentials } = caller
     const keys = credentials && { accessKey: credentials.accessKey, secretKey: credentials.secretKey }
-    return connectAs(
-      { ...origin, via: 'dashboard', address: caller.address },
-      { namesrv, host, instanceName, ...keys },
-    )
+    return connectAs({ ...origin, address: caller.address }, { namesrv, host, instanceName, ...keys })
   }
 }

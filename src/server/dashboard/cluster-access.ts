@@ -14,7 +14,11 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
   const ownPorts = [system.namesrvEndpoint, system.brokerEndpoint].flatMap((each) => each?.port ?? [])
   return {
     namesrv: system.namesrvAddrs(),
-    origin: { key: system.originKey, isRequired: caller !== undefined && needsAddress(system.users, caller) },
+    origin: {
+      via: 'dashboard',
+      key: system.originKey,
+      isRequired: caller !== undefined && needsAddress(system.users, caller),
+    },
     security: {
       client: client && { ...client },
       siblings: server?.siblings && { ...siblings, ports: [...siblings.ports, ...ownPorts] },

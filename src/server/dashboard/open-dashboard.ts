@@ -1,11 +1,10 @@
 import { readFile } from 'node:fs/promises'
-import type { Socket } from 'node:net'
 import { errnoOf } from '../../base/errors.ts'
-import type { AccessRules } from '../../dashboard/access/visitor.ts'
 import { type CallRunner, Dashboard } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
-import type { Config } from '../config/settings.ts'
+import { placeOf } from '../http/http-port.ts'
 import { packageVersion } from '../version.ts'
+import { rulesOf } from './access-rules.ts'
 import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
@@ -51,26 +50,6 @@ export function openDashboard({ host, config, pageDir, users, access }: Dashboar
       worker.close()
     },
   }
-}
-
-function rulesOf(config: Config): AccessRules {
-  const { bindAddress, brokerIP1, dashboardHosts, dashboardTlsProxies, tlsServerMode } = config
-  return {
-    addresses: [bindAddress, brokerIP1],
-    hosts: dashboardHosts.split(/[,;\s]+/).filter(Boolean),
-    proxies: dashboardTlsProxies.split(',').filter(Boolean),
-    isTlsEnforced: tlsServerMode === 'enforcing',
-    settingNames: {
-      hosts: 'dashboardHosts',
-      proxies: 'dashboardTlsProxies',
-      certificate: 'tlsServerCertPath',
-    },
-  }
-}
-
-/** The same for a socket and for its TLS socket. */
-function placeOf({ remoteAddress, remotePort }: Socket): string {
-  return `${remoteAddress} ${remotePort}`
 }
 
 async function fileIfThere(file: URL): Promise<Uint8Array | undefined> {

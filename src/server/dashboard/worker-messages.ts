@@ -9,7 +9,7 @@ export interface ClusterAccess {
   readonly namesrv: readonly string[]
   readonly security: Pick<NetSecurity, 'client' | 'siblings'>
   /** How it tells servers the address of the caller. */
-  readonly origin: Pick<ToolOrigin, 'isRequired' | 'key'>
+  readonly origin: Omit<ToolOrigin, 'address'>
 }
 
 /** From the event loop of the server to the worker. */

@@ -23,7 +23,7 @@ function started(t: TestContext) {
     log: { debug: ignore, info: ignore, warn: ignore, error: (_, text) => errors.push(text) },
     file: new URL(`data:text/javascript,${encodeURIComponent(PROGRAM)}`),
     version: '1',
-    access: () => ({ namesrv: [], origin: {}, security: {} }),
+    access: () => ({ namesrv: [], origin: { via: 'dashboard' }, security: {} }),
   })
   t.after(() => runner.close())
   const caller = { owner: '', credentials: undefined, address: '' }

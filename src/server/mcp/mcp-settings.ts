@@ -3,9 +3,22 @@ import type { ConnectOptions } from '../../client/index.ts'
 /** How this process connects to the cluster, from its environment. */
 export type Security = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
 
+/** The flags for HTTP, as they were typed. */
+export interface HttpFlags {
+  readonly port: string
+  readonly bindAddress?: string
+  readonly hosts?: string
+  readonly tlsProxies?: string
+  readonly tlsServerCertPath?: string
+  readonly tlsServerKeyPath?: string
+  readonly insecureOpen?: boolean
+}
+
 /** The command line of `ternmq mcp`. */
 export interface McpSettings {
   readonly namesrv: string
   readonly security: Security
   readonly allowsChanges: boolean
+  /** Undefined for standard input and output. */
+  readonly http: HttpFlags | undefined
 }

@@ -1,25 +1,20 @@
 import { serveStdio } from '@modelcontextprotocol/server/stdio'
-import { errorText, type FailedVerb } from '../../admin/cli/error-text.ts'
-import type { Logger } from '../../base/host.ts'
-import { connectAs } from '../../client/connect.ts'
-import type { Client } from '../../client/index.ts'
-import type { Caller, ToolServer } from '../../mcp/tool-server.ts'
+import { errorText } from '../../admin/cli/error-text.ts'
+import type { Caller } from '../../mcp/tool-server.ts'
 import type { McpSettings } from './mcp-settings.ts'
+import type { Serving } from './serving.ts'
 
 /** Serves the program that has started this process, until it closes standard input. */
-export async function serveStandardStreams(
-  tools: ToolServer,
-  settings: McpSettings,
-  { log, signal }: { readonly log: Logger; readonly signal: AbortSignal },
-): Promise<void> {
+export async function serveStandardStreams(serving: Serving, settings: McpSettings): Promise<void> {
+  const { host, signal, tools } = serving
   if (process.stdin.isTTY)
     process.stderr.write(
       'Waiting for an MCP client on standard input. Let your agent start this command, or add --port. Ctrl+C stops it.\n',
     )
-  const caller = new OwnUser(settings)
+  const caller = ownUser(serving, settings)
   const server = serveStdio(() => tools.serverFor(caller), {
     onerror: ({ message }) =>
-      log.warn({ error: message.slice(0, 200) }, 'could not handle a message of the client'),
+      host.log.warn({ error: message.slice(0, 200) }, 'could not handle a message of the client'),
   })
   await new Promise((resolve) => {
     // the SDK pauses the input when it gives up, as after a message that is too large
@@ -28,39 +23,16 @@ export async function serveStandardStreams(
   })
   await server.close()
   process.stdin.destroy()
-  await caller.close()
 }
 
-/** The user of the environment, as for other commands. It connects at the first call: the cluster may start later. */
-class OwnUser implements Caller {
-  readonly user: string | undefined
-  readonly #settings: McpSettings
-  #client: Promise<Client> | undefined
-
-  constructor(settings: McpSettings) {
-    this.#settings = settings
-    this.user = settings.security.accessKey
-  }
-
-  client(): Promise<Client> {
-    const { namesrv, security } = this.#settings
-    this.#client ??= connectAs(
-      { via: 'mcp' },
-      { namesrv, instanceName: `ternmq-mcp-${process.pid}`, ...security },
-    ).catch((error) => {
-      this.#client = undefined
-      throw error
-    })
-    return this.#client
-  }
-
-  errorText(error: unknown, failed: FailedVerb): string {
-    const { namesrv, security } = this.#settings
-    return errorText(error, { ...failed, namesrv, hasTls: Boolean(security.tls) })
-  }
-
-  async close(): Promise<void> {
-    const [connected] = await Promise.allSettled([this.#client])
-    if (connected.status === 'fulfilled') await connected.value?.close()
+/** The user of the environment, as for other commands. Only a call connects, so the cluster may start later. */
+function ownUser({ signal, use }: Serving, { namesrv, security }: McpSettings): Caller {
+  const { accessKey, secretKey, tls } = security
+  const credentials = accessKey && secretKey ? { accessKey, secretKey } : undefined
+  return {
+    user: accessKey,
+    signal,
+    use: ({ isChange }, work) => use({ owner: '', credentials }, isChange, work),
+    errorText: (error, failed) => errorText(error, { ...failed, namesrv, hasTls: Boolean(tls) }),
   }
 }

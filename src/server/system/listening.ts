@@ -12,7 +12,8 @@ const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
 export interface PortUse {
   /** Name in errors: `the NameServer`. */
   readonly what: string
-  readonly setting: SettingName
+  /** `port` is the flag of `ternmq mcp`. */
+  readonly setting: SettingName | 'port'
 }
 
 /**

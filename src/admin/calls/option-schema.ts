@@ -1,0 +1,9 @@
+import type { Option } from '../option.ts'
+
+/** The JSON Schema of an option. */
+export function schemaOf({ about: description, fallback, form }: Option<unknown>): object {
+  const initial = fallback === undefined ? {} : { default: fallback }
+  if (form === '' || form === '<true|false>') return { type: 'boolean', description, ...initial }
+  if (form === '<n>') return { type: 'integer', description, ...initial }
+  return { type: 'string', description, ...initial, ...(!form.startsWith('<') && { enum: form.split('|') }) }
+}

@@ -1,0 +1,17 @@
+import type { AccessRules } from '../../dashboard/access/visitor.ts'
+import type { Config } from '../config/settings.ts'
+
+export function rulesOf(config: Config): AccessRules {
+  const { bindAddress, brokerIP1, dashboardHosts, dashboardTlsProxies, tlsServerMode } = config
+  return {
+    addresses: [bindAddress, brokerIP1],
+    hosts: dashboardHosts.split(/[,;\s]+/).filter(Boolean),
+    proxies: dashboardTlsProxies.split(',').filter(Boolean),
+    isTlsEnforced: tlsServerMode === 'enforcing',
+    settingNames: {
+      hosts: 'dashboardHosts',
+      proxies: 'dashboardTlsProxies',
+      certificate: 'tlsServerCertPath',
+    },
+  }
+}

@@ -1,0 +1,55 @@
+import { requiredInteger } from '../../admin/option.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
+import type { AccessRules } from '../../dashboard/access/visitor.ts'
+import { environmentName, readConfig } from '../config/config.ts'
+import { type Config, type SettingName, settingOf } from '../config/settings.ts'
+import { rulesOf } from '../dashboard/access-rules.ts'
+import type { HttpFlags } from './mcp-settings.ts'
+
+const FLAG_NAMES = { hosts: '--hosts', proxies: '--tls-proxies', certificate: '--tls-server-cert-path' }
+
+/** The flags as the settings of a server that has the same rules for its dashboard. */
+export interface HttpConfig {
+  readonly port: number
+  readonly config: Config
+  readonly rules: AccessRules
+}
+
+/** @throws MqError invalidParameter, badSetting */
+export function httpConfigOf(flags: HttpFlags, log: Logger): HttpConfig {
+  const { bindAddress, hosts, insecureOpen, tlsProxies, tlsServerCertPath, tlsServerKeyPath } = flags
+  const port = requiredInteger({ min: 0, max: 65_535 }, '').parse('--port', flags.port)
+  if (Boolean(tlsServerCertPath) !== Boolean(tlsServerKeyPath))
+    throw new MqError('invalidParameter', 'Give both --tls-server-cert-path and --tls-server-key-path.')
+  const password = process.env[environmentName('tlsServerKeyPassword')]
+  const given = {
+    flags: {
+      ...checked('bindAddress', '--bind-address', bindAddress),
+      ...checked('dashboardHosts', FLAG_NAMES.hosts, hosts),
+      ...checked('dashboardTlsProxies', FLAG_NAMES.proxies, tlsProxies),
+      ...checked('tlsServerCertPath', FLAG_NAMES.certificate, tlsServerCertPath),
+      ...checked('tlsServerKeyPath', '--tls-server-key-path', tlsServerKeyPath),
+    },
+    environment: password ? { tlsServerKeyPassword: password } : {},
+  }
+  const { config } = readConfig({ ...given, runTime: {}, file: {}, paths: { 'run time': '', file: '' } }, log)
+  if (!isLoopback(config.bindAddress) && !tlsServerCertPath && !tlsProxies && !insecureOpen)
+    throw new MqError(
+      'invalidParameter',
+      'A login from another machine needs TLS. Add --tls-server-cert-path and --tls-server-key-path, or --tls-proxies if a proxy provides it.',
+    )
+  return { port, config, rules: { ...rulesOf(config), settingNames: FLAG_NAMES } }
+}
+
+/** An error names the flag, and not the setting. */
+function checked(name: SettingName, flag: string, text: string | undefined): Record<string, string> {
+  if (text === undefined) return {}
+  try {
+    settingOf(name).parse(flag, text)
+  } catch (cause) {
+    throw new MqError('invalidParameter', messageOf(cause), { cause })
+  }
+  return { [name]: text }
+}

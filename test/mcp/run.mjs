@@ -1,0 +1,73 @@
+// Tests `ternmq mcp` with the official Python SDK and the MCP Inspector (docs/internals/mcp.md).
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { startScene } from '#ternmq/test/browser/scene.ts'
+import { ServerProcess, testFolder } from '#ternmq/test/e2e/server-process.ts'
+
+const PYTHON_SDK = 'mcp==2.4.1'
+const INSPECTOR = '@modelcontextprotocol/inspector@2.12.0'
+
+const pathOf = (name) => fileURLToPath(new URL(name, import.meta.url))
+const cleanups = []
+const end = { after: (cleanup) => cleanups.unshift(cleanup) }
+const dir = testFolder(end)
+
+try {
+  const { namesrv, secret, stop, user } = await startScene({ size: 'small' })
+  end.after(stop)
+  const words = ['mcp', '-n', namesrv, '--allow-changes']
+  const target = {
+    url: await new ServerProcess(end, [...words, '--port', '0']).printed(/http:\S+/),
+    args: [pathOf('../../dist/program/main.js'), ...words],
+    env: { TERNMQ_ACCESS_KEY: user, TERNMQ_SECRET_KEY: secret },
+    authorization: `Basic ${btoa(`${user}:${secret}`)}`,
+  }
+  await checkPython(target)
+  if (Number.parseInt(process.versions.node, 10) >= 22) await checkInspector(target)
+  else process.stdout.write('skipped  Inspector: it requires Node.js 22.19\n')
+} finally {
+  for (const cleanup of cleanups) await cleanup()
+}
+
+async function run(command, args, env = {}) {
+  const options = { cwd: dir, env: { ...process.env, ...env }, timeout: 300_000 }
+  return (await promisify(execFile)(command, args, options)).stdout
+}
+
+async function checkPython({ args, env, url }) {
+  await run('python3', ['-m', 'venv', 'venv'])
+  await run(join(dir, 'venv/bin/pip'), ['install', '--quiet', PYTHON_SDK])
+  const words = [pathOf('python-agent.py'), url, process.execPath, ...args]
+  process.stdout.write(await run(join(dir, 'venv/bin/python'), words, env))
+}
+
+async function checkInspector({ args, authorization, env, url }) {
+  await run('npm', ['install', '--prefix', dir, '--no-audit', '--no-fund', INSPECTOR])
+  const mcpServers = {
+    stdio: { command: process.execPath, args, env },
+    HTTP: { type: 'http', url, headers: { authorization } },
+  }
+  writeFileSync(join(dir, 'servers.json'), JSON.stringify({ mcpServers }))
+  for (const name of Object.keys(mcpServers)) {
+    const inspect = async (...words) => {
+      const all = ['--cli', '--config', 'servers.json', '--server', name, '--method', ...words]
+      return JSON.parse(await run(join(dir, 'node_modules/.bin/mcp-inspector'), all, { HOME: dir }))
+    }
+    // --strict fails for a schema that some models cannot use
+    const { tools } = await inspect('tools/list', '--strict')
+    const result = await inspect(
+      'tools/call',
+      '--tool-name',
+      'dlq_list',
+      '--tool-arg',
+      'group=ledger',
+      'max=2',
+    )
+    assert.equal(result.structuredContent.rows.length, 2)
+    process.stdout.write(`ok  Inspector, ${name}, ${tools.length} tools\n`)
+  }
+}
