@@ -1,7 +1,9 @@
 import { callOf } from '../admin/calls/call.ts'
+import type { CallResult } from '../admin/calls/call-verb.ts'
 import type { Offer } from '../admin/calls/offers.ts'
 import { timeMs } from '../admin/option.ts'
 import type { Row } from '../admin/verb.ts'
+import { presentStateOf } from './present-state.ts'
 import { PREVIEW_MINUTES, type Previews } from './previews.ts'
 import type { ToolCall } from './tool-call.ts'
 import { boundedResult } from './tool-result.ts'
@@ -19,36 +21,36 @@ export async function runChange(call: ToolCall, previews: Previews): Promise<Fie
   if (own.previewToken) {
     const { atMs, confirm } = previews.take(own.previewToken, change)
     const options = { ...withFixedTimes(tool.offer, given, atMs), ...(confirm !== undefined && { confirm }) }
-    return runShown(call, options, () => ({ isPreview: false }))
+    return shown(await run(call, options), { isPreview: false })
   }
   const atMs = call.clock.nowMs()
-  return runShown(call, { ...withFixedTimes(tool.offer, given, atMs), preview: true }, (confirm) => ({
-    isPreview: true,
-    previewToken: previews.add(change, { atMs, confirm }),
-    next: NEXT,
-  }))
+  const preview = await run(call, { ...withFixedTimes(tool.offer, given, atMs), preview: true })
+  const present = await presentStateOf(call)
+  const previewToken = previews.add(change, { atMs, confirm: preview.result.confirm })
+  const head = { isPreview: true, previewToken, next: NEXT, ...(present && { present: present.about }) }
+  return shown(present ? { ...preview, rows: present.rows, total: present.rows.length } : preview, head)
 }
 
-async function runShown(
-  call: ToolCall,
-  options: Readonly<Record<string, unknown>>,
-  headOf: (confirm: string | undefined) => Fields,
-): Promise<Fields> {
+interface Outcome {
+  readonly result: CallResult
+  readonly rows: readonly Fields[]
+  /** Number of all rows, also of those that were not kept. */
+  readonly total: number
+}
+
+async function run(call: ToolCall, options: Readonly<Record<string, unknown>>): Promise<Outcome> {
   const sample: Row[] = []
   let printedCount = 0
   const result = await call.run(callOf(call.tool.offer, options), (row) => {
     if (printedCount++ < SAMPLE_ROWS) sample.push(row)
   })
-  const rows = [...sample, ...(result.rows ?? [])].map(fieldsOf)
-  const total = printedCount + (result.rows?.length ?? 0)
-  const fields = headOf(result.confirm)
-  const head = (rowCount: number): Fields => ({
-    ...fields,
-    ...(rowCount < total && {
-      total,
-      more: 'Only the first rows are shown. The call applies to all of them.',
-    }),
-  })
+  const { rows = [] } = result
+  return { result, rows: [...sample, ...rows].map(fieldsOf), total: printedCount + rows.length }
+}
+
+function shown({ result, rows, total }: Outcome, fields: Fields): Fields {
+  const cut = { total, more: 'Only the first rows are shown. The call applies to all of them.' }
+  const head = (rowCount: number): Fields => ({ ...fields, ...(rowCount < total && cut) })
   return boundedResult({ result, rows: total > 0 || result.rows ? rows : undefined, head })
 }
 

@@ -1,5 +1,5 @@
 import type { CallResult } from '../admin/calls/call-verb.ts'
-import { cutText, type Fields, fieldsOf, shownRow } from './tool-row.ts'
+import { cutText, type Fields, fieldsOf, listedRow, shownRow } from './tool-row.ts'
 
 /** Size of a result as JSON: about 10,000 tokens. */
 export const RESULT_CHARACTERS_MAX = 32_000
@@ -60,7 +60,7 @@ function resultOf(
     ...(failure !== undefined && { failure: cutText(failure, TEXT_CHARACTERS_MAX) }),
     ...(text && { text: cutText(text, TEXT_CHARACTERS_MAX) }),
     ...(record && { record }),
-    ...(shownRows && { rows: shownRows.map(({ nextBodyFrom: _, ...row }) => row) }),
+    ...(shownRows && { rows: shownRows.map(listedRow) }),
     ...(hint !== undefined && { moreOfBody: hint }),
     ...(notes.length > 0 && { notes: cutLines(notes) }),
     ...(warnings.length > 0 && { warnings: cutLines(warnings) }),

@@ -19,6 +19,9 @@ const USER_CELLS: Readonly<Record<string, string>> = { tag: 'tag', keys: 'keys',
 /** Cells that repeat others. */
 const REPEATED_CELLS = ['keyList', 'properties', 'cursor']
 
+/** Cells of a message that a list leaves out. */
+const DETAIL_CELLS = ['offsetId', 'storeHost', 'sizeBytes', 'sysFlag', 'flag', 'reconsumeTimes', 'nextBodyFrom']
+
 /** Properties that the row has as cells. */
 const REPEATED_PROPERTIES = ['TAGS', 'KEYS', 'UNIQ_KEY']
 
@@ -51,6 +54,12 @@ export function shownRow(fields: Fields, limits: TextLimits): Fields {
       ...(part && { [bodyBase64 === undefined ? 'body' : 'bodyBase64']: part.text }),
     },
   }
+}
+
+/** A result of `shownRow` as part of a list. */
+export function listedRow(row: Fields): Fields {
+  if (!('userData' in row)) return row
+  return Object.fromEntries(Object.entries(row).filter(([name]) => !DETAIL_CELLS.includes(name)))
 }
 
 function setApart(fields: Fields): { row: Fields; userData: Fields } {

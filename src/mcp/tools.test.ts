@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { offers } from '../admin/calls/offers.ts'
+import { offerNamed, offers } from '../admin/calls/offers.ts'
+import { readings } from './present-state.ts'
 import { toolsOf } from './tools.ts'
 
 const all = toolsOf({ allowsChanges: true })
@@ -24,6 +25,11 @@ describe('the tools', () => {
       ),
     )
     assert.deepEqual(hidden, [])
+  })
+
+  it('read the state before a change with a verb that only reads', () => {
+    for (const [change, { words }] of Object.entries(readings))
+      assert.deepEqual([offerNamed(change)?.changes, offerNamed(words)?.changes], [true, false], change)
   })
 
   it('are those of the docs', () => {

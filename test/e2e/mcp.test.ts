@@ -207,8 +207,17 @@ describe('ternmq mcp on standard input and output', () => {
       assert.ok(progress.length > 0)
     })
 
+    await t.test('a preview shows what is there', async () => {
+      const undo = await agent.call('offset_undo', { id: 1 })
+      assert.deepEqual(undo.rows.map((row) => [row.id, row.group]), [[1, group]])
+      assert.equal((await agent.call('offset_undo', { id: 99 })).present, 'It does not exist.')
+      const { rows } = await agent.call('broker_set', { name: 'fileReservedTime', value: '1' })
+      assert.deepEqual(rows.map(({ value }) => value), ['72'])
+    })
+
     await t.test('the token confirms a deletion', async () => {
-      const { previewToken } = await agent.call('topic_delete', { topic })
+      const { previewToken, rows } = await agent.call('topic_delete', { topic })
+      assert.deepEqual([rows[0]?.topic, rows[0]?.messages], [topic, 41])
       assert.equal((await client.admin.queues(topic)).length, 1)
       assert.match(await agent.refusal('topic_delete', { topic, confirm: topic }), /no option "confirm"/)
       await agent.call('topic_delete', { topic, previewToken })

@@ -1,7 +1,9 @@
 import type { Option } from '../option.ts'
 
 /** The JSON Schema of an option. */
-export function schemaOf({ about: description, fallback, form }: Option<unknown>): object {
+export function schemaOf({ about, fallback, form }: Option<unknown>): object {
+  // only a flag can be repeated
+  const description = about.replace(/\. Can be repeated$/, '')
   const initial = fallback === undefined ? {} : { default: fallback }
   if (form === '' || form === '<true|false>') return { type: 'boolean', description, ...initial }
   if (form === '<n>') return { type: 'integer', description, ...initial }

@@ -1,0 +1,66 @@
+import { callOf } from '../admin/calls/call.ts'
+import { callErrorOf } from '../admin/calls/call-error.ts'
+import { offerNamed } from '../admin/calls/offers.ts'
+import { MqError } from '../base/errors.ts'
+import type { ToolCall } from './tool-call.ts'
+import { cutText, type Fields, fieldsOf } from './tool-row.ts'
+
+const ERROR_CHARACTERS_MAX = 400
+
+/** A verb that reads what a change is about. It gets the options of the change that it has too. */
+interface Reading {
+  readonly words: string
+  /** Names of its options, with those of the change, where they differ. */
+  readonly renamed?: Readonly<Record<string, string>>
+  /** Only rows count that have the value of this option. */
+  readonly by?: string
+}
+
+const TOPIC: Reading = { words: 'topic summary' }
+const USER: Reading = { words: 'acl users' }
+const RIGHTS: Reading = { words: 'acl list' }
+
+/** For changes whose verbs can only say in words what they would do. */
+export const readings: Readonly<Record<string, Reading>> = {
+  'offset undo': { words: 'offset changes', by: 'id' },
+  'offset clone': { words: 'offset show', renamed: { group: 'to' } },
+  'group create': { words: 'group config' },
+  'group delete': { words: 'group summary' },
+  'topic create': TOPIC,
+  'topic perm': TOPIC,
+  'topic delete': TOPIC,
+  'message send': TOPIC,
+  'broker set': { words: 'broker config' },
+  'broker promote': { words: 'broker replication' },
+  'acl create-user': USER,
+  'acl update-user': USER,
+  'acl delete-user': USER,
+  'acl grant': RIGHTS,
+  'acl change': RIGHTS,
+  'acl revoke': RIGHTS,
+}
+
+/** What is there before a change. */
+export interface PresentState {
+  readonly rows: readonly Fields[]
+  /** Says what the rows are, or why there are none. */
+  readonly about: string
+}
+
+/** Undefined if the preview of the verb is enough. A user may be allowed to change what it may not read. */
+export async function presentStateOf({ given, run, tool }: ToolCall): Promise<PresentState | undefined> {
+  const reading = readings[tool.offer.words]
+  const offer = reading && offerNamed(reading.words)
+  if (!reading || !offer) return undefined
+  const { by, renamed = {} } = reading
+  const options = Object.keys(offer.options).map((name) => [name, given[renamed[name] ?? name]])
+  const call = callOf(offer, Object.fromEntries(options))
+  try {
+    const result = await run(call)
+    const rows = (result.rows ?? []).map(fieldsOf).filter((row) => !by || String(row[by]) === given[by])
+    return { rows, about: rows.length > 0 ? 'The rows show the state before the change.' : 'It does not exist.' }
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    return { rows: [], about: cutText(callErrorOf(error, call).message, ERROR_CHARACTERS_MAX) }
+  }
+}
