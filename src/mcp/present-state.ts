@@ -5,7 +5,7 @@ import { MqError } from '../base/errors.ts'
 import type { ToolCall } from './tool-call.ts'
 import { cutText, type Fields, fieldsOf } from './tool-row.ts'
 
-const ERROR_CHARACTERS_MAX = 400
+const TEXT_CHARACTERS_MAX = 400
 
 /** A verb that reads what a change is about. It gets the options of the change that it has too. */
 interface Reading {
@@ -58,9 +58,14 @@ export async function presentStateOf({ given, run, tool }: ToolCall): Promise<Pr
   try {
     const result = await run(call)
     const rows = (result.rows ?? []).map(fieldsOf).filter((row) => !by || String(row[by]) === given[by])
-    return { rows, about: rows.length > 0 ? 'The rows show the state before the change.' : 'It does not exist.' }
+    const none = `${result.command} shows nothing${by ? ` with this ${by}` : ''}.`
+    return {
+      rows,
+      about:
+        rows.length > 0 ? 'The rows show the state before the change.' : cutText(none, TEXT_CHARACTERS_MAX),
+    }
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    return { rows: [], about: cutText(callErrorOf(error, call).message, ERROR_CHARACTERS_MAX) }
+    return { rows: [], about: cutText(callErrorOf(error, call).message, TEXT_CHARACTERS_MAX) }
   }
 }

@@ -20,7 +20,15 @@ const USER_CELLS: Readonly<Record<string, string>> = { tag: 'tag', keys: 'keys',
 const REPEATED_CELLS = ['keyList', 'properties', 'cursor']
 
 /** Cells of a message that a list leaves out. */
-const DETAIL_CELLS = ['offsetId', 'storeHost', 'sizeBytes', 'sysFlag', 'flag', 'reconsumeTimes', 'nextBodyFrom']
+const DETAIL_CELLS = [
+  'offsetId',
+  'storeHost',
+  'sizeBytes',
+  'sysFlag',
+  'flag',
+  'reconsumeTimes',
+  'nextBodyFrom',
+]
 
 /** Properties that the row has as cells. */
 const REPEATED_PROPERTIES = ['TAGS', 'KEYS', 'UNIQ_KEY']

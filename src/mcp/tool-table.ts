@@ -101,7 +101,8 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     about: 'Restores the offsets before a change on one broker. offset_changes lists the changes.',
   },
   'offset skip': {
-    about: 'Moves a group to the end of a topic. It skips all messages that it has not read. offset_undo reverses it.',
+    about:
+      'Moves a group to the end of a topic. It skips all messages that it has not read. offset_undo reverses it.',
   },
   'offset clone': { about: 'Replaces the offsets of a group in a topic by those of another group.' },
   'dlq redrive': {

@@ -150,7 +150,7 @@ describe('ternmq mcp on standard input and output', () => {
       assert.match(await agent.refusal('topic_status', { topic: 'none' }), /does not exist/)
       assert.match(await agent.refusal('dlq_list', { group, max: 201 }), /max must be .*200/)
       assert.match(
-        await agent.refusal('broker_config', { broker: system.namesrv }),
+        await agent.refusal('broker_config', { broker: `127.0.0.1:${(await freePorts()).broker}` }),
         /no broker of the cluster/,
       )
     })
@@ -209,10 +209,19 @@ describe('ternmq mcp on standard input and output', () => {
 
     await t.test('a preview shows what is there', async () => {
       const undo = await agent.call('offset_undo', { id: 1 })
-      assert.deepEqual(undo.rows.map((row) => [row.id, row.group]), [[1, group]])
-      assert.equal((await agent.call('offset_undo', { id: 99 })).present, 'It does not exist.')
+      assert.deepEqual(
+        undo.rows.map((row) => [row.id, row.group]),
+        [[1, group]],
+      )
+      assert.match(
+        String((await agent.call('offset_undo', { id: 99 })).present),
+        /shows nothing with this id/,
+      )
       const { rows } = await agent.call('broker_set', { name: 'fileReservedTime', value: '1' })
-      assert.deepEqual(rows.map(({ value }) => value), ['72'])
+      assert.deepEqual(
+        rows.map(({ value }) => value),
+        ['72'],
+      )
     })
 
     await t.test('the token confirms a deletion', async () => {

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import { realHost } from '../../base/host/real/real-host.ts'
 import type { Endpoint, Logger } from '../../base/host.ts'
 import { addressesOf } from '../../base/written/address.ts'
@@ -35,6 +36,8 @@ export async function serveMcp(settings: McpSettings, interrupt: AbortSignal): P
   const ending = new AbortController()
   process.once('SIGTERM', () => ending.abort())
   const signal = AbortSignal.any([interrupt, ending.signal])
+  // each connection of each running `doctor` listens
+  setMaxListeners(0, signal)
   const reach = async (to: Endpoint): Promise<void> => (await host.net.connect(to, REACH_MS, signal)).end()
   // the result of a call has its errors, so the log of the clients is off
   const clients = new CallerClients(realHost({ ...log, warn: ignore, error: ignore }))

@@ -13,8 +13,12 @@ export async function serveStandardStreams(serving: Serving, settings: McpSettin
     )
   const caller = ownUser(serving, settings)
   const server = serveStdio(() => tools.serverFor(caller), {
+    // the SDK describes an invalid message on many lines
     onerror: ({ message }) =>
-      host.log.warn({ error: message.slice(0, 200) }, 'could not handle a message of the client'),
+      host.log.warn(
+        {},
+        `could not handle a message: ${message.includes('\n') ? 'it is not JSON-RPC' : message}`,
+      ),
   })
   await new Promise((resolve) => {
     // the SDK pauses the input when it gives up, as after a message that is too large
