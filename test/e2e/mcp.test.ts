@@ -151,7 +151,7 @@ describe('ternmq mcp on standard input and output', () => {
       assert.match(await agent.refusal('dlq_list', { group, max: 201 }), /max must be .*200/)
       assert.match(
         await agent.refusal('broker_config', { broker: `127.0.0.1:${(await freePorts()).broker}` }),
-        /no broker of the cluster/,
+        /of the cluster has the address/,
       )
     })
     assert.deepEqual(agent.errors, [])
