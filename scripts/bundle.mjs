@@ -24,7 +24,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { MCP_ENTRY, mcpWhenNeeded, withoutValidator } from './bundle-mcp.mjs'
+import { COMMANDS, commandsWhenNeeded, withoutValidator } from './bundle-commands.mjs'
 import { splitParts } from './bundle-parts.mjs'
 import { copyTypes } from './types.mjs'
 
@@ -76,7 +76,7 @@ async function bundleProgram(folder) {
       plugins: [
         { name: 'server-when-needed', setup: loadServer },
         { name: 'classes-when-used', setup: loadClasses },
-        mcpWhenNeeded,
+        commandsWhenNeeded,
       ],
       metafile: true,
     }),
@@ -100,16 +100,18 @@ async function bundleProgram(folder) {
       external,
       metafile: true,
     }),
-    build({
-      ...cached,
-      entryPoints: [MCP_ENTRY],
-      outfile: `${folder}/mcp.cjs`,
-      external,
-      plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator],
-      metafile: true,
-    }),
+    ...COMMANDS.map(({ entry, name }) =>
+      build({
+        ...cached,
+        entryPoints: [entry],
+        outfile: `${folder}/${name}.cjs`,
+        external,
+        plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator],
+        metafile: true,
+      }),
+    ),
   ])
-  for (const name of ['cli', 'server', 'mcp']) inAscii(`${folder}/${name}.cjs`)
+  for (const name of ['cli', 'server', ...COMMANDS.map((each) => each.name)]) inAscii(`${folder}/${name}.cjs`)
   // as CommonJS, which Node.js loads faster; in old syntax, so that an old Node.js can print that it
   // is too old
   await build({

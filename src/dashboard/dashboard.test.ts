@@ -2,11 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { ownUsers } from './access/accounts.ts'
 import { Dashboard, type DashboardParts } from './dashboard.ts'
 import { type Headers, sendJson } from './exchange.ts'
 import { isDashboardRoute } from './routes.ts'
 import { TestExchange, type TestRequest } from './test-exchange.ts'
 
+const NO_USERS = ownUsers(false, () => undefined)
 const MINUTE_MS = 60_000
 const BASIC = { authorization: `Basic ${Buffer.from('ann:s3cret').toString('base64')}` }
 
@@ -22,7 +24,7 @@ function served(parts: Partial<DashboardParts> = {}) {
   const files: Headers = { 'index.html': '<p>', 'assets/a.js': 'plain', 'assets/a.js.gz': 'packed' }
   const dashboard = new Dashboard({
     ...{ clock, random: new SeededRandom(1), log: { debug: write, info: write, warn: write, error: write } },
-    ...{ isReadOnly: false, idleMinutes: 30, version: '1', needsLogin: true },
+    ...{ isReadOnly: false, idleMinutes: 30, version: '1' },
     rules: {
       addresses: [],
       hosts: [],
@@ -30,7 +32,7 @@ function served(parts: Partial<DashboardParts> = {}) {
       isTlsEnforced: false,
       settingNames: { hosts: '', proxies: '', certificate: '' },
     },
-    users: () => users,
+    users: ownUsers(true, () => users),
     namesrv: () => ['127.0.0.1:9876'],
     readFile: async (name) => (files[name] === undefined ? undefined : Buffer.from(files[name])),
     runner: {
@@ -149,8 +151,8 @@ describe('a call', () => {
   })
 
   it('is refused while the users are not read yet, and is not signed if there are none', async () => {
-    assert.equal(await served({ users: () => undefined }).status(BASIC), 503)
-    const { json } = await served({ needsLogin: false }).ask('topic/list', {
+    assert.equal(await served({ users: ownUsers(true, () => undefined) }).status(BASIC), 503)
+    const { json } = await served({ users: NO_USERS }).ask('topic/list', {
       headers: BASIC,
       peer: '192.0.2.7',
     })
@@ -158,7 +160,7 @@ describe('a call', () => {
   })
 
   it('is refused as a form, and with too large a body', async () => {
-    const { ask } = served({ needsLogin: false })
+    const { ask } = served({ users: NO_USERS })
     const json = { body: 'x'.repeat(300_000) }
     assert.equal(
       (await ask('topic/create', { json: {}, headers: { 'content-type': 'text/plain' } })).statusCode,
@@ -169,7 +171,7 @@ describe('a call', () => {
   })
 
   it('is refused while its caller has 24 in progress, and a closed connection makes room', async () => {
-    const { ask, clock, status } = served({ needsLogin: false })
+    const { ask, clock, status } = served({ users: NO_USERS })
     const first = await ask('tail')
     for (let count = 1; count < 24; count++) await ask('tail')
     assert.equal(await status({}), 503)

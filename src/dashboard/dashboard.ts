@@ -1,7 +1,7 @@
 import { messageOf } from '../base/errors.ts'
 import type { Clock, Logger, Random } from '../base/host.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
-import { type Accounts, isAccount } from './access/accounts.ts'
+import type { Users } from './access/accounts.ts'
 import { BASIC_CHALLENGE, basicCredentials, Logins } from './access/logins.ts'
 import { cookieHeader, tokensOf } from './access/session-cookie.ts'
 import { type Session, Sessions } from './access/sessions.ts'
@@ -44,9 +44,7 @@ export interface DashboardParts {
   readonly isReadOnly: boolean
   readonly idleMinutes: number
   readonly version: string
-  readonly needsLogin: boolean
-  /** The users who can log in. Undefined until the server has read them. */
-  readonly users: () => Accounts | undefined
+  readonly users: Users
   readonly namesrv: () => readonly string[]
   readonly readFile: ReadPageFile
   readonly runner: CallRunner
@@ -60,14 +58,15 @@ export class Dashboard {
   readonly #calls: RunningCalls
 
   constructor(parts: DashboardParts) {
-    const { clock, random, log, idleMinutes, runner } = parts
-    const isValid = (credentials: Credentials, address: string): boolean => {
-      const users = parts.users()
-      if (!users) throw new Refusal('busy', 'The server is starting. Try again.', { 'retry-after': '1' })
-      return isAccount(users, credentials, address)
-    }
+    const { clock, random, log, idleMinutes, runner, users } = parts
+    const isValid: Users['isStillRight'] = (credentials, address) => users.isStillRight(credentials, address)
     this.#parts = parts
-    this.#logins = new Logins({ clock, random, log, isRight: isValid })
+    this.#logins = new Logins({
+      clock,
+      random,
+      log,
+      isRight: (credentials, address) => users.isRight(credentials, address),
+    })
     this.#calls = new RunningCalls(clock, isValid)
     this.#sessions = new Sessions({
       ...{ clock, random, log, isValid, idleMs: idleMinutes * 60_000 },
@@ -102,21 +101,25 @@ export class Dashboard {
   }
 
   async #sessionRoute(exchange: Exchange, visitor: Visitor): Promise<void> {
+    const needsLogin = await this.#parts.users.needsLogin(visitor)
+    const stateOf = (credentials?: Credentials): object => this.#state(visitor, needsLogin, credentials)
     const session = this.#sessionOf(exchange, visitor)
-    if (exchange.method === 'GET') sendJson(exchange, 200, this.#state(visitor, session?.credentials))
+    if (exchange.method === 'GET') sendJson(exchange, 200, stateOf(session?.credentials))
     else if (exchange.method === 'POST') {
+      if (!needsLogin)
+        throw new Refusal('invalidParameter', 'This server has no users, so it needs no login.')
       const credentials = await this.#loginOf(exchange, visitor)
       if (session) this.#sessions.end(session, 'new login')
       const token = this.#sessions.open(credentials, visitor.address)
-      sendJson(exchange, 200, this.#state(visitor, credentials), cookieHeader(token, visitor))
+      sendJson(exchange, 200, stateOf(credentials), cookieHeader(token, visitor))
     } else if (exchange.method === 'DELETE') {
       if (session) this.#sessions.end(session, 'logout')
-      sendJson(exchange, 200, this.#state(visitor, undefined), cookieHeader(undefined, visitor))
+      sendJson(exchange, 200, stateOf(), cookieHeader(undefined, visitor))
     } else throw new Refusal('wrongMethod', 'Use GET, POST or DELETE.', { allow: 'GET, POST, DELETE' })
   }
 
-  #state({ loginProblem }: Visitor, credentials: Credentials | undefined): object {
-    const { needsLogin, isReadOnly, version, idleMinutes, namesrv } = this.#parts
+  #state({ loginProblem }: Visitor, needsLogin: boolean, credentials: Credentials | undefined): object {
+    const { isReadOnly, version, idleMinutes, namesrv } = this.#parts
     return {
       user: credentials?.accessKey ?? null,
       needsLogin,
@@ -130,8 +133,6 @@ export class Dashboard {
   }
 
   async #loginOf(exchange: Exchange, visitor: Visitor): Promise<Credentials> {
-    if (!this.#parts.needsLogin)
-      throw new Refusal('invalidParameter', 'This server has no users, so it needs no login.')
     const { user, secret } = jsonObject(await jsonBytes(exchange, LOGIN_BYTES_MAX))
     if (typeof user !== 'string' || typeof secret !== 'string')
       throw new Refusal('invalidParameter', 'Give user and secret, both as strings.')
@@ -178,7 +179,8 @@ export class Dashboard {
     visitor: Visitor,
     target: Pick<ApiRequest, 'route' | 'query'>,
   ): Promise<void> {
-    const { isReadOnly, needsLogin, runner } = this.#parts
+    const { isReadOnly, runner, users } = this.#parts
+    const needsLogin = await users.needsLogin(visitor)
     const { method } = exchange
     const { address } = visitor
     const caller =

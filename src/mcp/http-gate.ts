@@ -1,7 +1,7 @@
 import { callErrorOf } from '../admin/calls/call-error.ts'
 import type { Host } from '../base/host.ts'
-import { isLoopback } from '../base/written/address.ts'
 import type { Client } from '../client/index.ts'
+import { admitWithoutLogin, ClusterLogins } from '../dashboard/access/cluster-logins.ts'
 import { BASIC_CHALLENGE, basicCredentials, Logins } from '../dashboard/access/logins.ts'
 import { type AccessRules, type Visitor, visitorOf } from '../dashboard/access/visitor.ts'
 import type { Caller } from '../dashboard/api/api-request.ts'
@@ -10,7 +10,6 @@ import { jsonBytes, jsonObject } from '../dashboard/json-body.ts'
 import { Refusal } from '../dashboard/refusal.ts'
 import { RunningCalls } from '../dashboard/running-calls.ts'
 import type { Credentials } from '../protocol/frame/signature.ts'
-import { ClusterLogins } from './cluster-logins.ts'
 
 export const MCP_PATH = '/mcp'
 
@@ -82,11 +81,8 @@ export class HttpGate {
   /** Undefined if the cluster has no users. */
   async #credentialsOf(exchange: Exchange, visitor: Visitor): Promise<Credentials | undefined> {
     if (!(await this.#cluster.needsLogin())) {
-      if (isLoopback(visitor.address) || this.#parts.isInsecureOpen) return undefined
-      throw new Refusal(
-        'noPermission',
-        'The cluster has no users, so only this machine may use it. Turn on authentication, or add --insecure-open.',
-      )
+      admitWithoutLogin(visitor, this.#parts.isInsecureOpen)
+      return undefined
     }
     if (visitor.loginProblem !== undefined) throw new Refusal('tlsRequired', visitor.loginProblem)
     const credentials = basicCredentials(exchange)

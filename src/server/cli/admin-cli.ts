@@ -14,6 +14,7 @@ import { writtenText } from '../../base/written/text.ts'
 import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
+import { addDashboardCommand } from './dashboard-command.ts'
 import { homeDir } from './home-dir.ts'
 import { addMcpCommand } from './mcp-command.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
@@ -48,7 +49,9 @@ export async function addAdminCli(
   add(program, environment, verbs, (exitCode) => {
     process.exitCode = exitCode
   })
-  if (!isAlone) addMcpCommand(program, environment, () => securityOf(process.env))
+  if (isAlone) return
+  for (const addCommand of [addDashboardCommand, addMcpCommand])
+    addCommand(program, environment, () => securityOf(process.env))
 }
 
 function processEnvironment(): CliEnvironment {

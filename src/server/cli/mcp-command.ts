@@ -3,7 +3,8 @@ import { namesrvOf } from '../../admin/cli/contexts.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { flagOf } from '../../admin/option.ts'
 import { MqError } from '../../base/errors.ts'
-import type { HttpFlags, Security } from '../mcp/mcp-settings.ts'
+import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
+import { addClusterFlags, addHttpFlags } from './remote-flags.ts'
 
 interface Flags extends Partial<HttpFlags> {
   readonly namesrv?: string
@@ -21,23 +22,11 @@ export function addMcpCommand(program: Command, environment: CliEnvironment, sec
     .helpGroup('Servers:')
     .description('serve tools to agents over the Model Context Protocol')
     .option('--allow-changes', 'add the tools that change the cluster, each with a preview')
-  for (const option of program.options)
-    if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
+  addClusterFlags(command, program)
   command
     .optionsGroup('HTTP, instead of standard input and output:')
     .option('--port <port>', 'serve Streamable HTTP at this port, path /mcp. 0: any free port')
-    .option('--bind-address <address>', 'address to listen on (default 127.0.0.1)')
-    .option(
-      '--hosts <hosts>',
-      'names by which clients reach this server, joined by commas. Others are refused',
-    )
-    .option(
-      '--tls-server-cert-path <file>',
-      'certificate with its chain, PEM. Logins from other machines need TLS',
-    )
-    .option('--tls-server-key-path <file>', 'private key of the certificate, PEM')
-    .option('--tls-proxies <addresses>', 'proxies that provide TLS. Their X-Forwarded-For is used')
-    .option('--insecure-open', 'let other machines use a cluster that has no users')
+  addHttpFlags(command)
   command.action(async (own: Flags) => {
     const { namesrv, context } = { ...program.opts<Flags>(), ...own }
     const settings = {

@@ -14,6 +14,9 @@ const KEPT_MAX = 16
 /** Without an address, the process acts for itself. */
 export type ClientUser = Omit<Caller, 'address'> & { readonly address?: string }
 
+/** For questions of the process to the cluster. It never has the user of the environment. */
+export const UNSIGNED: ClientUser = { owner: '', credentials: undefined }
+
 interface Kept {
   readonly owner: string
   readonly client: Promise<Client>

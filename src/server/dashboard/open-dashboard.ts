@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { errnoOf } from '../../base/errors.ts'
-import { type CallRunner, Dashboard } from '../../dashboard/dashboard.ts'
+import { ownUsers } from '../../dashboard/access/accounts.ts'
+import { type CallRunner, Dashboard, type DashboardParts } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { placeOf } from '../http/http-port.ts'
 import { packageVersion } from '../version.ts'
@@ -9,8 +10,18 @@ import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
 
+/** The dashboard of a server, with that server's users. */
+export function openDashboard(source: DashboardSource): ServedDashboard {
+  const { config, users } = source
+  const needsLogin = config.authenticationEnabled || config.aclEnable
+  return connectDashboard(source, { rules: rulesOf(config), users: ownUsers(needsLogin, users) })
+}
+
 /** Connects the dashboard to node:http, the files of its page, and its worker. */
-export function openDashboard({ host, config, pageDir, users, access }: DashboardSource): ServedDashboard {
+export function connectDashboard(
+  { host, config, pageDir, access }: Omit<DashboardSource, 'users'>,
+  { rules, users }: Pick<DashboardParts, 'rules' | 'users'>,
+): ServedDashboard {
   const { clock, log, random } = host
   const version = packageVersion()
   const worker = new WorkerRunner({
@@ -30,11 +41,9 @@ export function openDashboard({ host, config, pageDir, users, access }: Dashboar
     forget: (owner) => worker.forget(owner),
   }
   const dashboard = new Dashboard({
-    ...{ clock, log, random, version, users, runner },
-    rules: rulesOf(config),
+    ...{ clock, log, random, version, rules, users, runner },
     isReadOnly: config.dashboardMode === 'readOnly',
     idleMinutes: config.dashboardIdleMinutes,
-    needsLogin: config.authenticationEnabled || config.aclEnable,
     namesrv: () => access().namesrv,
     readFile: (name) => fileIfThere(new URL(name, pageDir)),
   })

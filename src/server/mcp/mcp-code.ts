@@ -1,2 +1,2 @@
-// What only `ternmq mcp` needs. scripts/bundle-mcp.mjs puts it into a bundle of its own, with the SDK.
+// What only `ternmq mcp` needs. scripts/bundle-commands.mjs puts it into a bundle of its own, with the SDK.
 export { serveMcp } from './serve-mcp.ts'

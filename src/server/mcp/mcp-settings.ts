@@ -1,18 +1,4 @@
-import type { ConnectOptions } from '../../client/index.ts'
-
-/** How this process connects to the cluster, from its environment. */
-export type Security = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
-
-/** The flags for HTTP, as they were typed. */
-export interface HttpFlags {
-  readonly port: string
-  readonly bindAddress?: string
-  readonly hosts?: string
-  readonly tlsProxies?: string
-  readonly tlsServerCertPath?: string
-  readonly tlsServerKeyPath?: string
-  readonly insecureOpen?: boolean
-}
+import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
 
 /** The command line of `ternmq mcp`. */
 export interface McpSettings {

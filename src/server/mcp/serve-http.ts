@@ -1,39 +1,30 @@
-import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { toNodeHandler } from '@modelcontextprotocol/node'
 import { createMcpHandler } from '@modelcontextprotocol/server'
 import { reasonText } from '../../admin/cli/error-text.ts'
 import { messageOf } from '../../base/errors.ts'
-import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
 import { GUARD_HEADERS } from '../../dashboard/page-files.ts'
 import { type Admitted, HttpGate, MCP_PATH } from '../../mcp/http-gate.ts'
 import type { Caller } from '../../mcp/tool-server.ts'
-import { endpointText } from '../config/addresses.ts'
+import { UNSIGNED } from '../dashboard/caller-clients.ts'
+import { httpConfigOf } from '../dashboard/http-config.ts'
 import { exchangeOf } from '../dashboard/node-exchange.ts'
-import { openHttpPort, placeOf } from '../http/http-port.ts'
-import { TlsFiles } from '../security/tls-files.ts'
-import { httpConfigOf } from './http-config.ts'
-import type { HttpFlags, McpSettings } from './mcp-settings.ts'
+import { serveUntilStopped } from '../dashboard/remote-port.ts'
+import type { HttpFlags } from '../dashboard/remote-settings.ts'
+import { placeOf } from '../http/http-port.ts'
+import type { McpSettings } from './mcp-settings.ts'
 import type { Serving } from './serving.ts'
-
-const CONNECTIONS_MAX = 256
-
-/** For questions of this process to the cluster. It never has the user of the environment. */
-const UNSIGNED = { owner: '', credentials: undefined }
 
 /**
  * Serves Streamable HTTP until the signal. Each request stands alone, and has the user of its own header.
  * @throws MqError invalidParameter, portTaken, badSetting
  */
 export async function serveHttp(serving: Serving, flags: HttpFlags, settings: McpSettings): Promise<void> {
-  const { host, signal, use } = serving
-  const { config, port, rules } = httpConfigOf(flags, host.log)
-  const files = new TlsFiles(config, host)
-  const serverTls = files.security?.server
+  const { host, use } = serving
+  const http = httpConfigOf(flags, host.log)
   const gate = new HttpGate({
     host,
-    rules,
+    rules: http.rules,
     isInsecureOpen: flags.insecureOpen === true,
     use: (caller, work) => use(caller ?? UNSIGNED, false, work),
   })
@@ -53,24 +44,15 @@ export async function serveHttp(serving: Serving, flags: HttpFlags, settings: Mc
     }
     busy.delete(place)
   }
-  const { server, endpoint } = await openHttpPort((request, response) => void respond(request, response), {
-    use: { what: 'MCP', setting: 'port' },
-    at: { host: config.bindAddress, port },
-    connectionsMax: CONNECTIONS_MAX,
-    isBusy: (socket) => busy.has(placeOf(socket)),
-    tls: serverTls && new TlsHandshakes(serverTls, new SparseLog(host.log, host.clock)),
-  })
-  files.watch()
   if (settings.security.accessKey)
     host.log.warn({}, 'TERNMQ_ACCESS_KEY is not used with --port: each caller sends its own user')
-  const url = `${serverTls ? 'https' : 'http'}://${endpointText(endpoint)}${MCP_PATH}`
-  process.stdout.write(
-    `MCP for ${settings.namesrv}, ${settings.allowsChanges ? 'with changes' : 'read-only'}: ${url}\n`,
-  )
-  if (!signal.aborted) await once(signal, 'abort')
-  files.stop()
-  server.close()
-  server.closeAllConnections()
+  await serveUntilStopped(serving, http, {
+    what: 'MCP',
+    respond,
+    isBusy: (socket) => busy.has(placeOf(socket)),
+    lineOf: (url) =>
+      `MCP for ${settings.namesrv}, ${settings.allowsChanges ? 'with changes' : 'read-only'}: ${url}${MCP_PATH}`,
+  })
 }
 
 interface Handled extends Admitted {

@@ -12,7 +12,7 @@ const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
 export interface PortUse {
   /** Name in errors: `the NameServer`. */
   readonly what: string
-  /** `port` is the flag of `ternmq mcp`. */
+  /** `port` is the flag of `ternmq dashboard` and `ternmq mcp`. */
   readonly setting: SettingName | 'port'
 }
 

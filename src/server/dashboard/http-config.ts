@@ -5,8 +5,8 @@ import { isLoopback } from '../../base/written/address.ts'
 import type { AccessRules } from '../../dashboard/access/visitor.ts'
 import { environmentName, readConfig } from '../config/config.ts'
 import { type Config, type SettingName, settingOf } from '../config/settings.ts'
-import { rulesOf } from '../dashboard/access-rules.ts'
-import type { HttpFlags } from './mcp-settings.ts'
+import { rulesOf } from './access-rules.ts'
+import type { HttpFlags } from './remote-settings.ts'
 
 const FLAG_NAMES = { hosts: '--hosts', proxies: '--tls-proxies', certificate: '--tls-server-cert-path' }
 

@@ -1,0 +1,43 @@
+// Keeps `ternmq mcp` with its SDK, and `ternmq dashboard`, in bundles of their own, which no other command loads.
+// They get only settings from the command line, so each has its own copy of the client. Only errors are shared.
+import { join, resolve } from 'node:path'
+
+/** The name of each bundle, its entry point, and the function that this exports. */
+export const COMMANDS = [
+  { name: 'mcp', entry: 'dist/server/mcp/mcp-code.js', serve: 'serveMcp' },
+  { name: 'remote-dashboard', entry: 'dist/server/dashboard/remote-code.js', serve: 'serveDashboard' },
+]
+
+/** The plugin for esbuild that replaces each entry point by a module that loads the bundle. */
+export const commandsWhenNeeded = {
+  name: 'commands-when-needed',
+  setup(build) {
+    build.onResolve({ filter: /^ternmq:bundles$/ }, ({ path }) => ({ path, external: true }))
+    build.onLoad({ filter: /-code\.js$/ }, ({ path }) => {
+      const command = COMMANDS.find(({ entry }) => resolve(entry) === path)
+      if (!command) return undefined
+      const contents = `
+        import * as errors from '../../base/errors.js'
+        import { load } from 'ternmq:bundles'
+        export const { ${command.serve} } = load('${command.name}', { 'ternmq:errors': errors })`
+      return { contents, resolveDir: join(path, '..') }
+    })
+  },
+}
+
+/**
+ * The plugin that leaves out the SDK's copy of a validator for JSON Schema, with five further packages. The
+ * options of verbs check all input.
+ */
+export const withoutValidator = {
+  name: 'without-validator',
+  setup(build) {
+    build.onLoad({ filter: /modelcontextprotocol[\\/]server[\\/]dist[\\/]shimsNode\.mjs$/ }, () => ({
+      contents: `
+        export { default as process } from 'node:process'
+        export class DefaultJsonSchemaValidator {
+          getValidator() { throw new Error('this bundle has no validator for JSON Schema') }
+        }`,
+    }))
+  },
+}

@@ -1,0 +1,43 @@
+import type { Command } from 'commander'
+import { namesrvOf } from '../../admin/cli/contexts.ts'
+import type { CliEnvironment } from '../../admin/cli/environment.ts'
+import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
+import { addClusterFlags, addHttpFlags } from './remote-flags.ts'
+
+const PORT = '8082'
+
+interface Flags extends Partial<HttpFlags> {
+  readonly namesrv?: string
+  readonly context?: string
+  readonly readOnly?: boolean
+}
+
+/**
+ * Adds `ternmq dashboard`. Its code is loaded when it runs.
+ * @param security reads the credentials of the environment
+ */
+export function addDashboardCommand(
+  program: Command,
+  environment: CliEnvironment,
+  security: () => Security,
+): void {
+  const command = program
+    .command('dashboard')
+    .helpGroup('Servers:')
+    .description('serve only the dashboard, for a cluster of RocketMQ or TernMQ')
+    .option('--read-only', 'refuse all changes')
+    .option('--port <port>', `port of the dashboard (default ${PORT}). 0: any free port`)
+  addClusterFlags(command, program)
+  addHttpFlags(command)
+  command.action(async (own: Flags) => {
+    const { namesrv, context } = { ...program.opts<Flags>(), ...own }
+    const settings = {
+      http: { port: PORT, ...own },
+      namesrv: await namesrvOf(environment, { namesrv, context }),
+      security: security(),
+      isReadOnly: own.readOnly === true,
+    }
+    const { serveDashboard } = await import('../dashboard/remote-code.ts')
+    await serveDashboard(settings, environment.signal)
+  })
+}

@@ -1,0 +1,25 @@
+// Flags that `ternmq dashboard` and `ternmq mcp` have in common.
+import type { Command } from 'commander'
+
+/** Lets the flags that choose the cluster also follow the name of the command. */
+export function addClusterFlags(command: Command, program: Command): void {
+  for (const option of program.options)
+    if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
+}
+
+/** Adds `HttpFlags`, apart from the port. */
+export function addHttpFlags(command: Command): void {
+  command
+    .option('--bind-address <address>', 'address to listen on (default 127.0.0.1)')
+    .option(
+      '--hosts <hosts>',
+      'names by which clients reach this server, joined by commas. Others are refused',
+    )
+    .option(
+      '--tls-server-cert-path <file>',
+      'certificate with its chain, PEM. Logins from other machines need TLS',
+    )
+    .option('--tls-server-key-path <file>', 'private key of the certificate, PEM')
+    .option('--tls-proxies <addresses>', 'proxies that provide TLS. Their X-Forwarded-For is used')
+    .option('--insecure-open', 'let other machines use a cluster that has no users')
+}

@@ -1,0 +1,77 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { callErrorOf } from '../../admin/calls/call-error.ts'
+import { MqError } from '../../base/errors.ts'
+import { ClusterLogins } from '../../dashboard/access/cluster-logins.ts'
+import { ClusterUsers } from '../../dashboard/access/cluster-users.ts'
+import { sendJson } from '../../dashboard/exchange.ts'
+import { Refusal } from '../../dashboard/refusal.ts'
+import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
+import { UNSIGNED } from './caller-clients.ts'
+import type { ServedDashboard } from './dashboard-source.ts'
+import { httpConfigOf } from './http-config.ts'
+import { exchangeOf } from './node-exchange.ts'
+import { connectDashboard } from './open-dashboard.ts'
+import { serveUntilStopped } from './remote-port.ts'
+import { type RemoteProcess, runRemote } from './remote-process.ts'
+import type { DashboardSettings } from './remote-settings.ts'
+
+/**
+ * Serves the dashboard of a cluster until SIGTERM or `interrupt`. To the cluster, this process is only a client.
+ * @throws MqError invalidParameter, portTaken, badSetting, or the reason why no NameServer responds
+ */
+export function serveDashboard(settings: DashboardSettings, interrupt: AbortSignal): Promise<void> {
+  return runRemote({ ...settings, via: 'dashboard', interrupt }, async (remote) => {
+    const { access, host } = remote
+    const { isReadOnly, namesrv, security } = settings
+    const http = httpConfigOf(settings.http, host.log)
+    const users = await usersOf(remote, settings.http.insecureOpen === true)
+    const dashboard = connectDashboard(
+      {
+        host,
+        config: { ...http.config, dashboardMode: isReadOnly ? 'readOnly' : 'enabled' },
+        pageDir: new URL('dashboard/', import.meta.url),
+        access: () => access,
+      },
+      { rules: http.rules, users },
+    )
+    if (security.accessKey) host.log.warn({}, 'TERNMQ_ACCESS_KEY is not used: each person logs in')
+    await serveUntilStopped(remote, http, {
+      what: 'the dashboard',
+      respond: (request, response) => respond(request, response, dashboard),
+      isBusy: (socket) => dashboard.isBusy(socket),
+      lineOf: (url) => `Dashboard for ${namesrv}${isReadOnly ? ', read-only' : ''}: ${url}`,
+    }).finally(() => dashboard.close())
+  })
+}
+
+/** Asks the cluster once, so that a wrong address is reported at the start. */
+async function usersOf({ host, use }: RemoteProcess, isInsecureOpen: boolean): Promise<ClusterUsers> {
+  const logins = new ClusterLogins(host.clock, (work) => use(UNSIGNED, false, work))
+  const hasUsers = await logins.needsLogin().catch((cause: unknown) => {
+    const { kind, message } = callErrorOf(cause)
+    throw new MqError(kind, `${message}\nGive the NameServer of the cluster with --namesrv.`, { cause })
+  })
+  return new ClusterUsers(
+    host,
+    { hasUsers, isInsecureOpen },
+    {
+      hasUsers: () => logins.needsLogin(),
+      // a client that is kept would still have the secret after a logout
+      accepts: (credentials, address) =>
+        use({ owner: '', credentials, address }, true, (client) => logins.accepts(client)),
+    },
+  )
+}
+
+async function respond(
+  request: IncomingMessage,
+  response: ServerResponse,
+  dashboard: ServedDashboard,
+): Promise<void> {
+  const { method = '', url = '' } = request
+  const { path } = targetOf(url)
+  if (isDashboardRoute(method, path)) return dashboard.respond(request, response)
+  const exchange = exchangeOf(request, response)
+  if (path === '/healthz') sendJson(exchange, 200, { status: 'ok' })
+  else new Refusal('notFound', 'There is no such route. The dashboard is at /.').send(exchange)
+}

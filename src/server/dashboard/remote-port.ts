@@ -1,0 +1,48 @@
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
+import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
+import { SparseLog } from '../../base/sparse-log.ts'
+import { endpointText } from '../config/addresses.ts'
+import { openHttpPort } from '../http/http-port.ts'
+import { TlsFiles } from '../security/tls-files.ts'
+import type { HttpConfig } from './http-config.ts'
+import type { RemoteProcess } from './remote-process.ts'
+
+const CONNECTIONS_MAX = 256
+
+interface Served {
+  /** Its name in errors. */
+  readonly what: string
+  /** Never rejects. */
+  readonly respond: (request: IncomingMessage, response: ServerResponse) => Promise<void>
+  readonly isBusy: (socket: Socket) => boolean
+  /** What is printed when the port is open. */
+  readonly lineOf: (url: string) => string
+}
+
+/**
+ * Keeps the HTTP port of a command open until its process must end.
+ * @throws MqError portTaken, badSetting
+ */
+export async function serveUntilStopped(
+  { host, signal }: Pick<RemoteProcess, 'host' | 'signal'>,
+  { config, port }: HttpConfig,
+  { isBusy, lineOf, respond, what }: Served,
+): Promise<void> {
+  const files = new TlsFiles(config, host)
+  const tls = files.security?.server
+  const { server, endpoint } = await openHttpPort((request, response) => void respond(request, response), {
+    use: { what, setting: 'port' },
+    at: { host: config.bindAddress, port },
+    connectionsMax: CONNECTIONS_MAX,
+    isBusy,
+    tls: tls && new TlsHandshakes(tls, new SparseLog(host.log, host.clock)),
+  })
+  files.watch()
+  process.stdout.write(`${lineOf(`${tls ? 'https' : 'http'}://${endpointText(endpoint)}`)}\n`)
+  if (!signal.aborted) await once(signal, 'abort')
+  files.stop()
+  server.close()
+  server.closeAllConnections()
+}

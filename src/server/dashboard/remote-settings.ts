@@ -1,0 +1,24 @@
+// Settings of the commands that serve a cluster without being a part of it: `ternmq dashboard` and `ternmq mcp`.
+import type { ConnectOptions } from '../../client/index.ts'
+
+/** How this process connects to the cluster, from its environment. */
+export type Security = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
+
+/** The flags for HTTP, as they were typed. */
+export interface HttpFlags {
+  readonly port: string
+  readonly bindAddress?: string
+  readonly hosts?: string
+  readonly tlsProxies?: string
+  readonly tlsServerCertPath?: string
+  readonly tlsServerKeyPath?: string
+  readonly insecureOpen?: boolean
+}
+
+/** The command line of `ternmq dashboard`. */
+export interface DashboardSettings {
+  readonly namesrv: string
+  readonly security: Security
+  readonly isReadOnly: boolean
+  readonly http: HttpFlags
+}
