@@ -157,6 +157,19 @@ export const promises: Checks = {
     await visitor.page.getByRole('button', { name: 'Log in' }).waitFor()
   },
 
+  async 'reader-of-the-docs'({ another, scene }) {
+    await scene.ternmq('acl', 'create-user', 'support', '--password', 'secret of support')
+    await scene.ternmq('acl', 'grant', 'User:support', 'Cluster:*,Topic:*,Group:*', 'Get,List')
+    const visitor = await another()
+    await visitor.logIn({ user: 'support', secret: 'secret of support' })
+    for (const name of ['Overview', 'Topics', 'Groups', 'Dead letters', 'Clients', 'Brokers']) {
+      await visitor.menu(name)
+      await visitor.page.locator('tbody tr').first().waitFor()
+      await visitor.settle()
+      assert.deepEqual(await visitor.page.getByText(/no permission/).allInnerTexts(), [], name)
+    }
+  },
+
   async 'other-broker'({ another, scene }) {
     const visitor = await another(DESKTOP, scene.otherUrl)
     await visitor.logIn(scene)
