@@ -64,6 +64,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       'NameServer | Topic:orders',
     ])
     assert.deepEqual(await lines(cli, ['details'], '--request', 'pull'), ['queueId=0 queueOffset=0'])
+    assert.deepEqual(await lines(cli, ['outcome'], '--kind', 'refusals'), ['failed', 'failed'])
     assert.deepEqual(await lines(cli, columns, '--grep', 'confidential'), [])
     assert.match((await cli.run('broker', 'audit', '--max', '1')).out, /There are more entries/)
   })

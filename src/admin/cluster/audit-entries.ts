@@ -2,6 +2,7 @@ import {
   AUDIT_PARTS,
   type AuditEntry,
   type AuditFilter,
+  type AuditPart,
   decodeAuditPage,
 } from '../../protocol/body/audit-entries.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -15,11 +16,11 @@ import type { VerbContext } from '../verb.ts'
 export async function auditEntriesAt(
   { cluster, signal }: VerbContext,
   address: string,
-  filter: AuditFilter,
+  { kind, ...filter }: AuditFilter & { readonly kind?: AuditPart | undefined },
   countMax: number,
 ): Promise<AuditEntry[]> {
   const found = new Map<string, AuditEntry>()
-  for (const part of AUDIT_PARTS) {
+  for (const part of kind === undefined ? AUDIT_PARTS : [kind]) {
     const end = found.size + countMax
     let cursor: string | undefined
     do {

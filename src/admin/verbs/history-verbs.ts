@@ -1,10 +1,11 @@
+import { AUDIT_PARTS } from '../../protocol/body/audit-entries.ts'
 import { askAll, type Server } from '../cluster/ask-all.ts'
 import { auditEntriesAt } from '../cluster/audit-entries.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { leaderChangesAt, mergedChanges } from '../cluster/leader-changes.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { integer, moment, text, timeMs } from '../option.ts'
+import { integer, moment, optionalOneOf, text, timeMs } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -17,6 +18,10 @@ const audit = verb('broker', 'audit', {
   needs,
   options: {
     user: text('name', 'only requests of this user'),
+    kind: optionalOneOf(
+      AUDIT_PARTS,
+      'only changes, only reads and sends of messages, or only refusals and failures',
+    ),
     request: text('text', 'only requests whose name contains this, such as DELETE'),
     grep: text('text', 'only entries that contain this anywhere, such as Topic:orders or refused'),
     from: moment('only entries since this time'),
@@ -24,11 +29,11 @@ const audit = verb('broker', 'audit', {
     max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
     ...choice,
   },
-  async run(context, { broker, cluster, from, grep, max, request, to, user }) {
+  async run(context, { broker, cluster, from, grep, kind, max, request, to, user }) {
     const { clock } = context
     const msOf = (time: string | undefined): number | undefined =>
       time === undefined ? undefined : timeMs(time, clock.nowMs())
-    const filter = { user, request, grep, fromMs: msOf(from), toMs: msOf(to) }
+    const filter = { user, kind, request, grep, fromMs: msOf(from), toMs: msOf(to) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
     const servers = [
       ...(await brokersOf(context, { broker, cluster })),
