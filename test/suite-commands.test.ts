@@ -12,6 +12,7 @@ const INTEROP = 'test/interop/run.mjs'
 describe('the commands that run test suites', () => {
   const helps = [
     { command: [INTEROP], names: ['--check', 'mqadmin'] },
+    { command: ['scripts/suite.mjs', 'browser'], names: ['--size', 'create-topic'] },
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
     { command: ['scripts/suite.mjs', 'faults'], names: ['simulation', 'full-disk'] },

@@ -13,7 +13,7 @@ export const theme: MantineThemeOverride = createTheme({
 
 /** Mantine's own values of these have less contrast than WCAG requires. */
 export const variablesOf: CSSVariablesResolver = ({ colors }) => ({
-  variables: { '--mantine-color-red-filled': colors.red[9] },
+  variables: {},
   light: {
     '--mantine-color-dimmed': '#5a636c',
     '--mantine-color-placeholder': '#6b747d',

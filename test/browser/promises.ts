@@ -157,7 +157,7 @@ export const promises: Checks = {
     await visitor.page.getByRole('button', { name: 'Log in' }).waitFor()
   },
 
-  async 'reader-of-the-docs'({ another, scene }) {
+  async 'user-who-only-reads'({ another, scene }) {
     await scene.ternmq('acl', 'create-user', 'support', '--password', 'secret of support')
     await scene.ternmq('acl', 'grant', 'User:support', 'Cluster:*,Topic:*,Group:*', 'Get,List')
     const visitor = await another()

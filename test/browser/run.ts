@@ -6,13 +6,14 @@ import type { Browser } from 'playwright-core'
 import { allPages } from './all-pages.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
+import { firstStart } from './first-start.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
 import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
 const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
-  small: { ...tasks, ...promises, ...allPages },
+  small: { ...tasks, ...promises, ...firstStart, ...allPages },
   large: tasks,
 }
 const names = Object.keys(checksBySize.small)

@@ -14,6 +14,8 @@ import { numberText } from '../text/format.ts'
 import { t } from '../text/language.ts'
 import { type Column, cellOf, filtered, type Order, sorted } from './columns.ts'
 
+const UNBROKEN_LENGTH_MAX = 12
+
 interface DataTableProps<Row> {
   /** Name for screen readers. */
   readonly label: string
@@ -140,11 +142,21 @@ function Cells<Row>({
 }): ReactNode {
   return (
     <Table.Tr>
-      {columns.map((column) => (
-        <Table.Td key={column.title} data-kind={column.kind ?? 'text'} data-title={column.title}>
-          {cellOf(row, column)}
-        </Table.Td>
-      ))}
+      {columns.map((column) => {
+        const cell = cellOf(row, column)
+        // browsers would break `broker-a` at its hyphen
+        const isShort = typeof cell === 'string' && cell.length <= UNBROKEN_LENGTH_MAX
+        return (
+          <Table.Td
+            key={column.title}
+            data-kind={column.kind ?? 'text'}
+            data-title={column.title}
+            data-short={isShort || undefined}
+          >
+            {cell}
+          </Table.Td>
+        )
+      })}
     </Table.Tr>
   )
 }

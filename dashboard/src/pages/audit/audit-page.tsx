@@ -1,4 +1,4 @@
-import { Text, TextInput } from '@mantine/core'
+import { NativeSelect, Text, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
@@ -9,7 +9,7 @@ import { VerbPanel } from '../../parts/panel.tsx'
 import { SearchForm } from '../../parts/search-form.tsx'
 import { TimeInput } from '../../parts/time-input.tsx'
 import { useFields } from '../../parts/use-fields.ts'
-import { UNKNOWN } from '../../text/format.ts'
+import { numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { ExportLinks } from '../messages/export-links.tsx'
 
@@ -23,6 +23,8 @@ interface Entry {
   readonly subject: Maybe<string>
   readonly details: Maybe<string>
   readonly outcome: string
+  /** Repeats of a request are one entry. */
+  readonly count: number
 }
 
 const LISTED_MAX = 200
@@ -30,7 +32,7 @@ const EXPORTED_MAX = 10_000
 const REFRESH_MS = 15_000
 
 export function AuditPage(): ReactNode {
-  const { values, text, choice } = useFields({ user: '', grep: '', from: '', to: '' })
+  const { values, text, choice } = useFields({ kind: '', user: '', grep: '', from: '', to: '' })
   const [search, setSearch] = useState(values)
   const query = useVerb<Entry>('broker audit', { ...search, max: LISTED_MAX }, { refreshMs: REFRESH_MS })
   return (
@@ -39,6 +41,7 @@ export function AuditPage(): ReactNode {
         <TextInput label={t('User')} {...text('user')} />
         <TimeInput label={t('From')} {...choice('from')} />
         <TimeInput label={t('Until')} {...choice('to')} />
+        <NativeSelect label={t('Type')} data={kinds()} {...text('kind')} />
         <TextInput label={t('Text')} {...text('grep')} />
       </SearchForm>
       <VerbPanel
@@ -72,8 +75,7 @@ export function AuditPage(): ReactNode {
                 {
                   title: t('Request'),
                   key: 'request',
-                  kind: 'long',
-                  cell: ({ request, broker }) => linesOf(request, broker),
+                  cell: requestOf,
                 },
                 {
                   title: t('Resource'),
@@ -88,6 +90,22 @@ export function AuditPage(): ReactNode {
         )}
       </VerbPanel>
     </Page>
+  )
+}
+
+function kinds(): { value: string; label: string }[] {
+  return [
+    { value: '', label: t('All') },
+    { value: 'changes', label: t('Changes') },
+    { value: 'messages', label: t('Reads and sends of messages') },
+    { value: 'refusals', label: t('Denied or failed') },
+  ]
+}
+
+function requestOf({ request, broker, count }: Entry): ReactNode {
+  return linesOf(
+    request,
+    count > 1 ? `${broker}, ${t('{count} times', { count: numberText(count) })}` : broker,
   )
 }
 

@@ -122,7 +122,7 @@ function Queues({ group }: { readonly group: string }): ReactNode {
         <DataTable
           label={t('Queues')}
           empty={t('The group has no offsets yet.')}
-          rows={rows}
+          rows={rows.toSorted((one, other) => Number(isRetry(one)) - Number(isRetry(other)))}
           searched={['topic', 'broker', 'member']}
           columns={[
             { title: t('Topic'), key: 'topic', cell: ({ topic }) => <NameLink page="topic" name={topic} /> },
@@ -139,6 +139,10 @@ function Queues({ group }: { readonly group: string }): ReactNode {
       )}
     </VerbPanel>
   )
+}
+
+function isRetry({ topic }: QueueRow): boolean {
+  return topic.startsWith('%RETRY%')
 }
 
 function nextMessageOf({ topic, broker, queue, committed, lag }: QueueRow): ReactNode {

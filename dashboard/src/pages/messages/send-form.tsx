@@ -53,7 +53,7 @@ function SendForm({ topic }: { readonly topic: string }): ReactNode {
         <TextInput label={t('Tag')} {...text('tag')} />
         <TextInput label={t('Keys')} placeholder="order-1 customer-7" {...text('keys')} />
         <TimeInput label={t('Deliver at')} {...choice('deliverAt')} />
-        <TextInput label={t('Message group, for ordered messages')} {...text('messageGroup')} />
+        <TextInput label={t('Message group (FIFO)')} {...text('messageGroup')} />
       </SimpleGrid>
       <TextInput label={t('Properties')} placeholder="region=eu,total=120" {...text('property')} />
     </ChangeForm>

@@ -4,6 +4,7 @@ import type { Maybe } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { NameLink } from '../../parts/links.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
+import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 
 interface Waiting {
@@ -13,6 +14,7 @@ interface Waiting {
 }
 
 interface Count extends Waiting {
+  readonly level: Maybe<number>
   readonly pending: Maybe<number>
   readonly nextDueMs: Maybe<number>
 }
@@ -69,8 +71,8 @@ export function Delays(): ReactNode {
   )
 }
 
-function kindOf({ kind }: Waiting): string {
-  return kind === 'timer' ? t('Timer') : t('Delay level')
+function kindOf({ kind, level }: Count): string {
+  return kind === 'timer' ? t('Timer') : t('Delay level {level}', { level: numberText(level) })
 }
 
 function topicOf({ topic }: Waiting): ReactNode {
