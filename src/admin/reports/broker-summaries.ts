@@ -39,6 +39,8 @@ interface Contact {
   readonly info: ReadonlyMap<string, string> | undefined
   readonly atMs: number
   readonly failure: string
+  /** The broker runs, and refuses this user. A slave may not have copied the user yet. */
+  readonly refusal?: MqError
 }
 
 export interface BrokerSummary extends Replica, Contact {
@@ -52,6 +54,7 @@ export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Pro
   // all first requests begin together, so that silent brokers cost their time only once
   const contacts = new Map(registered.map((broker) => [broker.address, contactOf(survey, broker)]))
   const [others] = await Promise.all([unregisteredMembers(survey, registered), ...contacts.values()])
+  checkRefusals(survey, await Promise.all(contacts.values()))
   for (const broker of others) contacts.set(broker.address, contactOf(survey, broker))
   const [groups] = await Promise.all([
     replicationGroups(survey, survey.clock, [...registered, ...others]),
@@ -61,18 +64,25 @@ export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Pro
   for (const group of groups)
     for (const replica of replicasOf(group)) {
       const contact = await contacts.get(replica.address ?? '')
-      const isUp = contact ? contact.info !== undefined : isRunning(replica)
+      const isUp = contact ? contact.failure === '' : isRunning(replica)
       summaries.push({ ...replica, ...(contact ?? { info: undefined, atMs: 0, failure: '' }), group, isUp })
     }
   return summaries
+}
+
+/** @throws ClientError noPermission if no broker accepts the user */
+function checkRefusals(survey: Survey, contacts: readonly Contact[]): void {
+  const refusals = contacts.flatMap(({ refusal }) => refusal ?? [])
+  if (refusals[0] && contacts.every(({ info }) => info === undefined)) throw refusals[0]
+  for (const { message } of refusals) survey.warn(`the figures of a broker are left out: ${message}`)
 }
 
 async function contactOf(survey: Survey, { address }: BrokerAddress): Promise<Contact> {
   try {
     return { info: await extendedInfo(survey, address), atMs: survey.clock.nowMs(), failure: '' }
   } catch (error) {
-    // a broker that refuses this user is not down
-    if (!(error instanceof MqError) || isForbidden(error)) throw error
+    if (!(error instanceof MqError)) throw error
+    if (isForbidden(error)) return { info: undefined, atMs: 0, failure: '', refusal: error }
     return { info: undefined, atMs: 0, failure: `does not respond: ${messageOf(error)}` }
   }
 }
