@@ -166,7 +166,8 @@ export const promises: Checks = {
       await visitor.menu(name)
       await visitor.page.locator('tbody tr').first().waitFor()
       await visitor.settle()
-      assert.deepEqual(await visitor.page.getByText(/no permission/).allInnerTexts(), [], name)
+      // the slave, which is behind, has not copied the user yet: that is only a warning
+      assert.deepEqual(await visitor.page.getByText(/You have no permission/).allInnerTexts(), [], name)
     }
   },
 

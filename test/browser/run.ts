@@ -7,13 +7,14 @@ import { allPages } from './all-pages.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { firstStart } from './first-start.ts'
+import { pictures } from './pictures.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
 import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
 const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
-  small: { ...tasks, ...promises, ...firstStart, ...allPages },
+  small: { ...tasks, ...promises, ...firstStart, ...allPages, ...pictures },
   large: tasks,
 }
 const names = Object.keys(checksBySize.small)
@@ -32,7 +33,7 @@ const { values } = parseArgs({
     help: { type: 'boolean' },
   },
 })
-const chosen = values.only?.split(',') ?? names
+const chosen = values.only?.split(',') ?? names.filter((name) => !Object.hasOwn(pictures, name))
 const sizes = (['small', 'large'] as const).filter((size) => (values.size ?? size) === size)
 const unknown = sizes.length === 0 ? values.size : chosen.find((name) => !names.includes(name))
 const counts = { passed: 0, failed: 0 }

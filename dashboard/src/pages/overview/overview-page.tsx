@@ -1,4 +1,4 @@
-import { Progress, SimpleGrid, Stack, Text } from '@mantine/core'
+import { Center, Loader, Progress, SimpleGrid, Stack, Text } from '@mantine/core'
 import { lazy, type ReactNode, Suspense } from 'react'
 import { useVerb, type VerbQuery } from '../../api/queries.ts'
 import type { BrokerRow, GroupRow } from '../../api/rows.ts'
@@ -51,7 +51,13 @@ export function OverviewPage(): ReactNode {
         <Stack>
           <VerbPanel title={t('Messages per second')} query={brokers}>
             {() => (
-              <Suspense fallback={<div style={{ height: CHART_HEIGHT }} />}>
+              <Suspense
+                fallback={
+                  <Center h={CHART_HEIGHT}>
+                    <Loader size="sm" />
+                  </Center>
+                }
+              >
                 <RateChart rates={rates} />
               </Suspense>
             )}

@@ -68,7 +68,9 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
 }
 
 const REFRESH_MS = 10_000
-const SHOWN_AT_FIRST = 8
+
+/** At first, so that many problems of one kind do not hide the others. */
+const OF_A_KIND_MAX = 2
 
 /** What `ternmq cluster problems` finds, each with its command and the button to its page. */
 export function Problems(): ReactNode {
@@ -82,7 +84,7 @@ export function Problems(): ReactNode {
             <Notice tone="good">{t('No problems were found.')}</Notice>
           )}
           <Stack component="ul" m={0} p={0} gap="xs">
-            {(showsAll ? rows : rows.slice(0, SHOWN_AT_FIRST)).map((problem) => (
+            {(showsAll ? rows : firstOfEachKind(rows)).map((problem) => (
               <ProblemItem
                 key={[
                   problem.kind,
@@ -96,7 +98,7 @@ export function Problems(): ReactNode {
               />
             ))}
           </Stack>
-          {!showsAll && rows.length > SHOWN_AT_FIRST && (
+          {!showsAll && rows.length > firstOfEachKind(rows).length && (
             <Button variant="default" onClick={() => setShowsAll(true)}>
               {t('Show all {count}', { count: numberText(rows.length) })}
             </Button>
@@ -104,6 +106,12 @@ export function Problems(): ReactNode {
         </>
       )}
     </VerbPanel>
+  )
+}
+
+function firstOfEachKind(problems: readonly Problem[]): Problem[] {
+  return problems.filter(
+    ({ kind }, index) => problems.slice(0, index).filter((each) => each.kind === kind).length < OF_A_KIND_MAX,
   )
 }
 
