@@ -174,7 +174,11 @@ class PacedCluster extends Cluster {
   }
 }
 
-function verbContextOf({ isChange }: Call, context: CallContext, collected: Collected): VerbContext {
+function verbContextOf(
+  { isChange, isPreview }: Call,
+  context: CallContext,
+  collected: Collected,
+): VerbContext {
   const { client, clock, user, reach, onEvent } = context
   const whenRead = async (): Promise<void> => {
     await context.whenRead?.()
@@ -190,7 +194,8 @@ function verbContextOf({ isChange }: Call, context: CallContext, collected: Coll
     clock,
     user,
     reach,
-    signal: isChange ? context.signal : AbortSignal.any([context.signal, collected.fullSignal]),
+    // a preview goes on after the last row that is taken, so that its counts are complete
+    signal: isChange || isPreview ? context.signal : AbortSignal.any([context.signal, collected.fullSignal]),
     isJson: true,
     get store() {
       return noFiles()
