@@ -67,12 +67,17 @@ export class GrownServer {
     return response
   }
 
-  /** Adds topics of 8 queues until there are `count` of them. */
-  async growTopics(count: number): Promise<void> {
+  /** Adds topics until there are `count` of them. */
+  async growTopics(count: number, queues = 8): Promise<void> {
     while (this.#topicCount < count) {
       const length = Math.min(TOPICS_PER_REQUEST, count - this.#topicCount)
       const topicConfigList = Array.from({ length }, () => {
-        return { topicName: topicOf(this.#topicCount++), readQueueNums: 8, writeQueueNums: 8, perm: 6 }
+        return {
+          topicName: topicOf(this.#topicCount++),
+          readQueueNums: queues,
+          writeQueueNums: queues,
+          perm: 6,
+        }
       })
       await this.ask(18, {}, { topicConfigList })
     }

@@ -6,6 +6,7 @@ import { connect, Reject } from '../../../dist/client/index.js'
 import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/message-codec.js'
 import { runChecks, until } from './checks.mjs'
 import { messageChecks } from './cli-messages.mjs'
+import { reportChecks } from './cli-reports.mjs'
 import { CommandLine } from './command-line.mjs'
 
 const [namesrv, accessKey, secretKey, ...chosen] = process.argv.slice(2)
@@ -652,6 +653,7 @@ const checks = {
   },
 
   ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
+  ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
 
   async 'every-verb'() {
     if (chosen.length === 0) assert.deepEqual(cli.untested, [])

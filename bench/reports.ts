@@ -1,0 +1,128 @@
+// Measures the CPU time of the summaries that the dashboard refreshes, with 10,000 topics, 50,000 queues and
+// 2,000 groups that have offsets in all of them. The caller runs in this process, as it does in a broker
+// that serves the dashboard.
+import { tmpdir } from 'node:os'
+import { parseArgs } from 'node:util'
+import { callOf } from '#ternmq/admin/calls/call.ts'
+import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
+import { type Offer, offerNamed } from '#ternmq/admin/calls/offers.ts'
+import { mapTogether } from '#ternmq/admin/cluster/many-requests.ts'
+import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
+import { type Client, connect } from '#ternmq/client/index.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { expectCount, GrownServer, topicOf } from './growth/grown-server.ts'
+import { runProgram } from './peer/server-processes.ts'
+
+const [TOPICS, QUEUES, GROUPS] = [10_000, 5, 2000]
+const REPEATS = 10
+const GOAL_MS = 300
+
+/** The verbs with the number of their rows. */
+const VERBS = [
+  ['group summary', GROUPS],
+  ['topic summary', TOPICS],
+  ['cluster problems', 20],
+] as const
+
+const help = `npm run bench -- reports [options]
+  --used N             topics with an unread message in each queue (default: 2000; at most ${TOPICS})
+  --store-dir DIR      folder on the disk to use (default: the folder for temporary files)
+`
+
+const { values: options } = parseArgs({
+  options: {
+    used: { type: 'string', default: '2000' },
+    'store-dir': { type: 'string', default: tmpdir() },
+    help: { type: 'boolean', default: false },
+  },
+})
+
+if (options.help) process.stdout.write(help)
+else await runProgram(main)
+
+async function main(): Promise<void> {
+  const used = Number(options.used)
+  if (!Number.isInteger(used) || used < 20 || used > TOPICS)
+    throw new RangeError(`--used must be from 20 to ${TOPICS}, got "${options.used}"`)
+  const server = await GrownServer.start(options['store-dir'])
+  await fill(server, used)
+  const client = await connect({ namesrv: server.namesrv })
+  process.stdout.write(
+    '| verb | first call: broker + caller, CPU ms | later calls | slowest other request, ms |\n|---|---|---|---|\n',
+  )
+  for (const [words, rowCount] of VERBS) {
+    const call = (): Promise<void> => run(client, words, rowCount)
+    const [first, later] = [await cpuOf(server, call, 1), await cpuOf(server, call, REPEATS)]
+    const slowestMs = await slowestRequestMs(server, words)
+    process.stdout.write(
+      `| \`${words}\` | ${first.join(' + ')} | ${later.join(' + ')} | ${slowestMs.toFixed(1)} |\n`,
+    )
+    if (later[0] + later[1] > GOAL_MS) process.exitCode = 1
+  }
+  await client.close()
+  await server.stop()
+}
+
+async function fill(server: GrownServer, used: number): Promise<void> {
+  await server.growTopics(TOPICS, QUEUES)
+  const groupOf = (index: number): string => `grown-group-${index % GROUPS}`
+  const indexes = Array.from({ length: TOPICS }, (_, index) => index)
+  await mapTogether(indexes.slice(0, GROUPS), (index) =>
+    server.ask(RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, {}, { groupName: groupOf(index) }),
+  )
+  await mapTogether(indexes, async (index) => {
+    const [consumerGroup, topic] = [groupOf(index), topicOf(index)]
+    for (let queue = 0; queue < QUEUES; queue++) {
+      const queueId = String(queue)
+      const send = { a: 'bench', b: topic, c: 'TBW102', d: '1', e: queueId, f: '0', g: '1', h: '0' }
+      if (index < used) await server.ask(RequestCode.SEND_MESSAGE_V2, send, Buffer.alloc(128, 'a'))
+      await server.ask(RequestCode.UPDATE_CONSUMER_OFFSET, {
+        consumerGroup,
+        topic,
+        queueId,
+        commitOffset: '0',
+      })
+    }
+  })
+}
+
+async function run(client: Client, words: string, rowCount: number): Promise<void> {
+  const { signal } = new AbortController()
+  const context = { client, user: undefined, clock: new RealClock(), signal, reach: async () => undefined }
+  const result = await callVerb(callOf(offerNamed(words) as Offer, {}), context)
+  const rows = (result.rows ?? []).filter(({ kind }) => kind !== 'disk')
+  expectCount(`rows of ${words}`, rows.length, rowCount)
+  JSON.stringify(result)
+}
+
+/** @returns CPU time of the broker and of the caller, for one call */
+async function cpuOf(
+  server: GrownServer,
+  call: () => Promise<void>,
+  times: number,
+): Promise<[number, number]> {
+  let callerUs = 0
+  const { brokerCpuMs } = await server.costOf(async () => {
+    const before = process.cpuUsage()
+    for (let count = 0; count < times; count++) await call()
+    const { system, user } = process.cpuUsage(before)
+    callerUs = system + user
+  })
+  return [Math.round(brokerCpuMs / times), Math.round(callerUs / 1000 / times)]
+}
+
+/** The slowest of small requests while the command runs in another process. It needs a quiet machine. */
+async function slowestRequestMs(server: GrownServer, words: string): Promise<number> {
+  let isRunning = true
+  const command = server.command(...words.split(' ')).finally(() => {
+    isRunning = false
+  })
+  let slowestMs = 0
+  while (isRunning) {
+    const beganMs = performance.now()
+    await server.connection.maxOffset(topicOf(0), 0)
+    slowestMs = Math.max(slowestMs, performance.now() - beganMs)
+  }
+  await command
+  return slowestMs
+}
