@@ -46,7 +46,7 @@ async function main(): Promise<void> {
     throw new RangeError(`--used must be from 20 to ${TOPICS}, got "${options.used}"`)
   const server = await GrownServer.start(options['store-dir'])
   await fill(server, used)
-  const client = await connect({ namesrv: server.namesrv })
+  await using client = await connect({ namesrv: server.namesrv })
   process.stdout.write(
     '| verb | first call: broker + caller, CPU ms | later calls | slowest other request, ms |\n|---|---|---|---|\n',
   )
@@ -59,7 +59,6 @@ async function main(): Promise<void> {
     )
     if (later[0] + later[1] > GOAL_MS) process.exitCode = 1
   }
-  await client.close()
   await server.stop()
 }
 
@@ -90,7 +89,7 @@ async function run(client: Client, words: string, rowCount: number): Promise<voi
   const { signal } = new AbortController()
   const context = { client, user: undefined, clock: new RealClock(), signal, reach: async () => undefined }
   const result = await callVerb(callOf(offerNamed(words) as Offer, {}), context)
-  const rows = (result.rows ?? []).filter(({ kind }) => kind !== 'disk')
+  const rows = (result.rows ?? []).filter(({ group, topic }) => String(group ?? topic).startsWith('grown-'))
   expectCount(`rows of ${words}`, rows.length, rowCount)
   JSON.stringify(result)
 }

@@ -1,11 +1,17 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ClientError, type ConsumerOptions, Reject } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
 import { FastClock } from './fast-clock.ts'
+import { RaftGroup } from './raft-group.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { StaticCluster } from './static-cluster.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until } from './test-system.ts'
 
@@ -67,7 +73,7 @@ async function setUp(t: TestContext, settings: Record<string, string> = {}) {
   return { cli, client, clock, create, join, other, problems, rows, send, summary, system }
 }
 
-describe('summaries', () => {
+describe('summaries', { concurrency: true }, () => {
   it('count the lag of several brokers, and that of a slave only without its master', async (t) => {
     const { cli, clock, create, other, problems, rows, send, system } = await setUp(t)
     const [slave] = await Promise.all([system.startSlave(), system.addBroker('broker-b')])
@@ -145,7 +151,9 @@ describe('summaries', () => {
     const released = new Promise<void>((resolve) => {
       release = resolve
     })
-    const consumers = [await join('a-quick', {}), await join('b-hanging', {}, () => released)]
+    const quick = await join('a-quick', {})
+    await until(() => quick.queues.length > 0)
+    const consumers = [quick, await join('b-hanging', {}, () => released)]
     try {
       await until(async () => {
         const members = await other.json<Row[]>('group', 'members', 'billing').catch(() => [])
@@ -268,5 +276,149 @@ describe('summaries', () => {
     assertRows(await problems(), [
       { kind: 'groupDisabled', command: 'ternmq group create billing --enable true' },
     ])
+  })
+
+  it('count no expired messages', async (t) => {
+    const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
+    const { cli, other, send, system } = await setUp(t, settings)
+    await cli.json('group', 'create', 'billing')
+    await send(1)
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
+    await send(400)
+    // only files before a checkpoint expire
+    await system.stopBroker()
+    await system.startBroker()
+    await until(async () => {
+      await system.broker?.files.deleteExpiredLog()
+      await system.broker?.files.deleteExpiredQueues()
+      return Number(system.broker?.queries.min({ topic: 'orders', queueId: 0 })) > 0
+    })
+    for (const each of [cli, other])
+      await until(async () => {
+        const [{ lag, messages } = {}] = await cli.json<Row[]>('topic', 'summary')
+        const [group] = await each.json<Row[]>('group', 'summary')
+        return Number(messages) < 802 && lag === messages && group?.lag === messages
+      })
+  })
+
+  it('count the lag in all segments of a static topic', async (t) => {
+    const cluster = await StaticCluster.start(t, 2)
+    const { cli } = cluster
+    await cli.json('group', 'create', 'billing')
+    await cluster.send(0, 'a', 'b', 'c')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
+    await cluster.moveTo('broker-b')
+    await cluster.send(0, 'd', 'e')
+    await until(async () => (await cli.json<Row[]>('group', 'summary'))[0]?.lag === 5)
+    assertRows(await cli.json('topic', 'summary'), [{ queues: 2, isStatic: true, messages: 5, lag: 5 }])
+  })
+
+  it('come in pages, and count parked transactions until they are resumed', async (t) => {
+    const settings = { transactionCheckMax: '1', transactionCheckInterval: '100', transactionTimeOut: '100' }
+    const { cli, client, problems, rows, system } = await setUp(t, settings)
+    const names = Array.from({ length: 1500 }, (_, index) => `topic-${1000 + index}`)
+    system.broker?.topics.putAll(names.map((name) => topicConfig(name, {})))
+    let pages = 0
+    cli.onRequest = ({ code }) => {
+      pages += Number(code === RequestCode.TERN_REPORT_TOPICS)
+    }
+    const listed = (await rows('topic', 'summary')).map(({ topic }) => topic)
+    assert.deepEqual(listed, ['orders', ...names])
+    assert.ok(pages > 1)
+    let outcome: 'unknown' | 'commit' = 'unknown'
+    const transactions = client.transactionProducer({ group: 'payer', check: () => outcome })
+    for (const body of ['a', 'b']) await transactions.send({ topic: 'orders', body }, () => 'unknown')
+    await until(async () => (await problems())[0]?.count === 2)
+    outcome = 'commit'
+    const [parked] = await rows('transaction', 'parked')
+    await cli.json('transaction', 'resume', String(parked?.offsetId))
+    await until(async () => (await problems())[0]?.count === 1)
+    assertRows(await problems(), [{ kind: 'parkedTransactions', broker: 'broker-a' }])
+  })
+
+  it('go on without a broker that does not respond', async (t) => {
+    const { cli, client, problems, rows } = await setUp(t)
+    const silent = createServer((socket) => socket.on('error', () => undefined).resume())
+    await once(silent.listen(0, '127.0.0.1'), 'listening')
+    t.after(() => void silent.close())
+    const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`
+    const names = { clusterName: 'DefaultCluster', brokerName: 'broker-b', brokerId: '0' }
+    const extFields = { ...names, brokerAddr: address, haServerAddr: address, compressed: 'false' }
+    const body = Buffer.from('{"filterServerList":[],"topicConfigSerializeWrapper":{"topicConfigTable":{}}}')
+    await client.admin.askNamesrv({ code: RequestCode.REGISTER_BROKER, extFields, body })
+    const [found, brokers, topics, check] = await Promise.all([
+      problems(),
+      rows('broker', 'summary'),
+      cli.run('topic', 'summary'),
+      cli
+        .json('group', 'create', 'billing', '--broker', 'broker-a')
+        .then(() => cli.run('check', 'lag', 'billing')),
+    ])
+    assertRows(found, [
+      { kind: 'noMaster', broker: 'broker-b' },
+      { kind: 'brokerDown', severity: 'critical', address },
+    ])
+    assertRows(brokers, [{ isUp: true }, { isUp: false, product: undefined, inTotal: undefined }])
+    assert.match(topics.out, /orders/)
+    assert.match(topics.error, /broker-b at \S+ is left out: no response/)
+    assert.match(check.out + check.error, /UNKNOWN.*broker-b/)
+  })
+
+  it('show a user with few rights only its topic and its group', async (t) => {
+    const root = { accessKey: 'root', secretKey: 'root-secret' }
+    const server = new ServerProcess(
+      t,
+      [
+        ...['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t)],
+        ...['--authentication-enabled', 'true', '--authorization-enabled', 'true'],
+      ],
+      { environment: { TERNMQ_INIT_AUTHENTICATION_USER: '{"username":"root","password":"root-secret"}' } },
+    )
+    const { namesrv } = (await server.logged('ready')) as Record<string, { port: number }>
+    const cli = new TestCli({ namesrv: `127.0.0.1:${namesrv?.port}` })
+    cli.credentials = root
+    await cli.json('topic', 'create', 'orders', '--queues', '1')
+    await until(async () => (await cli.run('topic', 'route', 'orders')).exitCode === 0)
+    await cli.json('message', 'send', 'orders', 'x')
+    for (const group of ['billing', 'secret']) {
+      await cli.json('group', 'create', group)
+      await cli.json('offset', 'reset', group, 'orders', '--to', 'earliest')
+    }
+    await cli.json('acl', 'create-user', 'team', '--password', 'team-secret')
+    await cli.json('acl', 'grant', 'User:team', 'Topic:orders,Group:billing', 'Get')
+    cli.credentials = { accessKey: 'team', secretKey: 'team-secret' }
+    const groupList = [{ group: 'billing', lag: 1 }, { group: 'secret' }]
+    assertRows(await cli.json('topic', 'summary', '--topic', 'orders'), [{ messages: 1, groupList }])
+    assertRows(await cli.json('group', 'summary', '--group', 'billing'), [{ lag: 1 }])
+    assertRows(await cli.json('group', 'queues', 'billing'), [{ lag: 1 }])
+    assertRows(await cli.json('group', 'members', 'billing'), [])
+    for (const words of [
+      'group summary',
+      'group queues secret',
+      'topic summary',
+      'cluster problems',
+      'client list',
+    ])
+      assert.match((await cli.run(...words.split(' '))).error, /no permission/, words)
+  })
+
+  it('show the members of a Raft group, also one that is down', async (t) => {
+    const group = await RaftGroup.start(t)
+    const { cli } = group
+    await (await group.topic()).producer().send({ topic: 'orders', body: 'x' })
+    await group.follower.stop()
+    await until(async () => (await cli.json<Row[]>('broker', 'summary')).some(({ role }) => role === 'DOWN'))
+    const brokers = await cli.json<Row[]>('broker', 'summary')
+    assert.deepEqual(brokers.map(({ inTotal, isUp, role }) => `${role} ${isUp} ${inTotal}`).sort(), [
+      'DOWN false undefined',
+      'FOLLOWER true undefined',
+      'LEADER true 1',
+    ])
+    assertRows(await cli.json('topic', 'summary'), [{ messages: 1 }])
+    const found = await cli.json<Row[]>('cluster', 'problems')
+    assertRows(
+      found.filter(({ kind }) => kind === 'brokerDown'),
+      [{ severity: 'warning' }],
+    )
   })
 })

@@ -81,7 +81,9 @@ function summaryOf(group: string, parts: readonly Placed<GroupReport>[]): GroupS
   const isOpenKnown = reports.every(({ deadLettersOpen }) => deadLettersOpen !== undefined)
   return {
     group,
-    ...total,
+    lag: total.lag,
+    ageMs: total.ageMs,
+    stalledMs: total.stalledMs,
     isEnabled: reports.some(({ isEnabled }) => isEnabled === false) ? false : reports[0]?.isEnabled,
     isBroadcasting,
     outPerSecond: sumOf(reports.map(({ outPerSecond }) => outPerSecond)),

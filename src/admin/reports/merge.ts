@@ -1,4 +1,4 @@
-import { addBacklog, noBacklog, type TopicBacklog } from '../../protocol/body/reports.ts'
+import { addBacklog, noBacklogIn, type TopicBacklog } from '../../protocol/body/reports.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import type { Part } from './survey.ts'
 
@@ -29,7 +29,7 @@ export function byName<Report>(
       // a table that changes between two pages can repeat an entry
       else if (known.at(-1)?.broker !== broker) known.push({ broker, report })
     }
-  return [...found].sort(([one], [other]) => (one < other ? -1 : 1))
+  return [...found].sort((one, other) => (one[0] < other[0] ? -1 : 1))
 }
 
 /** A report with its broker. */
@@ -42,7 +42,7 @@ export interface Placed<Report> {
 export function byTopic(backlogs: readonly TopicBacklog[]): TopicBacklog[] {
   const topics = new Map<string, TopicBacklog>()
   for (const each of backlogs) {
-    const sum = topics.get(each.topic) ?? { topic: each.topic, ...noBacklog() }
+    const sum = topics.get(each.topic) ?? noBacklogIn(each.topic)
     addBacklog(sum, each)
     topics.set(each.topic, sum)
   }

@@ -6,6 +6,7 @@ import {
   type GroupReport,
   hasDetail,
   noBacklog,
+  noBacklogIn,
   type QueueBacklog,
   type ReportDetail,
 } from '../../protocol/body/reports.ts'
@@ -53,14 +54,14 @@ export async function rocketmqGroups(
   const all = await (group === undefined ? allGroups(survey, broker) : oneGroup(survey, broker, group, topic))
   const sorted = all.map((each) => ({ each, lag: lagOf(each) })).sort((one, other) => other.lag - one.lag)
   const budget = { topics: SINGLE_REQUESTS_MAX, groups: ASKED_GROUPS_MAX }
-  return mapTogether([...sorted.entries()], async ([index, { each: progress, lag }]) => {
+  return mapTogether([...sorted.entries()], async ([index, { each: progress }]) => {
     if (index >= SINGLE_REQUESTS_MAX) return reportOf(progress, undefined)
     // it creates no group, unlike the request for the settings of a group
     const consumers = await consumersIfAny(survey, progress.group, broker.address)
     const isBroadcasting = consumers?.messageModel === 'BROADCASTING'
     if (isBroadcasting) progress.queues = progress.queues.map((each) => ({ ...each, ...noBacklog() }))
     else if (detail !== 'members') await refine(survey, broker, progress, budget)
-    const mayDiffer = lag > 0 && (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
+    const mayDiffer = (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
     const isAsking = hasDetail(detail, 'queues') || (detail === 'ages' && (mayDiffer || group !== undefined))
     const { queues, ...members } = await rocketmqMembers(survey, broker, { ...progress, consumers, isAsking })
     const letters = hasDetail(detail, 'ages') ? await lettersOf(survey, broker, progress.group) : undefined
@@ -77,7 +78,7 @@ export async function rocketmqGroups(
 /** A group of which only the name is known, and a topic that it consumes. */
 export function unknownGroup(group: string, topic: string): GroupReport {
   const known = reportOf({ group, isEnabled: undefined, outPerSecond: 0, queues: [] }, undefined)
-  return { ...known, outPerSecond: undefined, topics: [{ topic, ...noBacklog() }] }
+  return { ...known, outPerSecond: undefined, topics: [noBacklogIn(topic)] }
 }
 
 async function allGroups(survey: Survey, { address }: BrokerAddress): Promise<Progress[]> {
@@ -175,7 +176,7 @@ async function lettersOf(
 function reportOf(progress: Progress, consumers: ConsumerConnection | undefined, only?: string): GroupReport {
   const subscribed = [...(consumers?.subscriptionTable.keys() ?? [])]
     .filter((topic) => !isRetryTopic(topic) && topic === (only ?? topic))
-    .map((topic) => ({ topic, ...noBacklog() }))
+    .map((topic) => noBacklogIn(topic))
   return {
     ...progress,
     isBroadcasting: consumers?.messageModel === 'BROADCASTING',

@@ -7,7 +7,7 @@ import type { TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { maxOf } from './merge.ts'
+import { maxOf, sumOf } from './merge.ts'
 import { type Survey, unlessRefused } from './survey.ts'
 
 /** Most requests of one kind that a report sends to a broker of RocketMQ, where each is about one name. */
@@ -62,7 +62,7 @@ function reportOf(config: TopicConfig, isSystem: boolean, stats: TopicStats | un
     writeQueues: config.writeQueueNums,
     staticQueues: undefined,
     messages: stats && messagesIn(stats),
-    inPerSecond: stats?.topicPutTps,
+    inPerSecond: sumOf([stats?.topicPutTps]),
     lastStoredMs: maxOf(times.filter((ms) => ms > 0)),
   }
 }

@@ -31,7 +31,7 @@ export class Survey extends Cluster {
   readonly #silent = new Map<string, ClientError>()
   #brokers: Promise<BrokerAddress[]> | undefined
 
-  constructor({ clock, cluster, notify, warn }: VerbContext) {
+  constructor({ clock, cluster, notify, warn }: Pick<VerbContext, 'clock' | 'cluster' | 'notify' | 'warn'>) {
     super(cluster.client, notify)
     this.clock = clock
     this.#warn = warn

@@ -1,15 +1,15 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { GroupReport, TopicReport } from '../../protocol/body/reports.ts'
 import { isDlqTopic, isRetryTopic, isSystemGroup } from '../../protocol/model/names.ts'
-import { permissionText } from '../../protocol/model/permission.ts'
+import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row } from '../verb.ts'
 import { groupReportsAt, topicReportsAt } from './broker-reports.ts'
 import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
 import type { Part, Scope, Survey } from './survey.ts'
 
-/** Lags by topic and group. */
-type Lags = Map<string, Map<string, number | undefined>>
+/** The lags of its groups, by topic. */
+type Lags = Map<string, { group: string; lag: number | undefined }[]>
 
 /**
  * One row for each topic of a cluster, sorted by name.
@@ -35,32 +35,48 @@ function lagsOf(groups: readonly Part<GroupReport>[], withSystem: boolean): Lags
   for (const [group, parts] of byName(groups, (report) => report.group)) {
     if (!withSystem && isSystemGroup(group)) continue
     const isBroadcasting = parts.some(({ report }) => report.isBroadcasting)
-    for (const { lag, topic } of byTopic(parts.flatMap(({ report }) => report.topics)))
-      lags.set(topic, (lags.get(topic) ?? new Map()).set(group, isBroadcasting ? undefined : lag))
+    for (const { lag, topic } of byTopic(parts.flatMap(({ report }) => report.topics))) {
+      const list = lags.get(topic) ?? []
+      list.push({ group, lag: isBroadcasting ? undefined : lag })
+      lags.set(topic, list)
+    }
   }
   return lags
 }
 
 function rowOf({ clock }: Survey, topic: string, parts: readonly Placed<TopicReport>[], lags: Lags): Row {
-  const reports = parts.map(({ report }) => report)
-  const [first] = reports as [TopicReport]
-  const groupList = Array.from(lags.get(topic) ?? [], ([group, lag]) => ({ group, lag }))
+  const { report: first } = parts[0] as Placed<TopicReport>
+  let { inPerSecond, lastStoredMs = 0, messages, perm, readQueues, writeQueues } = first
+  let queues = readQueues
+  for (const { report } of parts.slice(1)) {
+    queues += report.readQueues
+    readQueues = Math.max(readQueues, report.readQueues)
+    writeQueues = Math.max(writeQueues, report.writeQueues)
+    perm |= report.perm
+    messages = sumOf([messages, report.messages])
+    inPerSecond = sumOf([inPerSecond, report.inPerSecond])
+    lastStoredMs = Math.max(lastStoredMs, report.lastStoredMs ?? 0)
+  }
+  const groupList = lags.get(topic) ?? []
+  const { lastStored, lastStoredIso, lastStoredMs: ms } = timeCells('lastStored', lastStoredMs, clock)
   return {
     topic,
     type: typeOf(first),
-    queues: first.staticQueues ?? sumOf(reports.map(({ readQueues }) => readQueues)),
-    readQueues: maxOf(reports.map(({ readQueues }) => readQueues)),
-    writeQueues: maxOf(reports.map(({ writeQueues }) => writeQueues)),
-    perm: permissionText(reports.reduce((all, { perm }) => all | perm, 0)).replaceAll('-', ''),
+    queues: first.staticQueues ?? queues,
+    readQueues,
+    writeQueues,
+    perm: `${isReadable(perm) ? 'R' : ''}${isWritable(perm) ? 'W' : ''}`,
     isOrdered: first.isOrdered,
     isStatic: first.staticQueues !== undefined,
     brokers: parts.map(({ broker }) => broker.brokerName).join(', '),
-    messages: sumOf(reports.map(({ messages }) => messages)),
-    inPerSecond: sumOf(reports.map(({ inPerSecond }) => inPerSecond)),
+    messages,
+    inPerSecond,
     groups: groupList.length,
     lag: maxOf(groupList.map(({ lag }) => lag)),
     groupList: new JsonOnly(groupList),
-    ...timeCells('lastStored', maxOf(reports.map(({ lastStoredMs }) => lastStoredMs)) ?? 0, clock),
+    lastStored,
+    lastStoredIso,
+    lastStoredMs: ms,
   }
 }
 

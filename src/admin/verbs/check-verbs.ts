@@ -10,7 +10,7 @@ import {
   slavesWithoutMaster,
 } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
-import { clientCount, mustExist, progressOf } from '../cluster/group-progress.ts'
+import { mustExist } from '../cluster/group-progress.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { raftFindings } from '../cluster/raft-findings.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
@@ -19,6 +19,8 @@ import { missingCopies, type ReplicationGroup, replicationGroups } from '../clus
 import { DISK_PERCENT, diskPercentOf, runtimeInfo } from '../cluster/runtime-info.ts'
 import { integer, required } from '../option.ts'
 import { counted } from '../output/rows.ts'
+import { type GroupSummary, groupSummaries } from '../reports/group-summaries.ts'
+import { Survey } from '../reports/survey.ts'
 import { type CheckState, checkStates, type Output, type Row, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -40,10 +42,14 @@ const lag = verb('check', 'lag', {
     ...choice,
   },
   positional: ['group'],
-  async run({ cluster }, input) {
-    const { rows, lag: behind, tps } = await progressOf(cluster, input.group, input)
-    const clients = await clientCount(cluster, input.group, input)
-    if (rows.length === 0 && clients === 0) await mustExist(cluster, input.group, input)
+  async run({ clock, cluster, notify }, input) {
+    // without one of the brokers, the lag could look harmless
+    const warn = (text: string): never => {
+      throw new ClientError('connectionLost', text)
+    }
+    const [summary] = await groupSummaries(new Survey({ clock, cluster, notify, warn }), input, 'lags')
+    const { lag: unread = 0, members = [], outPerSecond: tps = 0, retryLag = 0 } = summary as GroupSummary
+    const [behind, clients] = [unread + retryLag, new Set(members.map(({ client }) => client)).size]
     const state = behind > 0 && clients === 0 ? 'CRITICAL' : stateOf(behind, input)
     return check(
       state,

@@ -134,7 +134,7 @@ async function oneGroup(
 
 const groupQueues = verb('group', 'queues', {
   about: 'show the lag of a group in each queue, its age, and the member that consumes the queue',
-  empty: ({ group }) => `Group ${group} has no offsets and no members yet.`,
+  empty: ({ group }) => `Group ${group} has no offsets on these brokers.`,
   options: ofGroup,
   positional: ['group'],
   async run(context, input) {

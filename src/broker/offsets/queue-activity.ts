@@ -7,9 +7,11 @@ export class QueueActivity {
   /** Range of messages that the filter has rejected in the last pull, by queue id. */
   #rejected: Map<number, { from: number; end: number }> | undefined
 
-  pulled(queueId: number, connectionId: number): void {
+  pulled(queueId: number, connectionId: number, offset: number): void {
     while (this.#pullers.length < queueId) this.#pullers.push(-1)
     this.#pullers[queueId] = connectionId
+    // these messages are read again, perhaps with another filter
+    if (this.#rejected && offset < (this.#rejected.get(queueId)?.end ?? 0)) this.#rejected.delete(queueId)
   }
 
   /** Returns the connection of the last pull. Undefined or negative if there was none. */
@@ -34,18 +36,14 @@ export class QueueActivity {
     if (!range) this.#rejected.set(queueId, { from, end })
     else {
       // the client may not have committed the range of its previous pull yet
-      if (from < range.from || from > range.end) range.from = from
+      if (from > range.end) range.from = from
       range.end = end
     }
   }
 
-  /**
-   * Returns the end of the rejected messages from an offset on, or that offset.
-   * @param pulled offset of the last pull. Outside of the range, the group has been moved
-   */
-  afterRejected(queueId: number, offset: number, pulled: number): number {
+  /** Returns the end of the rejected messages from an offset on, or that offset. */
+  afterRejected(queueId: number, offset: number): number {
     const range = this.#rejected?.get(queueId)
-    if (!range || Math.min(offset, pulled) < range.from || offset >= range.end) return offset
-    return range.end
+    return range && offset >= range.from ? Math.max(range.end, offset) : offset
   }
 }

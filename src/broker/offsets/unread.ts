@@ -24,7 +24,7 @@ export function firstUnread(
 ): number {
   const { maxOffset, minOffset, queueId } = queue
   const next = continuesAt(offsets, queueId, minOffset)
-  return Math.min(offsets?.activity.afterRejected(queueId, next, offsets.pulled(queueId)) ?? next, maxOffset)
+  return Math.min(offsets?.activity.afterRejected(queueId, next) ?? next, maxOffset)
 }
 
 /**

@@ -169,7 +169,7 @@ export class MessagePuller {
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
     offsets.notePull(queueId, request.queueOffset)
-    offsets.activity.pulled(queueId, request.connectionId)
+    offsets.activity.pulled(queueId, request.connectionId, request.queueOffset)
     this.#commit(request, queue, offsets)
     return {
       request,

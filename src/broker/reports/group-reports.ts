@@ -6,6 +6,7 @@ import {
   hasDetail,
   type MemberReport,
   noBacklog,
+  noBacklogIn,
   type QueueBacklog,
   type ReportDetail,
   type TopicBacklog,
@@ -181,7 +182,7 @@ class GroupReading {
     const offsets = table.find(this.#config.groupName, topic.name)
     const monoMs = host.clock.monoMs()
     this.#outPerSecond += offsets?.gets.tps(monoMs) ?? 0
-    const sum: TopicBacklog = { topic: topic.name, ...noBacklog() }
+    const sum: TopicBacklog = noBacklogIn(topic.name)
     const existing = store.queues.finderOf(topic.name)
     for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()

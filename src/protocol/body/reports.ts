@@ -1,3 +1,4 @@
+import { MqError } from '../../base/errors.ts'
 import { JsonFields, readText } from '../json/json-fields.ts'
 import { type Contradiction, readContradiction } from './consumer-connection.ts'
 
@@ -91,6 +92,11 @@ export function noBacklog(): Backlog {
   return { lag: undefined, ageMs: undefined, stalledMs: undefined }
 }
 
+/** Returns the backlog of none of the queues of a topic. */
+export function noBacklogIn(topic: string): TopicBacklog {
+  return { topic, lag: undefined, ageMs: undefined, stalledMs: undefined }
+}
+
 /** Adds the backlog of more queues. A sum stays unknown only if all parts are. */
 export function addBacklog(sum: Backlog, { ageMs, lag, stalledMs }: Backlog): void {
   if (lag !== undefined) sum.lag = (sum.lag ?? 0) + lag
@@ -118,7 +124,7 @@ export class ReportsWriter {
 
 /** @throws MqError badBody */
 export function decodeTopicReports(body: Buffer): TopicReport[] {
-  return JsonFields.ofBody(body, 'topic reports').objects('reports', (fields) => ({
+  return pageOf(body, 'topic reports').objects('reports', (fields) => ({
     topic: fields.text('topic'),
     type: fields.optionalText('type'),
     isSystem: fields.flag('isSystem'),
@@ -135,7 +141,7 @@ export function decodeTopicReports(body: Buffer): TopicReport[] {
 
 /** @throws MqError badBody */
 export function decodeGroupReports(body: Buffer): GroupReport[] {
-  return JsonFields.ofBody(body, 'group reports').objects('reports', (fields) => ({
+  return pageOf(body, 'group reports').objects('reports', (fields) => ({
     group: fields.text('group'),
     isEnabled: fields.flag('isEnabled'),
     isBroadcasting: fields.flag('isBroadcasting'),
@@ -143,11 +149,20 @@ export function decodeGroupReports(body: Buffer): GroupReport[] {
     inFlight: fields.optionalInteger('inFlight'),
     deadLetters: fields.optionalInteger('deadLetters'),
     deadLettersOpen: fields.optionalInteger('deadLettersOpen'),
-    topics: fields.objects('topics', (each) => ({ topic: each.text('topic'), ...readBacklog(each) })),
+    topics: fields.objects('topics', readTopicBacklog),
     queues: fields.objects('queues', readQueue),
     members: fields.objects('members', readMember),
     contradictions: fields.objects('contradictions', readContradiction),
   }))
+}
+
+/** Only TernMQ writes these pages, in strict JSON. The built-in parser reads them several times faster. */
+function pageOf(body: Buffer, what: string): JsonFields {
+  try {
+    return new JsonFields(JSON.parse(body.toString()), what)
+  } catch (cause) {
+    throw new MqError('badBody', `the ${what} are no JSON object`, { cause })
+  }
 }
 
 function readBacklog(fields: JsonFields): Backlog {
@@ -156,6 +171,11 @@ function readBacklog(fields: JsonFields): Backlog {
     ageMs: fields.optionalInteger('ageMs'),
     stalledMs: fields.optionalInteger('stalledMs'),
   }
+}
+
+function readTopicBacklog(fields: JsonFields): TopicBacklog {
+  const { ageMs, lag, stalledMs } = readBacklog(fields)
+  return { topic: fields.text('topic'), lag, ageMs, stalledMs }
 }
 
 function readQueue(fields: JsonFields): QueueBacklog {

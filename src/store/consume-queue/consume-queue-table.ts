@@ -33,6 +33,8 @@ export interface TopicQueues extends ArrivalSource {
   isForgotten: boolean
 }
 
+const NO_IDS: ReadonlySet<number> = new Set()
+
 /**
  * All ConsumeQueues of a store. Objects are created when a queue is first used, files when it gets
  * its first message.
@@ -45,6 +47,8 @@ export class ConsumeQueueTable {
   readonly #disk: Disk
   readonly #log: QueueLog
   readonly #topics = new Map<string, TopicQueues>()
+  /** Ids of the queues that had a folder when `finderOf` first looked. */
+  readonly #listed = new WeakMap<TopicQueues, ReadonlySet<number>>()
   #nextId = 0
 
   constructor(parts: QueueFolderParts & QueueReadParts) {
@@ -146,17 +150,24 @@ export class ConsumeQueueTable {
 
   /**
    * Returns `existing` for many queues of a topic. It lists the topic's folder at most once, instead
-   * of looking for the folder of each queue that has never had a message.
+   * of looking for the folder of each queue that has never had a message. The list stays valid, because
+   * only a queue in memory creates its folder.
    */
   finderOf(topic: string): (queueId: number) => ConsumeQueue | undefined {
-    let onDisk: Set<number> | undefined
+    let onDisk: ReadonlySet<number> | undefined
     return (queueId) => {
-      if (this.#topics.get(topic)?.queues[queueId]) return this.existing(topic, queueId)
-      onDisk ??= new Set(
-        this.#disk.statSync(this.folders.folderOf(topic)) ? this.folders.queueIdsOnDisk(topic) : [],
-      )
+      const queues = this.#topics.get(topic)
+      if (queues?.queues[queueId]) return this.queue(queues, queueId)
+      onDisk ??= (queues && this.#listed.get(queues)) ?? this.#list(topic, queues)
       return onDisk.has(queueId) ? this.existing(topic, queueId) : undefined
     }
+  }
+
+  #list(topic: string, queues: TopicQueues | undefined): ReadonlySet<number> {
+    const hasFolder = this.#disk.statSync(this.folders.folderOf(topic)) !== undefined
+    const ids = hasFolder ? new Set(this.folders.queueIdsOnDisk(topic)) : NO_IDS
+    if (queues) this.#listed.set(queues, ids)
+    return ids
   }
 
   /**

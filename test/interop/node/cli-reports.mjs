@@ -4,90 +4,91 @@ import { Reject } from '../../../dist/client/index.js'
 import { until } from './checks.mjs'
 
 const pick = (row, ...names) => names.map((name) => row[name] ?? undefined)
+const [topic, away, here] = ['cli-reports', 'cli-reports-away', 'cli-reports-here']
+const summaryOf = async (cli, group) =>
+  (await cli.value('group', 'summary')).find((row) => row.group === group)
+const problemsOf = async (cli, group) =>
+  (await cli.value('cluster', 'problems')).filter((row) => row.group === group)
 
-export function reportChecks({ cli, client, send, consume, newTopic, isTernmq }) {
-  const [topic, away, here] = ['cli-reports', 'cli-reports-away', 'cli-reports-here']
-  const summaryOf = async (group) => (await cli.value('group', 'summary')).find((row) => row.group === group)
-  const problemsOf = async (group) =>
-    (await cli.value('cluster', 'problems')).filter((row) => row.group === group)
-
-  /** A group without members has three unread messages. */
-  async function backlog() {
-    await send(topic, ['a', 'b', 'c', 'd'])
-    await consume(away, topic, 4)
-    await send(topic, ['e', 'f', 'g'])
-    await until(async () => (await summaryOf(away)).lag === 3)
-    const [named] = await cli.value('group', 'summary', '--group', away)
-    for (const row of [await summaryOf(away), named]) {
-      assert.deepEqual(pick(row, 'state', 'members', 'lag', 'deadLetters'), ['noMembers', 0, 3, 0])
-      assert.ok(row.lagSeconds >= 0 && row.lagSeconds < 600, `lagSeconds: ${row.lagSeconds}`)
-    }
-    const queues = (await cli.value('group', 'queues', away)).filter((row) => row.topic === topic)
-    assert.deepEqual(
-      queues.map((row) => pick(row, 'committed', 'maxOffset', 'lag')),
-      [
-        [2, 4, 2],
-        [2, 3, 1],
-      ],
-    )
-    for (const words of [[], ['--topic', topic]]) {
-      const row = (await cli.value('topic', 'summary', ...words)).find((each) => each.topic === topic)
-      assert.deepEqual(pick(row, 'queues', 'perm', 'messages', 'groupList'), [
-        2,
-        'RW',
-        7,
-        [{ group: away, lag: 3 }],
-      ])
-      assert.ok(row.lastStoredMs > 0)
-    }
-    assert.deepEqual(pick((await problemsOf(away))[0], 'kind', 'topic', 'count'), ['noMembers', topic, 3])
+/** A group without members has three unread messages. */
+async function backlog({ cli, consume, send }) {
+  await send(topic, ['a', 'b', 'c', 'd'])
+  await consume(away, topic, 4)
+  await send(topic, ['e', 'f', 'g'])
+  await until(async () => (await summaryOf(cli, away)).lag === 3)
+  const [named] = await cli.value('group', 'summary', '--group', away)
+  for (const row of [await summaryOf(cli, away), named]) {
+    assert.deepEqual(pick(row, 'state', 'members', 'lag', 'deadLetters'), ['noMembers', 0, 3, 0])
+    assert.ok(row.lagSeconds >= 0 && row.lagSeconds < 600, `lagSeconds: ${row.lagSeconds}`)
   }
-
-  async function reset() {
-    const words = ['offset', 'reset', away, topic, '--to', 'earliest']
-    assert.equal((await cli.value(...words, '--preview')).length, 2)
-    assert.equal((await summaryOf(away)).lag, 3)
-    await cli.value(...words)
-    assert.equal((await summaryOf(away)).lag, 7)
-  }
-
-  /** One member consumes everything, and rejects one message. */
-  async function members() {
-    const consumer = client.consumer({ group: here, topic, from: 'earliest' })
-    void consumer.run(({ body }) => {
-      if (body.toString() === 'a') throw new Reject('no')
-    })
-    await until(async () => {
-      await consumer.commit()
-      const row = await summaryOf(here)
-      return row?.lag === 0 && row.deadLetters === 1
-    })
-    assert.deepEqual(pick(await summaryOf(here), 'state', 'members', 'hasContradiction'), ['ok', 1, false])
-    const [member] = await cli.value('group', 'members', here)
-    assert.deepEqual(pick(member, 'queues', 'lag', 'isSlow', 'subscriptionList'), [
+  const queues = (await cli.value('group', 'queues', away)).filter((row) => row.topic === topic)
+  assert.deepEqual(
+    queues.map((row) => pick(row, 'committed', 'maxOffset', 'lag')),
+    [
+      [2, 4, 2],
+      [2, 3, 1],
+    ],
+  )
+  for (const words of [[], ['--topic', topic]]) {
+    const row = (await cli.value('topic', 'summary', ...words)).find((each) => each.topic === topic)
+    assert.deepEqual(pick(row, 'queues', 'perm', 'messages', 'groupList'), [
       2,
-      0,
-      false,
-      [{ topic, filter: '*' }],
+      'RW',
+      7,
+      [{ group: away, lag: 3 }],
     ])
-    const queues = (await cli.value('group', 'queues', here)).filter((row) => row.topic === topic)
-    assert.deepEqual(
-      queues.map((row) => row.member),
-      [member.client, member.client],
-    )
-    const clients = (await cli.value('client', 'list')).map((row) => `${row.client} ${row.kind} ${row.group}`)
-    for (const rest of [`consumer ${here}`, 'producer cli-producers'])
-      assert.ok(clients.includes(`${member.client} ${rest}`), `${rest} is not in ${clients}`)
-    assert.deepEqual(pick((await problemsOf(here))[0], 'kind', 'count'), ['deadLetters', 1])
-    await consumer.close()
+    assert.ok(row.lastStoredMs > 0)
   }
+  assert.deepEqual(pick((await problemsOf(cli, away))[0], 'kind', 'topic', 'count'), ['noMembers', topic, 3])
+}
 
+async function reset({ cli }) {
+  const words = ['offset', 'reset', away, topic, '--to', 'earliest']
+  assert.equal((await cli.value(...words, '--preview')).length, 2)
+  assert.equal((await summaryOf(cli, away)).lag, 3)
+  await cli.value(...words)
+  assert.equal((await summaryOf(cli, away)).lag, 7)
+}
+
+/** One member consumes everything, and rejects one message. */
+async function members({ cli, client }) {
+  const consumer = client.consumer({ group: here, topic, from: 'earliest' })
+  void consumer.run(({ body }) => {
+    if (body.toString() === 'a') throw new Reject('no')
+  })
+  await until(async () => {
+    await consumer.commit()
+    const row = await summaryOf(cli, here)
+    return row?.lag === 0 && row.deadLetters === 1
+  })
+  assert.deepEqual(pick(await summaryOf(cli, here), 'state', 'members', 'hasContradiction'), ['ok', 1, false])
+  const [member] = await cli.value('group', 'members', here)
+  assert.deepEqual(pick(member, 'queues', 'lag', 'isSlow', 'subscriptionList'), [
+    2,
+    0,
+    false,
+    [{ topic, filter: '*' }],
+  ])
+  const queues = (await cli.value('group', 'queues', here)).filter((row) => row.topic === topic)
+  assert.deepEqual(
+    queues.map((row) => row.member),
+    [member.client, member.client],
+  )
+  const clients = (await cli.value('client', 'list')).map((row) => `${row.client} ${row.kind} ${row.group}`)
+  for (const rest of [`consumer ${here}`, 'producer cli-producers'])
+    assert.ok(clients.includes(`${member.client} ${rest}`), `${rest} is not in ${clients}`)
+  assert.deepEqual(pick((await problemsOf(cli, here))[0], 'kind', 'count'), ['deadLetters', 1])
+  await consumer.close()
+}
+
+export function reportChecks(tools) {
+  const { cli, isTernmq, newTopic } = tools
   return {
     async reports() {
       await newTopic(topic)
-      await backlog()
-      await reset()
-      await members()
+      await backlog(tools)
+      await reset(tools)
+      await members(tools)
       const [broker] = await cli.value('broker', 'summary')
       assert.deepEqual(pick(broker, 'product', 'role', 'isUp'), [
         isTernmq ? 'TernMQ' : 'RocketMQ',
@@ -101,7 +102,7 @@ export function reportChecks({ cli, client, send, consume, newTopic, isTernmq })
       )
       for (const words of [['summary', '--group'], ['queues'], ['members']])
         assert.match(await cli.fail('group', ...words, 'cli-typo'), /does not exist/)
-      assert.equal(await summaryOf('cli-typo'), undefined)
+      assert.equal(await summaryOf(cli, 'cli-typo'), undefined)
     },
   }
 }
