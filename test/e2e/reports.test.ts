@@ -151,9 +151,7 @@ describe('summaries', { concurrency: true }, () => {
     const released = new Promise<void>((resolve) => {
       release = resolve
     })
-    const quick = await join('a-quick', {})
-    await until(() => quick.queues.length > 0)
-    const consumers = [quick, await join('b-hanging', {}, () => released)]
+    const consumers = [await join('a-quick', {}), await join('b-hanging', {}, () => released)]
     try {
       await until(async () => {
         const members = await other.json<Row[]>('group', 'members', 'billing').catch(() => [])

@@ -32,7 +32,7 @@ export function stateOf(
 /** Whether a member is far behind the others. Undefined if it has no queues of its own, or if its lag is unknown. */
 export function isSlow(member: MemberReport, all: readonly MemberReport[]): boolean | undefined {
   if (member.queues === undefined) return undefined
-  if (!member.lag) return false
+  if (member.queues === 0 || member.lag === 0) return false
   if (member.ageMs === undefined) return undefined
   if (member.ageMs < BEHIND_MS) return false
   const others = all.filter((each) => each !== member && each.queues && each.lag !== undefined)

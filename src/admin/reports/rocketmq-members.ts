@@ -55,6 +55,12 @@ export async function rocketmqMembers(
     }
     return { ...queue, member: index }
   })
+  // the broker lists no queues before the group's first commit
+  const listed = new Set(queues.map(({ queue, topic }) => `${topic} ${queue}`))
+  for (const [key, index] of owners) {
+    const member = members[index]
+    if (member?.queues !== undefined && !listed.has(key) && !isRetryTopic(key)) member.queues++
+  }
   const isKnown = connections.length < 2 || (isAsking && silent.length === 0)
   const found = contradictionsOf(members)
   return { members, queues: owned, contradictions: isKnown || found.length > 0 ? found : undefined }

@@ -81,28 +81,30 @@ async function members({ cli, client }) {
   await consumer.close()
 }
 
-export function reportChecks(tools) {
-  const { cli, isTernmq, newTopic } = tools
-  return {
-    async reports() {
-      await newTopic(topic)
-      await backlog(tools)
-      await reset(tools)
-      await members(tools)
-      const [broker] = await cli.value('broker', 'summary')
-      assert.deepEqual(pick(broker, 'product', 'role', 'isUp'), [
-        isTernmq ? 'TernMQ' : 'RocketMQ',
-        'ASYNC_MASTER',
-        true,
-      ])
-      assert.match(broker.version, /^\d+\.\d+\.\d+/)
-      assert.ok(
-        broker.inTotal >= 7 && broker.outTotal >= 11 && broker.diskFreeBytes > 0,
-        JSON.stringify(broker),
-      )
-      for (const words of [['summary', '--group'], ['queues'], ['members']])
-        assert.match(await cli.fail('group', ...words, 'cli-typo'), /does not exist/)
-      assert.equal(await summaryOf(cli, 'cli-typo'), undefined)
-    },
-  }
+const checks = {
+  async reports({ cli, client, consume, isTernmq, newTopic, send }) {
+    await newTopic(topic)
+    await backlog({ cli, consume, send })
+    await reset({ cli })
+    await members({ cli, client })
+    const [broker] = await cli.value('broker', 'summary')
+    assert.deepEqual(pick(broker, 'product', 'role', 'isUp'), [
+      isTernmq ? 'TernMQ' : 'RocketMQ',
+      'ASYNC_MASTER',
+      true,
+    ])
+    assert.match(broker.version, /^\d+\.\d+\.\d+/)
+    assert.ok(
+      broker.inTotal >= 7 && broker.outTotal >= 11 && broker.diskFreeBytes > 0,
+      JSON.stringify(broker),
+    )
+    for (const words of [['summary', '--group'], ['queues'], ['members']])
+      assert.match(await cli.fail('group', ...words, 'cli-typo'), /does not exist/)
+    assert.equal(await summaryOf(cli, 'cli-typo'), undefined)
+  },
+}
+
+/** The check with the clients of cli.mjs. */
+export function reportChecks(context) {
+  return { reports: () => checks.reports(context) }
 }
