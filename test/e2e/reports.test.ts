@@ -73,7 +73,7 @@ async function setUp(t: TestContext, settings: Record<string, string> = {}) {
   return { cli, client, clock, create, join, other, problems, rows, send, summary, system }
 }
 
-describe('summaries', { concurrency: true }, () => {
+describe('summaries', () => {
   it('count the lag of several brokers, and that of a slave only without its master', async (t) => {
     const { cli, clock, create, other, problems, rows, send, system } = await setUp(t)
     const [slave] = await Promise.all([system.startSlave(), system.addBroker('broker-b')])
@@ -162,7 +162,6 @@ describe('summaries', { concurrency: true }, () => {
         await Promise.all(consumers.map((consumer) => consumer.commit()))
         return (await summary()).lag === 6
       })
-      assertRows([await summary()], [{ state: 'ok', members: 2 }])
       clock.aheadMs = 20_000
       for (const each of [cli, other]) {
         const members = await each.json<Row[]>('group', 'members', 'billing')

@@ -1,14 +1,18 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { MqError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { retryTopicOf } from '../../protocol/model/names.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { retryTopicOf, SystemTopic } from '../../protocol/model/names.ts'
 import { type BrokerAddress, type BrokerChoice, Cluster, type Fields, isSilence } from '../cluster/cluster.ts'
 import { isForbidden } from '../doctor/report.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */
 const FIRST_RESPONSE_MS = 2000
+
+/** How long the other brokers of its name may take after that. */
+const OTHER_RESPONSE_MS = 500
 
 /** The part of a cluster that a report is about. */
 export interface Scope extends BrokerChoice {
@@ -98,49 +102,69 @@ export class Survey extends Cluster {
     scope: Scope,
     read: (broker: BrokerAddress) => Promise<readonly Report[]>,
   ): Promise<Part<Report>[]> {
-    const errors: MqError[] = []
-    const failed: string[] = []
-    const parts = await Promise.all(
-      (await this.#replicasIn(scope)).map(async (replicas) => {
-        for (const broker of replicas)
-          try {
-            return [{ broker, reports: await read(broker) }]
-          } catch (error) {
-            if (!(error instanceof MqError)) throw error
-            errors.push(error)
-            failed.push(`${broker.brokerName} at ${broker.address} is left out: ${messageOf(error)}`)
-            if (!isSilence(error)) break
-          }
-        return []
-      }),
-    )
-    if (errors[0] && parts.flat().length === 0) throw errors[0]
-    for (const text of failed) this.warn(text)
-    return parts.flat()
+    const failures: { broker: BrokerAddress; error: MqError }[] = []
+    const attempt = async (
+      broker: BrokerAddress,
+      others: readonly BrokerAddress[],
+    ): Promise<Part<Report>[]> => {
+      try {
+        return [{ broker, reports: await read(broker) }]
+      } catch (error) {
+        if (!(error instanceof MqError)) throw error
+        failures.push({ broker, error })
+        const other = isSilence(error) ? await this.#firstResponding(others) : undefined
+        return other ? attempt(other, []) : []
+      }
+    }
+    const replicas = await this.#replicasIn(scope)
+    const parts = (await Promise.all(replicas.map(({ first, others }) => attempt(first, others)))).flat()
+    if (failures[0] && parts.length === 0) throw failures[0].error
+    for (const { broker, error } of failures)
+      this.warn(`${broker.brokerName} at ${broker.address} is left out: ${error.message}`)
+    return parts
   }
 
-  /** For each name, its brokers in the order in which they are tried. */
-  async #replicasIn(scope: Scope): Promise<BrokerAddress[][]> {
+  /** Members of a Raft group pass this request on, so they respond only if they have a leader. */
+  async #firstResponding(brokers: readonly BrokerAddress[]): Promise<BrokerAddress | undefined> {
+    const probes = brokers.map(async (broker) => {
+      const fields = { topic: SystemTopic.AUTO_CREATE, queueId: 0 }
+      await unlessRefused(this.broker(broker.address, RequestCode.GET_MAX_OFFSET, fields))
+      return broker
+    })
+    const [result] = await Promise.allSettled([this.within(OTHER_RESPONSE_MS, Promise.any(probes))])
+    return result.status === 'fulfilled' ? result.value : undefined
+  }
+
+  async #replicasIn(scope: Scope): Promise<{ first: BrokerAddress; others: BrokerAddress[] }[]> {
     try {
       const [all, readable] = [await this.chosen(scope), await this.readable(scope)]
-      return readable.map((first) => [
+      return readable.map((first) => ({
         first,
-        ...all.filter(
+        others: all.filter(
           ({ address, brokerName }) => brokerName === first.brokerName && address !== first.address,
         ),
-      ])
+      }))
     } catch (error) {
-      // a user with rights to one topic or group may only read its route
-      const topic = scope.topic ?? (scope.group === undefined ? undefined : retryTopicOf(scope.group))
-      if (!isForbidden(error) || topic === undefined) throw error
-      const brokers = await this.readableOf(topic).catch((cause: unknown) => {
-        throw scope.topic === undefined ? error : cause
-      })
-      return brokers
+      if (!isForbidden(error)) throw error
+      return (await this.#routed(scope, error))
         .filter(({ cluster }) => cluster === (scope.cluster ?? cluster))
         .filter(({ brokerName }) => brokerName === (scope.broker ?? brokerName))
-        .map((broker) => [broker])
+        .map((first) => ({ first, others: [] }))
     }
+  }
+
+  /** A user with rights to one topic or group may read its route, and that of the template for new topics. */
+  async #routed({ group, topic }: Scope, refusal: ClientError): Promise<BrokerAddress[]> {
+    if (topic !== undefined) return this.readableOf(topic)
+    if (group === undefined) throw refusal
+    for (const name of [retryTopicOf(group), SystemTopic.AUTO_CREATE])
+      try {
+        return await this.readableOf(name)
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code !== 'topicNotExist') throw error
+      }
+    const text = `${refusal.message}. Add --topic, so that its route shows the brokers of group ${group}`
+    throw new ClientError('noPermission', text, { cause: refusal })
   }
 }
 
