@@ -5,6 +5,7 @@ import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { Cluster } from './cluster.ts'
 import { runtimeInfo } from './runtime-info.ts'
 import type { BrokerAddress } from './servers.ts'
@@ -34,10 +35,12 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
     const brokerId = isChosenByAddress(broker) ? status.self.brokerId : broker.brokerId
     return { ...broker, brokerId, status, failure: '' }
   } catch (error) {
-    // all brokers would refuse this user
-    if (error instanceof ClientError && /request is not signed|signature failed/.test(error.message))
-      throw error
-    return { ...broker, status: undefined, failure: `does not respond: ${messageOf(error)}` }
+    const isRefused =
+      error instanceof ClientError && /request is not signed|signature failed/.test(error.message)
+    // a master's refusal is one of all brokers. A slave may not have copied a new user yet
+    if (isRefused && broker.brokerId === MASTER_ID) throw error
+    const failure = `${isRefused ? 'refuses this user' : 'does not respond'}: ${messageOf(error)}`
+    return { ...broker, status: undefined, failure }
   }
 }
 

@@ -11,7 +11,8 @@ interface Replica {
   readonly broker: string
   /** Its name in a Raft group. */
   readonly member?: Maybe<string>
-  readonly role: string
+  /** Unknown for a master that does not respond. */
+  readonly role: Maybe<string>
   readonly term?: Maybe<number>
   readonly address: Maybe<string>
   readonly behind: Maybe<number>
@@ -56,7 +57,7 @@ export function Replication(): ReactNode {
 }
 
 function stateOf({ isInSync, role }: Replica): ReactNode {
-  if (role === 'DOWN') return <Pill tone="bad">{t('Down')}</Pill>
+  if (role === 'DOWN' || !isKnown(role)) return <Pill tone="bad">{t('Down')}</Pill>
   if (role === 'LEADER') return <Pill tone="plain">{t('Leader')}</Pill>
   if (role === 'SYNC_MASTER' || role === 'ASYNC_MASTER') return <Pill tone="plain">{t('Master')}</Pill>
   if (!isKnown(isInSync)) return undefined
