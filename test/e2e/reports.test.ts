@@ -322,6 +322,11 @@ describe('summaries', () => {
     const listed = (await rows('topic', 'summary')).map(({ topic }) => topic)
     assert.deepEqual(listed, ['orders', ...names])
     assert.ok(pages > 1)
+    await cli.json('group', 'create', 'wide')
+    for (const name of names.slice(0, 70)) system.broker?.offsets.of('wide', name).commit(0, 0)
+    const queueCount = 70 * topicConfig('any', {}).readQueueNums
+    assert.ok(queueCount > 500)
+    assert.equal((await rows('group', 'queues', 'wide')).length, queueCount)
     let outcome: 'unknown' | 'commit' = 'unknown'
     const transactions = client.transactionProducer({ group: 'payer', check: () => outcome })
     for (const body of ['a', 'b']) await transactions.send({ topic: 'orders', body }, () => 'unknown')

@@ -12,7 +12,7 @@ import {
   type TopicBacklog,
 } from '../../protocol/body/reports.ts'
 import { languageName } from '../../protocol/frame/language.ts'
-import { groupOfTopic, isRetryTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import { groupOfTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
@@ -93,16 +93,12 @@ class GroupReading {
     const { broker, letters, request } = this.#parts
     const { consumeEnable, groupName: group } = this.#config
     const online = this.#online
-    const names = request.detail === 'members' ? [] : this.#topicNames()
-    const isOther = request.topic !== undefined && !names.includes(request.topic)
+    const names = request.detail === 'members' ? new Set<string>() : await this.#topicNames()
+    const isOther = request.topic !== undefined && !names.has(request.topic)
     if (request.group === undefined && (isOther || (request.detail === 'members' && !online)))
       return undefined
     if (online) await this.#addMembers(online)
-    const topics: TopicBacklog[] = []
-    for (const name of names) {
-      const topic = broker.topics.get(name)
-      if (topic) topics.push(await this.#backlogIn(topic))
-    }
+    const topics = request.detail === 'members' ? [] : await this.#backlogsIn(names)
     const counts = this.#withAges ? await letters.of(group) : undefined
     return {
       group,
@@ -119,27 +115,43 @@ class GroupReading {
     }
   }
 
-  /** The topics that the group consumes, and its retry topics. */
-  #topicNames(): string[] {
+  /** The topics that the group consumes. */
+  async #topicNames(): Promise<Set<string>> {
     const { broker, request } = this.#parts
     const group = this.#config.groupName
-    const online = this.#online
-    const stored = broker.offsets.topicsOf(group).filter((topic) => isSubscribed(broker, group, topic))
+    const names = new Set<string>()
+    const add = (name: string): void => {
+      if (request.topic === undefined || poppedTopicOf(group, name) === request.topic) names.add(name)
+    }
+    for (const name of broker.offsets.topicsOf(group)) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      if (isSubscribed(broker, group, name)) add(name)
+    }
     // members that contradict each other replace the group's subscriptions in turn
-    const declared = online?.clients.flatMap(({ connectionId }) => [
-      ...(online.declarationOf(connectionId)?.filters.keys() ?? []),
-    ])
-    const names = [...new Set([...stored, ...(declared ?? [])])].filter(
-      (name) => request.topic === undefined || poppedTopicOf(group, name) === request.topic,
-    )
-    const ofPops = names.flatMap((name) =>
-      isRetryTopic(name) ? [] : popRetryTopicsOf(group, name, broker.settings.pop),
-    )
-    // the name of the first version can also be that of the retry topic of another group
-    const own = ofPops.filter(
-      (name) => broker.topics.get(name) && !broker.groups.get(groupOfTopic(name) ?? ''),
-    )
-    return [...new Set([...names, retryTopicOf(group), ...own])]
+    for (const { connectionId } of this.#online?.clients ?? [])
+      for (const name of this.#online?.declarationOf(connectionId)?.filters.keys() ?? []) {
+        if (this.#slices.isDue()) await this.#slices.pause()
+        add(name)
+      }
+    return names
+  }
+
+  /** Adds the backlog in each topic, and in the retry topics that belong to it. */
+  async #backlogsIn(names: Set<string>): Promise<TopicBacklog[]> {
+    const { groups, settings, topics } = this.#parts.broker
+    const group = this.#config.groupName
+    const backlogs: TopicBacklog[] = []
+    // the loop also reaches the names that it adds
+    for (const name of names.add(retryTopicOf(group))) {
+      const topic = topics.get(name)
+      if (!topic) continue
+      backlogs.push(await this.#backlogIn(topic))
+      if (topic.isRetry) continue
+      // the name of the first version can also be that of the retry topic of another group
+      for (const retry of popRetryTopicsOf(group, name, settings.pop))
+        if (topics.get(retry) && !groups.get(groupOfTopic(retry) ?? '')) names.add(retry)
+    }
+    return backlogs
   }
 
   async #addMembers(online: ConsumerGroup): Promise<void> {
@@ -221,8 +233,8 @@ class GroupReading {
 
   #setAges(backlog: Backlog, storedMs: number | undefined, unmovedMs = Number.POSITIVE_INFINITY): void {
     if (storedMs === undefined) return
-    backlog.ageMs = Math.round(this.#parts.broker.store.time.ageMs(storedMs))
-    backlog.stalledMs = Math.round(Math.max(Math.min(backlog.ageMs, unmovedMs), 0))
+    backlog.ageMs = Math.max(Math.round(this.#parts.broker.store.time.ageMs(storedMs)), 0)
+    backlog.stalledMs = Math.round(Math.min(backlog.ageMs, unmovedMs))
   }
 
   #addQueue({ offsets, queue, queueId, topic }: Place, backlog: Backlog): void {

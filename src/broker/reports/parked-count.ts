@@ -1,5 +1,7 @@
 import { SystemTopic } from '../../protocol/model/names.ts'
+import type { QueueEntry } from '../../store/consume-queue/queue-entry.ts'
 import type { Broker } from '../broker.ts'
+import { isMarkerEntry } from '../transaction/resumed-messages.ts'
 import { ReportSlices } from './report-page.ts'
 
 /** Counts the parked transactions that were not resumed. */
@@ -13,19 +15,28 @@ export class ParkedCount {
   }
 
   async read(): Promise<number> {
-    const { store, transactions } = this.#broker
+    const { store, topics } = this.#broker
     const queue = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     if (!queue) return 0
     const { maxOffset, minOffset } = queue
-    if (minOffset === this.#last.minOffset && maxOffset === this.#last.maxOffset) return this.#last.count
+    const { isCopy } = topics
+    if (!isCopy && minOffset === this.#last.minOffset && maxOffset === this.#last.maxOffset)
+      return this.#last.count
     const slices = new ReportSlices(this.#broker)
     let count = 0
     for (let offset = minOffset; offset < maxOffset; offset++) {
       if (slices.isDue()) await slices.pause()
       const entry = await store.search.entry(queue, offset)
-      if (entry && transactions.resumed.isParked(entry)) count++
+      if (entry) count += this.#weightOf(entry)
     }
-    this.#last = { minOffset, maxOffset, count }
-    return count
+    if (!isCopy) this.#last = { minOffset, maxOffset, count }
+    return Math.max(count, 0)
+  }
+
+  #weightOf(entry: QueueEntry): number {
+    const { topics, transactions } = this.#broker
+    // a slave must not read the markers: it would keep them, and miss later ones when it becomes the master
+    if (topics.isCopy) return isMarkerEntry(entry) ? -1 : 1
+    return isMarkerEntry(entry) || transactions.resumed.has(entry.physicalOffset) ? 0 : 1
   }
 }

@@ -1,4 +1,4 @@
-import { WorkSlices } from '../../base/work-slices.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import { type GroupReport, ReportsWriter, type TopicReport } from '../../protocol/body/reports.ts'
 import type { Broker } from '../broker.ts'
 import { shuttingDown } from '../shutting-down.ts'
@@ -55,7 +55,8 @@ export async function reportPage<Item>(
   while (next < items.length) {
     if (slices.isDue()) await slices.pause()
     const report = await reportOf(items[next++] as Item, slices)
-    if (report) writer.add(report)
+    const steps = report && writer.add(report)
+    while (steps && !steps.next().done) if (slices.isDue(STEPS_PER_READING)) await slices.pause()
     if (writer.length >= PAGE_LENGTH || clock.monoMs() >= endMs) break
   }
   return { body: writer.body, nextSeq: next < items.length ? next : undefined }

@@ -13,6 +13,11 @@ import type { HalfMessages } from './half-messages.ts'
 
 const TAGS_CODE = javaHashCode(RESUMED)
 
+/** Whether an entry of the queue of parked messages has the tag of markers. */
+export function isMarkerEntry({ tagsCode }: QueueEntry): boolean {
+  return tagsCode === TAGS_CODE
+}
+
 /**
  * Stores which parked messages were resumed. For each one, a marker message is written to the queue
  * of parked messages, and exists as long as the log keeps it.
@@ -39,11 +44,6 @@ export class ResumedMessages implements AppendWaiter {
   has(physicalOffset: number): boolean {
     this.#known ??= this.#read()
     return this.#known.has(physicalOffset)
-  }
-
-  /** Whether an entry of the queue of parked messages is no marker, and was not resumed. */
-  isParked({ physicalOffset, tagsCode }: QueueEntry): boolean {
-    return tagsCode !== TAGS_CODE && !this.has(physicalOffset)
   }
 
   /**

@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import type { Steps } from '../../base/steps.ts'
 import { JsonFields, readText } from '../json/json-fields.ts'
 import { type Contradiction, readContradiction } from './consumer-connection.ts'
 
@@ -104,21 +105,47 @@ export function addBacklog(sum: Backlog, { ageMs, lag, stalledMs }: Backlog): vo
   if (stalledMs !== undefined) sum.stalledMs = Math.max(sum.stalledMs ?? 0, stalledMs)
 }
 
+/** Entries of a list that are written in one step. */
+const ENTRIES_PER_STEP = 500
+
 /** Builds a page of reports, one by one: `{"reports":[...]}`. */
 export class ReportsWriter {
-  #items = ''
-
-  add(report: TopicReport | GroupReport): void {
-    this.#items += `${this.#items === '' ? '' : ','}${JSON.stringify(report)}`
-  }
-
   /** Characters so far. */
-  get length(): number {
-    return this.#items.length
+  length = 0
+  readonly #pieces: Buffer[] = []
+  #text = '{"reports":['
+
+  /** @returns the remaining steps, for a group with long lists */
+  add(report: TopicReport | GroupReport): Steps | undefined {
+    if (this.length > 0) this.#write(',')
+    const isLong = 'group' in report && report.topics.length + report.queues.length > ENTRIES_PER_STEP
+    if (isLong) return this.#adding(report)
+    this.#write(JSON.stringify(report))
+    return undefined
   }
 
   get body(): Buffer {
-    return Buffer.from(`{"reports":[${this.#items}]}`)
+    return Buffer.concat([...this.#pieces, Buffer.from(`${this.#text}]}`)])
+  }
+
+  *#adding({ members = [], queues, topics, ...rest }: GroupReport): Steps {
+    this.#write(JSON.stringify(rest).slice(0, -1))
+    for (const [name, list] of Object.entries({ members, queues, topics })) {
+      this.#write(`,"${name}":[`)
+      for (let at = 0; at < list.length; at += ENTRIES_PER_STEP) {
+        this.#write((at > 0 ? ',' : '') + JSON.stringify(list.slice(at, at + ENTRIES_PER_STEP)).slice(1, -1))
+        this.#pieces.push(Buffer.from(this.#text))
+        this.#text = ''
+        yield
+      }
+      this.#write(']')
+    }
+    this.#write('}')
+  }
+
+  #write(text: string): void {
+    this.#text += text
+    this.length += text.length
   }
 }
 
