@@ -57,7 +57,7 @@ export class Survey extends Cluster {
     const request = super.broker(address, code, fields, body)
     try {
       const isNew = !this.#responding.has(address)
-      const response = await (isNew ? this.within(FIRST_RESPONSE_MS, request) : request)
+      const response = await (isNew ? this.#first(address, request) : request)
       if (!response)
         throw new ClientError('timeout', `no response from ${address} within ${FIRST_RESPONSE_MS / 1000} s`)
       this.#responding.add(address)
@@ -67,6 +67,18 @@ export class Survey extends Cluster {
       else if (!this.#responding.has(address)) this.#silent.set(address, error)
       throw error
     }
+  }
+
+  /**
+   * Undefined if the broker is silent. It may only need long for this request, as RocketMQ does for its runtime
+   * info. So after half the time, it also gets one that needs no work and no permission.
+   */
+  async #first(address: string, request: Promise<RemotingCommand>): Promise<RemotingCommand | undefined> {
+    const early = await this.within(FIRST_RESPONSE_MS / 2, request)
+    if (early) return early
+    const probe = super.broker(address, RequestCode.UNREGISTER_CLIENT, { clientID: this.client.clientId })
+    const first = await this.within(FIRST_RESPONSE_MS / 2, Promise.race([request, probe]))
+    return first && request
   }
 
   /** Returns the result of a request, or undefined if it takes longer. */

@@ -74,7 +74,8 @@ function stateOf({ isSlow, contradictionList }: Member): ReactNode {
 }
 
 function subscriptionsOf({ subscriptionList }: Member): ReactNode {
-  return subscriptionList?.map(({ topic, filter }) => (
+  if (!subscriptionList?.length) return undefined
+  return subscriptionList.map(({ topic, filter }) => (
     <div key={topic}>
       {topic}: <code className="code">{filter}</code>
     </div>
