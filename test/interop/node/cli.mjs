@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { connect, Reject } from '../../../dist/client/index.js'
 import { decodeMessage, encodeMessage } from '../../../dist/protocol/message/message-codec.js'
 import { runChecks, until } from './checks.mjs'
+import { dashboardChecks } from './cli-dashboard.mjs'
 import { messageChecks } from './cli-messages.mjs'
 import { reportChecks } from './cli-reports.mjs'
 import { CommandLine } from './command-line.mjs'
@@ -654,6 +655,9 @@ const checks = {
 
   ...messageChecks({ cli, client, producer, newTopic, isTernmq }),
   ...reportChecks({ cli, client, send, consume, newTopic, isTernmq }),
+
+  // the browser tests have the brokers of TernMQ
+  ...(!isTernmq && dashboardChecks({ cli, producer, newTopic, namesrv, credentials })),
 
   async 'every-verb'() {
     if (chosen.length === 0) assert.deepEqual(cli.untested, [])

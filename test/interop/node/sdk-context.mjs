@@ -1,5 +1,4 @@
 // Shared by the checks of `sdk.mjs`.
-import { execFile } from 'node:child_process'
 import { connect } from '../../../dist/client/index.js'
 import { until } from './checks.mjs'
 
@@ -14,12 +13,6 @@ export const producer = client.producer({ group: 'sdk', timeoutMs: 15_000 })
 /** Connects another client with additional options. */
 export function another(more = {}) {
   return connect({ namesrv, ...options, ...more })
-}
-
-/** Starts the official Java client as the other side. It is killed after two minutes. */
-export function javaPeer(...words) {
-  const { command, args, env } = JSON.parse(process.env.INTEROP_JAVA ?? 'null')
-  return execFile(command, [...args, ...words], { env: { ...process.env, ...env }, timeout: 120_000 })
 }
 
 /** Creates a topic for one check and waits until messages can be sent to it. */

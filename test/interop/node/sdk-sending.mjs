@@ -4,7 +4,8 @@ import { once } from 'node:events'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isRequest } from '../../../dist/client/index.js'
 import { until } from './checks.mjs'
-import { another, client, collect, javaPeer, newTopic, producer, textsOf } from './sdk-context.mjs'
+import { javaPeer } from './java-peer.mjs'
+import { another, client, collect, newTopic, producer, textsOf } from './sdk-context.mjs'
 
 export const sending = {
   async send() {

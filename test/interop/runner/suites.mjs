@@ -341,8 +341,11 @@ function nodeSuite({ program, settings, signer, args = [], env = () => ({}), cho
 /** Runs the command line against both servers, because it supports RocketMQ too. */
 async function cliSuite({ name, dir, kind, ...rest }) {
   const settings = { ...featureSettings, ...aclSettings }
-  const run = nodeSuite({ program: 'node/cli.mjs', settings, signer: credentials, args: signerWords })
-  for (const each of new Set([kind, 'rocketmq'])) {
+  const java = { module: 'client5', serialization: 'JSON', properties: signedBy(credentials) }
+  const env = ({ dir, target }) => ({ INTEROP_JAVA: JSON.stringify(javaProgram({ ...java, dir, target })) })
+  const run = nodeSuite({ program: 'node/cli.mjs', settings, signer: credentials, args: signerWords, env })
+  const needsRocketmq = rest.checks.length > 0 && rest.checks.every((check) => check === 'dashboard')
+  for (const each of new Set(needsRocketmq ? ['rocketmq'] : [kind, 'rocketmq'])) {
     await mkdir(join(dir, each))
     await run({ ...rest, name: `${name}-${each}`, dir: join(dir, each), kind: each })
   }

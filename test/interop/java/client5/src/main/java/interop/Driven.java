@@ -29,7 +29,7 @@ final class Driven {
 
     private Driven(String topic, String group, boolean isQuick) throws Exception {
         this.topic = topic;
-        producer = new DefaultMQProducer(group + "-producer");
+        producer = new DefaultMQProducer(group + "-producer", AclChecks.hook());
         if (isQuick) {
             producer.setPollNameServerInterval(QUICK_ROUTES_MS);
             producer.setSendMsgTimeout(QUICK_SEND_MS_MAX);
@@ -51,7 +51,7 @@ final class Driven {
     }
 
     private static void consume(String topic, String group) throws Exception {
-        var consumer = Context.configured(new DefaultMQPushConsumer(group));
+        var consumer = Context.configured(new DefaultMQPushConsumer(group, AclChecks.hook()));
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener(
