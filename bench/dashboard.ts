@@ -1,0 +1,57 @@
+// Measures the dashboard in Chromium, on the cluster of the browser tests with 10,000 topics and 50,000
+// queues: the time until rows are painted, and what an open page costs its broker. Fails if the median
+// of a time misses its goal. The times are wall times, so the machine must be quiet.
+import { parseArgs } from 'node:util'
+import { launchChromium } from '../test/browser/chromium.ts'
+import { dashboardReport, isDashboardResult, meetsGoals } from './dashboard/dashboard-result.ts'
+import { measureRun } from './dashboard/dashboard-run.ts'
+import { isMachine } from './measure/machine.ts'
+import { appendRecord, readRecords } from './measure/records.ts'
+import { logProgress, ReportTarget } from './measure/report.ts'
+import { beginResults } from './measure/result-file.ts'
+import { runProgram } from './peer/server-processes.ts'
+
+const help = `npm run bench -- dashboard [options]
+  --runs N             number of runs, each with fresh servers and nearly 3 minutes long (default: 3)
+  --quick              one run with short windows, which does not wait for the end of the worker
+  --write FILE         writes the report between <!-- bench:dashboard --> and <!-- /bench:dashboard -->
+  --from FILE          reports earlier results without measuring (may be repeated)
+`
+
+const { values: options } = parseArgs({
+  options: {
+    runs: { type: 'string', default: '3' },
+    quick: { type: 'boolean', default: false },
+    write: { type: 'string' },
+    from: { type: 'string', multiple: true },
+    help: { type: 'boolean', default: false },
+  },
+})
+
+if (options.help) process.stdout.write(help)
+else await runProgram(main)
+
+async function main(): Promise<void> {
+  const target = new ReportTarget(options.write, 'dashboard')
+  const files = options.from ?? [await measure()]
+  const results = readRecords(files, isDashboardResult)
+  target.write(dashboardReport(readRecords(files, isMachine), results))
+  if (!meetsGoals(results)) process.exitCode = 1
+}
+
+async function measure(): Promise<string> {
+  if (!/^[1-9]\d*$/.test(options.runs))
+    throw new RangeError(`--runs must be a number of runs, got "${options.runs}"`)
+  const runCount = options.quick ? 1 : Number(options.runs)
+  const file = beginResults('dashboard')
+  const browser = await launchChromium()
+  try {
+    for (let run = 1; run <= runCount; run++) {
+      logProgress(`run ${run} of ${runCount}`)
+      appendRecord(file, await measureRun(browser, options.quick))
+    }
+  } finally {
+    await browser.close()
+  }
+  return file
+}
