@@ -71,7 +71,15 @@ export function dashboardReport(machines: readonly Machine[], results: readonly 
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     table(
-      ['until the rows are painted', 'ms', 'with figures', "servers' CPU ms", "browser's CPU ms", 'goal', 'verdict'],
+      [
+        'until the rows are painted',
+        'ms',
+        'with figures',
+        "servers' CPU ms",
+        "browser's CPU ms",
+        'goal',
+        'verdict',
+      ],
       timeRows(results).map(({ cells }) => cells),
     ),
     table(
@@ -95,7 +103,9 @@ function timeRows(results: readonly DashboardResult[]): { cells: string[]; isMet
     const time = spread('ms')
     if (!time) return []
     const isMet = time.median < goalMs
-    const figures = [time, spread('figuresMs'), spread('serversCpuMs'), spread('browserCpuMs')].map((each) => formatSpread(each, 0))
+    const figures = [time, spread('figuresMs'), spread('serversCpuMs'), spread('browserCpuMs')].map((each) =>
+      formatSpread(each, 0),
+    )
     return [{ isMet, cells: [action, ...figures, `< ${goalMs} ms`, isMet ? 'met' : 'MISSED'] }]
   })
 }

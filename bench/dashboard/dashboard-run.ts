@@ -85,7 +85,13 @@ class Run {
     const [browserS, serversS] = [cpuS(others()), cpuS(this.#servers)]
     const [ms, figuresMs] = await act()
     const serversCpuMs = (cpuS(this.#servers) - serversS) * 1000
-    this.#timings.push({ action, ms, figuresMs, serversCpuMs, browserCpuMs: (cpuS(others()) - browserS) * 1000 })
+    this.#timings.push({
+      action,
+      ms,
+      figuresMs,
+      serversCpuMs,
+      browserCpuMs: (cpuS(others()) - browserS) * 1000,
+    })
     logProgress(`${action}: ${ms.toFixed(0)} ms`)
   }
 

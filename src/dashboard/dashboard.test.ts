@@ -42,6 +42,7 @@ function served(parts: Partial<DashboardParts> = {}) {
           await new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
         sendJson(reply, 200, caller)
       },
+      prepare: () => logged.push('prepared'),
       forget: (owner) => forgotten.push(owner),
     },
     ...parts,
@@ -183,6 +184,14 @@ describe('a call', () => {
 })
 
 describe('the files of the page', () => {
+  it('prepare the runner for a browser, but not for a probe', async () => {
+    const { ask, logged } = served()
+    await ask('/')
+    assert.deepEqual(logged, [])
+    await ask('/', { headers: { 'sec-fetch-dest': 'document' } })
+    assert.deepEqual(logged, ['prepared'])
+  })
+
   it('need no login, allow only own scripts and no frames, and come packed if that is accepted', async () => {
     const { ask } = served()
     const { headers, text } = await ask('/?x')

@@ -32,6 +32,8 @@ export interface CallRunner {
     reply: Reply,
     control: { readonly signal: AbortSignal; readonly onChange: () => void },
   ): Promise<void>
+  /** Gets ready for calls that will probably come. */
+  prepare(): void
   /** Closes the clients of an owner, which have its secret. */
   forget(owner: string): void
 }
@@ -80,12 +82,14 @@ export class Dashboard {
 
   /** Responds to a request for which `isDashboardRoute` is true. Never rejects. */
   async respond(exchange: Exchange): Promise<void> {
-    const { rules, readFile, log } = this.#parts
+    const { rules, readFile, log, runner } = this.#parts
     try {
       const { path, query } = targetOf(exchange.url)
       const file = pageFileOf(path)
       const visitor = visitorOf(exchange, rules, file !== undefined)
       const route = path.slice(API_PREFIX.length)
+      // the runner starts while a browser loads the scripts
+      if (path === '/' && exchange.header('sec-fetch-dest') === 'document') runner.prepare()
       if (file !== undefined) await sendPageFile(exchange, file, readFile)
       else if (route === 'session') await this.#sessionRoute(exchange, visitor)
       else await this.#call(exchange, visitor, { route, query })

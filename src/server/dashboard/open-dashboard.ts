@@ -38,6 +38,7 @@ export function connectDashboard(
       busy.add(reply)
       return worker.run(request, reply, control).finally(() => busy.delete(reply))
     },
+    prepare: () => worker.prepare(),
     forget: (owner) => worker.forget(owner),
   }
   const dashboard = new Dashboard({

@@ -57,6 +57,14 @@ describe('the worker of the dashboard', () => {
     assert.deepEqual([runner.isRunning, errors], [false, []])
   })
 
+  it('can start before a call, and ends if none comes', async (t) => {
+    const { clock, runner } = started(t)
+    runner.prepare()
+    assert.equal(runner.isRunning, true)
+    await clock.advance(60_000)
+    assert.equal(runner.isRunning, false)
+  })
+
   for (const route of ['throw', 'exit'])
     it(`fails its calls after a ${route}, and is replaced`, async (t) => {
       const { errors, run } = started(t)

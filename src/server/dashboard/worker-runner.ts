@@ -58,8 +58,7 @@ export class WorkerRunner implements CallRunner {
       const settle = (failure?: Refusal): void => {
         signal.removeEventListener('abort', onAbort)
         this.#calls.delete(id)
-        if (this.#calls.size === 0 && this.#worker)
-          this.#idle = this.#parts.clock.after(IDLE_MS, () => this.#stop())
+        if (this.#calls.size === 0 && this.#worker) this.#stopWhenIdle()
         if (failure) reject(failure)
         else resolve()
       }
@@ -72,6 +71,12 @@ export class WorkerRunner implements CallRunner {
     })
   }
 
+  prepare(): void {
+    if (this.#worker || this.#isClosed) return
+    this.#worker = this.#start()
+    this.#stopWhenIdle()
+  }
+
   forget(owner: string): void {
     this.#post({ type: 'forget', owner })
   }
@@ -79,6 +84,10 @@ export class WorkerRunner implements CallRunner {
   close(): void {
     this.#isClosed = true
     this.#stop(stopping())
+  }
+
+  #stopWhenIdle(): void {
+    this.#idle = this.#parts.clock.after(IDLE_MS, () => this.#stop())
   }
 
   #post(message: ToWorker): void {

@@ -50,7 +50,15 @@ const checks = {
       const folder = join(projectDir, 'dist/screenshots/rocketmq')
       mkdirSync(folder, { recursive: true })
       const visitor = await Visitor.open(browser, await server.printed(/http:\S+(?=\n)/), folder)
-      for (const task of [logIn, findBacklog, resetAndUndo, findMessages, findMember, watchLive, openOtherPages])
+      for (const task of [
+        logIn,
+        findBacklog,
+        resetAndUndo,
+        findMessages,
+        findMember,
+        watchLive,
+        openOtherPages,
+      ])
         await task({ ...context, cli, visitor }).catch(async (error) => {
           await visitor.saveScreen('failed')
           throw error
@@ -107,7 +115,10 @@ async function findMember({ cli, visitor }) {
   await visitor.rows('All groups', LIVE).waitFor()
   await visitor.screenshot('groups')
   await visitor.click(LIVE)
-  await visitor.rows('Queues', new RegExp(`${TOPIC}.*@`)).nth(1).waitFor()
+  await visitor
+    .rows('Queues', new RegExp(`${TOPIC}.*@`))
+    .nth(1)
+    .waitFor()
   await visitor.screenshot('group')
   await visitor.click('Members')
   await visitor.rows('Members', new RegExp(`${TOPIC}: \\*.*JAVA`)).waitFor()
@@ -115,7 +126,8 @@ async function findMember({ cli, visitor }) {
 }
 
 async function resetAndUndo({ cli, visitor }) {
-  const committed = async () => (await cli.value('offset', 'show', STOPPED, TOPIC)).map((row) => row.committed)
+  const committed = async () =>
+    (await cli.value('offset', 'show', STOPPED, TOPIC)).map((row) => row.committed)
   await visitor.visit(`group?name=${STOPPED}`)
   await visitor.sees('No consumer of this group is connected')
   await visitor.click('Reset offsets')

@@ -1,4 +1,4 @@
-import { Checkbox } from '@mantine/core'
+import { Checkbox, Loader } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { TopicRow } from '../../api/rows.ts'
@@ -14,6 +14,10 @@ import { TopicForm } from './topic-form.tsx'
 export function TopicsPage(): ReactNode {
   const [system, setSystem] = useState(false)
   const topics = useVerb<TopicRow>('topic summary', { system: system || undefined })
+  // the names of many topics come much sooner than their figures
+  const names = useVerb<TopicRow>('topic list', {}, { refreshMs: false, isEnabled: topics.isPending && !system })
+  const isEarly = topics.isPending && !system && names.data?.rows?.some(isOrdinary) === true
+  const loader = isEarly && <Loader size="xs" role="status" aria-label={t('Loading')} />
   const actions = (
     <>
       <Checkbox
@@ -28,12 +32,12 @@ export function TopicsPage(): ReactNode {
   )
   return (
     <Page title={t('Topics')} actions={actions}>
-      <VerbPanel title={t('All topics')} query={topics}>
+      <VerbPanel title={t('All topics')} query={isEarly ? names : topics} actions={loader}>
         {(rows) => (
           <DataTable
             label={t('Topics')}
             empty={t('No topics exist. Create the first one.')}
-            rows={rows}
+            rows={isEarly ? rows.filter(isOrdinary) : rows}
             searched={['topic', 'type']}
             keyOf={({ topic }) => topic}
             columns={[
@@ -54,6 +58,10 @@ export function TopicsPage(): ReactNode {
       </VerbPanel>
     </Page>
   )
+}
+
+function isOrdinary({ topic }: TopicRow): boolean {
+  return !/^%(RETRY|DLQ)%/.test(topic)
 }
 
 function groupsOf({ groupList }: TopicRow): ReactNode {
