@@ -11,8 +11,8 @@ import { type Act, type PageName, TimedPage } from './timed-page.ts'
 const WINDOW_MS = 70_000
 const QUICK_WINDOW_MS = 5000
 
-/** Before each action, so that the browser has finished opening and closing windows. */
-const REST_MS = 500
+/** Chromium works for a while after it has opened a window. */
+const NEW_WINDOW_MS = 2500
 
 /** With its last key, each has another first row. */
 const FILTERS = ['se', 'seller-1', 'rev', 'seller-0999', 'stock 19']
@@ -74,6 +74,7 @@ class Run {
 
   async #firstLoad(name: PageName, url: string): Promise<TimedPage> {
     const page = await TimedPage.open(this.#browser, this.#scene, url)
+    await pause(NEW_WINDOW_MS)
     await this.#time(`${name}: first load`, await page.firstLoad(name))
     return page
   }
@@ -81,7 +82,6 @@ class Run {
   async #time(action: Action, act: Act): Promise<void> {
     const others = (): number[] =>
       processTree(process.pid).filter((pid) => pid !== process.pid && !this.#servers.includes(pid))
-    await pause(REST_MS)
     const [browserS, serversS] = [cpuS(others()), cpuS(this.#servers)]
     const [ms, figuresMs] = await act()
     const serversCpuMs = (cpuS(this.#servers) - serversS) * 1000

@@ -12,7 +12,7 @@ async function outcomeWith(otherMs: number): Promise<string> {
   const clock = new VirtualClock(0)
   const ask = (_: string, { code }: { code: number }): Promise<object> =>
     new Promise((resolve) => clock.after(code === SLOW ? 2500 : otherMs, () => resolve({ code })))
-  const context = { clock, cluster: { client: { admin: { ask } } } } as unknown as VerbContext
+  const context = Object.assign({} as VerbContext, { clock, cluster: { client: { admin: { ask } } } })
   const outcome = new Survey(context).broker('127.0.0.1:10911', SLOW).then(
     ({ code }) => `response to ${code}`,
     ({ message }) => message,

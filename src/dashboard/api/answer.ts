@@ -68,7 +68,10 @@ function requestedCall(request: ApiRequest): { call: Call; format: 'csv' | 'ndjs
   const call = callOf(offer, body ? jsonObject(body) : queryOptions(query))
   if (call.isChange && method !== 'POST') checkMethod(request, ['POST'])
   if (call.isChange && request.isReadOnly)
-    throw new Refusal('readOnly', 'This dashboard changes nothing, because dashboardMode is readOnly.')
+    throw new Refusal(
+      'readOnly',
+      'This dashboard changes nothing, because of dashboardMode readOnly or --read-only.',
+    )
   if (offer.isEndless && !format && !request.isStream && call.input.max === undefined)
     throw new Refusal('invalidParameter', `${offer.words} does not end. Set max, or accept ${NDJSON_TYPE}.`)
   return { call, format }

@@ -112,6 +112,7 @@ async function findBacklog({ visitor }) {
 async function findMember({ cli, visitor }) {
   await until(async () => (await cli.run('group', 'members', LIVE)).values[0]?.[0]?.queues === 2)
   await visitor.menu('Groups')
+  await visitor.fill({ Filter: 'page-' })
   await visitor.rows('All groups', LIVE).waitFor()
   await visitor.screenshot('groups')
   await visitor.click(LIVE)
