@@ -604,6 +604,18 @@ const checks = {
     await cli.run('rocksdb', 'export-pops')
   },
 
+  async 'ternmq-only'() {
+    const commands = [
+      ['broker', 'audit'],
+      ['broker', 'leaders'],
+      ['acl', 'test', accessKey, 'Topic:cli-any', 'Pub'],
+    ]
+    for (const words of commands) {
+      if (isTernmq) assert.ok(Array.isArray(await cli.value(...words)))
+      else assert.match((await cli.run(...words)).error, /does not support|TernMQ/)
+    }
+  },
+
   async errors() {
     const nobody = new CommandLine('127.0.0.1:1')
     assert.match(await nobody.fail('topic', 'list'), /127\.0\.0\.1:1.*\n {2}Is a NameServer running at/)
