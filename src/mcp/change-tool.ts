@@ -3,14 +3,15 @@ import type { CallResult } from '../admin/calls/call-verb.ts'
 import type { Offer } from '../admin/calls/offers.ts'
 import { timeMs } from '../admin/option.ts'
 import type { Row } from '../admin/verb.ts'
-import { presentStateOf } from './present-state.ts'
 import { PREVIEW_MINUTES, type Previews } from './previews.ts'
 import type { ToolCall } from './tool-call.ts'
 import { boundedResult } from './tool-result.ts'
-import { type Fields, fieldsOf } from './tool-row.ts'
+import { cutText, type Fields, fieldsOf } from './tool-row.ts'
 
 /** Of the rows that a verb prints while it runs, such as dead letters, these first ones are shown. */
 const SAMPLE_ROWS = 5
+
+const ABOUT_CHARACTERS_MAX = 400
 
 const NEXT = `Nothing was changed. Show this preview to the user. To make the change, call again within ${PREVIEW_MINUTES} minutes, with the same arguments and this previewToken.`
 
@@ -25,10 +26,10 @@ export async function runChange(call: ToolCall, previews: Previews): Promise<Fie
   }
   const atMs = call.clock.nowMs()
   const preview = await run(call, { ...withFixedTimes(tool.offer, given, atMs), preview: true })
-  const present = await presentStateOf(call)
-  const previewToken = previews.add(change, { atMs, confirm: preview.result.confirm })
-  const head = { isPreview: true, previewToken, next: NEXT, ...(present && { present: present.about }) }
-  return shown(present ? { ...preview, rows: present.rows, total: present.rows.length } : preview, head)
+  const { confirm, present } = preview.result
+  const previewToken = previews.add(change, { atMs, confirm })
+  const about = present && { present: cutText(present.about, ABOUT_CHARACTERS_MAX) }
+  return shown(preview, { isPreview: true, previewToken, next: NEXT, ...about })
 }
 
 interface Outcome {
@@ -44,7 +45,7 @@ async function run(call: ToolCall, options: Readonly<Record<string, unknown>>): 
   const result = await call.run(callOf(call.tool.offer, options), (row) => {
     if (printedCount++ < SAMPLE_ROWS) sample.push(row)
   })
-  const { rows = [] } = result
+  const { rows = [] } = result.present ?? result
   return { result, rows: [...sample, ...rows].map(fieldsOf), total: printedCount + rows.length }
 }
 

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
-import { offerNamed, offers } from '../admin/calls/offers.ts'
-import { readings } from './present-state.ts'
+import { offers } from '../admin/calls/offers.ts'
 import { toolsOf } from './tools.ts'
 
 const all = toolsOf({ allowsChanges: true })
@@ -25,11 +24,6 @@ describe('the tools', () => {
       ),
     )
     assert.deepEqual(hidden, [])
-  })
-
-  it('read the state before a change with a verb that only reads', () => {
-    for (const [change, { words }] of Object.entries(readings))
-      assert.deepEqual([offerNamed(change)?.changes, offerNamed(words)?.changes], [true, false], change)
   })
 
   it('are those of the docs', () => {

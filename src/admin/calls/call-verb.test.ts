@@ -6,6 +6,7 @@ import { record, type Verb } from '../verb.ts'
 import { callOf } from './call.ts'
 import { type CallResult, callVerb } from './call-verb.ts'
 import { offerNamed } from './offers.ts'
+import { readings } from './present-state.ts'
 
 /** Calls an offered verb that does something else. */
 function callWith(
@@ -37,6 +38,11 @@ describe('callVerb', () => {
       const { record, rows, warnings } = await callWith(words, options, printMany)
       assert.deepEqual([record?.count, rows?.length, warnings.length], [count, 10_000, 1])
     }
+  })
+
+  it('reads the state before a change with a verb that only reads', () => {
+    for (const [change, { words }] of Object.entries(readings))
+      assert.deepEqual([offerNamed(change)?.changes, offerNamed(words)?.changes], [true, false], change)
   })
 
   it('gives a verb no files', async () => {

@@ -7,6 +7,7 @@ import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
 import type { Lines, Output, Row, VerbContext } from '../verb.ts'
 import { type Call, commandOf } from './call.ts'
 import { checkAddresses } from './known-addresses.ts'
+import { type PresentState, presentStateOf } from './present-state.ts'
 
 /** Rows that a verb prints while it runs are collected up to these limits. */
 const ROWS_MAX = 10_000
@@ -47,6 +48,8 @@ export interface CallResult {
   readonly failure?: string
   /** Of a preview: the value of `confirm` that the call needs. */
   readonly confirm?: string
+  /** Of a preview, if the verb has none of its own. */
+  readonly present?: PresentState
   readonly command: string
 }
 
@@ -59,12 +62,19 @@ type Content = Omit<CallResult, 'notes' | 'warnings' | 'command'>
 export async function callVerb(call: Call, context: CallContext): Promise<CallResult> {
   const collected = new Collected(context)
   const verbContext = verbContextOf(call, context, collected)
+  const rowsOf = async (reading: Call): Promise<readonly Row[]> => {
+    const { rows = [], warnings } = await callVerb(reading, { ...context, onEvent: undefined })
+    for (const text of warnings) if (!collected.warnings.includes(text)) collected.warn(text)
+    return rows
+  }
   try {
     await checkAddresses(call, verbContext)
     const content = await contentOf(call, verbContext, collected)
+    const present = call.isPreview ? await presentStateOf(call, rowsOf) : undefined
     const { rows, notes, warnings } = collected
     return {
       ...content,
+      ...(present && { present }),
       ...(rows.length > 0 && { rows: [...rows, ...(content.rows ?? [])] }),
       notes,
       warnings,

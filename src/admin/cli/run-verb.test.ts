@@ -35,7 +35,7 @@ async function refusals(words: string, given: Readonly<Record<string, string>>):
 
 describe('a verb that must be confirmed', () => {
   const table: readonly [string, Readonly<Record<string, string>>, string, string][] = [
-    ['topic delete', { topic: 'orders' }, 'This deletes topic orders and its messages.', 'orders'],
+    ['acl delete-user', { username: 'a' }, 'This deletes user a and its permissions.', 'a'],
     ['acl revoke', { subject: 'User:a' }, 'This removes all permissions of User:a.', 'User:a'],
     [
       'acl revoke',

@@ -8,8 +8,14 @@ import { groupReportsAt, topicReportsAt } from './broker-reports.ts'
 import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
 import type { Part, Scope, Survey } from './survey.ts'
 
+/** An entry of `groupList`. */
+export interface GroupLag {
+  readonly group: string
+  readonly lag: number | undefined
+}
+
 /** The lags of its groups, by topic. */
-type Lags = Map<string, { group: string; lag: number | undefined }[]>
+type Lags = Map<string, GroupLag[]>
 
 /**
  * One row for each topic of a cluster, sorted by name.

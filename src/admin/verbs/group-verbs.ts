@@ -20,6 +20,7 @@ import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.
 import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
+import { groupLosses } from '../reports/losses.ts'
 import { done, NothingDeletedError, type Row, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -130,6 +131,10 @@ const createMany = verb('group', 'create-many', {
   },
 })
 
+function deletionText({ group, offsets }: { readonly group: string; readonly offsets: boolean }): string {
+  return `This deletes group ${group}, ${offsets ? 'its offsets, ' : ''}its retries and its dead letters.`
+}
+
 const remove = verb('group', 'delete', {
   about: 'delete a consumer group with its retry and dead-letter topics',
   options: {
@@ -139,8 +144,8 @@ const remove = verb('group', 'delete', {
   },
   positional: ['group'],
   destroys: ({ group }) => group,
-  effect: ({ group, offsets }) =>
-    `This deletes group ${group}, ${offsets ? 'its offsets, ' : ''}its retries and its dead letters.`,
+  effect: deletionText,
+  question: async (context, input) => `${deletionText(input)} ${await groupLosses(context, input)}`,
   mqadmin: {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },

@@ -35,6 +35,7 @@ import {
   text,
 } from '../option.ts'
 import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
+import { topicLosses } from '../reports/losses.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
 const QUEUES = { min: 1, max: 65_536 }
@@ -174,12 +175,17 @@ const createMany = verb('topic', 'create-many', {
   },
 })
 
+function deletionText({ topic }: { readonly topic: string }): string {
+  return `This deletes topic ${topic} and its messages.`
+}
+
 const remove = verb('topic', 'delete', {
   about: 'delete a topic with its messages, its route and its fixed queue list',
   options: { topic: required('topic', 'name of the topic'), cluster: choice.cluster },
   positional: ['topic'],
   destroys: ({ topic }) => topic,
-  effect: ({ topic }) => `This deletes topic ${topic} and its messages.`,
+  effect: deletionText,
+  question: async (context, input) => `${deletionText(input)} ${await topicLosses(context, input)}`,
   mqadmin: { name: 'deleteTopic', flags: { 't,topic': 'topic', 'c,clusterName': 'cluster' } },
   async run({ cluster }, { topic, cluster: name }) {
     const masters = await cluster.masters({ cluster: name })

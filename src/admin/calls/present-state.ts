@@ -1,11 +1,8 @@
-import { callOf } from '../admin/calls/call.ts'
-import { callErrorOf } from '../admin/calls/call-error.ts'
-import { offerNamed } from '../admin/calls/offers.ts'
-import { MqError } from '../base/errors.ts'
-import type { ToolCall } from './tool-call.ts'
-import { cutText, type Fields, fieldsOf } from './tool-row.ts'
-
-const TEXT_CHARACTERS_MAX = 400
+import { MqError } from '../../base/errors.ts'
+import type { Row } from '../verb.ts'
+import { type Call, callOf, commandOf } from './call.ts'
+import { callErrorOf } from './call-error.ts'
+import { offerNamed } from './offers.ts'
 
 /** A verb that reads what a change is about. It gets the options of the change that it has too. */
 interface Reading {
@@ -42,30 +39,31 @@ export const readings: Readonly<Record<string, Reading>> = {
 
 /** What is there before a change. */
 export interface PresentState {
-  readonly rows: readonly Fields[]
+  readonly rows: readonly Row[]
   /** Says what the rows are, or why there are none. */
   readonly about: string
 }
 
-/** Undefined if the preview of the verb is enough. A user may be allowed to change what it may not read. */
-export async function presentStateOf({ given, run, tool }: ToolCall): Promise<PresentState | undefined> {
-  const reading = readings[tool.offer.words]
+/**
+ * Undefined if the preview of the verb is enough. A user may be allowed to change what it may not read.
+ * @param rowsOf runs a call that only reads
+ */
+export async function presentStateOf(
+  { given, offer: { words } }: Call,
+  rowsOf: (call: Call) => Promise<readonly Row[]>,
+): Promise<PresentState | undefined> {
+  const reading = readings[words]
   const offer = reading && offerNamed(reading.words)
   if (!reading || !offer) return undefined
   const { by, renamed = {} } = reading
   const options = Object.keys(offer.options).map((name) => [name, given[renamed[name] ?? name]])
   const call = callOf(offer, Object.fromEntries(options))
   try {
-    const result = await run(call)
-    const rows = (result.rows ?? []).map(fieldsOf).filter((row) => !by || String(row[by]) === given[by])
-    const none = `${result.command} shows nothing${by ? ` with this ${by}` : ''}.`
-    return {
-      rows,
-      about:
-        rows.length > 0 ? 'The rows show the state before the change.' : cutText(none, TEXT_CHARACTERS_MAX),
-    }
+    const rows = (await rowsOf(call)).filter((row) => !by || String(row[by]) === given[by])
+    const none = `${commandOf(call)} shows nothing${by ? ` with this ${by}` : ''}.`
+    return { rows, about: rows.length > 0 ? 'The rows show the state before the change.' : none }
   } catch (error) {
     if (!(error instanceof MqError)) throw error
-    return { rows: [], about: cutText(callErrorOf(error, call).message, TEXT_CHARACTERS_MAX) }
+    return { rows: [], about: callErrorOf(error, call).message }
   }
 }

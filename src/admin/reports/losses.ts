@@ -1,0 +1,56 @@
+import { MqError } from '../../base/errors.ts'
+import { firstFew } from '../../base/written/first-few.ts'
+import { isDlqTopic } from '../../protocol/model/names.ts'
+import { counted } from '../output/rows.ts'
+import type { JsonOnly, VerbContext } from '../verb.ts'
+import { groupSummaries } from './group-summaries.ts'
+import { type Scope, Survey } from './survey.ts'
+import { type GroupLag, topicRows } from './topic-summaries.ts'
+
+/** Sentences with the numbers of messages that are lost with a topic. */
+export function topicLosses(
+  context: VerbContext,
+  scope: Scope & { readonly topic: string },
+): Promise<string> {
+  return unlessUnknown(async () => {
+    const [row = {}] = await topicRows(new Survey(context), scope, true)
+    const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
+    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}.`
+    const unread = ((row.groupList as JsonOnly).toJSON() as readonly GroupLag[])
+      .filter(({ lag }) => lag !== 0)
+      .sort((one, other) => (other.lag ?? 0) - (one.lag ?? 0))
+      .map(({ group, lag }) => `${lag ?? 'an unknown number'} by ${group}`)
+    if (unread.length > 0) return `${lost} Unread: ${firstFew(unread).join(', ')}.`
+    return `${lost} ${row.groups === 0 ? 'No group was found that consumes it.' : 'Its groups have read all.'}`
+  })
+}
+
+/** Sentences with the numbers of messages that are lost with a group, and of those that it leaves unread. */
+export function groupLosses(
+  context: VerbContext,
+  scope: Scope & { readonly group: string },
+): Promise<string> {
+  return unlessUnknown(async () => {
+    const [group] = await groupSummaries(new Survey(context), scope, 'ages')
+    const open = group?.deadLettersOpen ? ` (${group.deadLettersOpen} not redriven)` : ''
+    const letters = `${amountOf(group?.deadLetters, 'dead letter')}${open}`
+    const retries = `${amountOf(group?.retryLag, 'message')} in its retry topic`
+    // a group without offsets has no lag
+    const lag = group?.topics.length === 0 && !group.isBroadcasting ? 0 : group?.lag
+    return `Lost: ${letters} and ${retries}. Left in its topics: ${amountOf(lag, 'unread message')}.`
+  })
+}
+
+function amountOf(count: number | undefined, what: string): string {
+  return count === undefined ? `an unknown number of ${what}s` : counted(count, what)
+}
+
+/** A user may be allowed to delete what it may not read. */
+async function unlessUnknown(count: () => Promise<string>): Promise<string> {
+  try {
+    return await count()
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    return `The messages could not be counted: ${error.message.replace(/\.$/, '')}.`
+  }
+}
