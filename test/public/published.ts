@@ -8,6 +8,7 @@ import { packageRoot } from './package-root.ts'
 import { commandLine, observeHttp } from './product.ts'
 import { publishedCommands } from './published-commands.ts'
 import { publishedMetrics, publishedRoutes } from './published-http.ts'
+import { publishedResults } from './published-results.ts'
 import { publishedSettings } from './published-settings.ts'
 import { publishedTypes } from './published-types.ts'
 import { publishedVariables } from './published-variables.ts'
@@ -31,6 +32,7 @@ async function readPublished(): Promise<Published> {
     ['settings', publishedSettings(program)],
     ['variables', variables],
     ['routes', publishedRoutes(http)],
+    ['results', publishedResults()],
     ['metrics', await publishedMetrics(http)],
   ])
 }

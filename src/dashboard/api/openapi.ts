@@ -1,8 +1,12 @@
 import { type Offer, offers } from '../../admin/calls/offers.ts'
 import { schemaOf } from '../../admin/calls/option-schema.ts'
+import { readings } from '../../admin/calls/present-state.ts'
 import { API_PREFIX } from '../routes.ts'
 import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
+import { type Fields, listOf, objectOf, ref, type Schema, text } from './fields.ts'
+import { results } from './results.ts'
 import { schemas } from './schemas.ts'
+import { shapes } from './shapes.ts'
 
 const JSON_MEDIA = 'application/json'
 
@@ -19,7 +23,7 @@ interface OpenApiDocument {
   readonly paths: Readonly<Record<string, Operations>>
 }
 
-/** Describes the API in OpenAPI 3.1. Everything about verbs comes from their tables of options. */
+/** Describes the API in OpenAPI 3.1. Everything about verbs comes from their options, and from `results`. */
 export function openApiDocument(version: string): OpenApiDocument {
   return {
     openapi: '3.1.0',
@@ -43,14 +47,46 @@ export function openApiDocument(version: string): OpenApiDocument {
       securitySchemes: {
         basic: { type: 'http', scheme: 'basic', description: 'User and secret. Required if users exist.' },
       },
-      schemas,
+      schemas: { ...schemas, ...shapes, ...Object.fromEntries(offers.flatMap(answersOf)) },
       responses: { Error: { description: 'An error', content: { [JSON_MEDIA]: named('Error') } } },
     },
   }
 }
 
-function named(name: keyof typeof schemas): object {
-  return { schema: { $ref: `#/components/schemas/${name}` } }
+function named(name: string): object {
+  return { schema: ref(name) }
+}
+
+/** `topicCreate` */
+function idOf({ words }: Offer): string {
+  return words.replace(/[ -](.)/g, (_, letter: string) => letter.toUpperCase())
+}
+
+/** `TopicCreateResult` */
+function nameOf(offer: Offer, base: 'Result' | 'Line'): string {
+  return idOf(offer).replace(/^./, (letter) => letter.toUpperCase()) + base
+}
+
+/** The fields of the result that depend on the verb. */
+export function ownFieldsOf({ words }: Offer): Fields {
+  const { record, rows } = results[words] ?? {}
+  const present = results[readings[words]?.words ?? '']?.rows
+  const about = text('of a preview: what the rows show, or why there are none')
+  return {
+    ...(rows && { rows: listOf(ref(rows)) }),
+    ...(record && { record: ref(record) }),
+    ...(present && { present: objectOf({ about, rows: listOf(ref(present)) }) }),
+  }
+}
+
+/** The schemas of a result, and of the lines of a stream. */
+function answersOf(offer: Offer): [string, Schema][] {
+  const own = ownFieldsOf(offer)
+  const row = own.rows?.items
+  return [
+    [nameOf(offer, 'Result'), objectOf(own, 'Result')],
+    [nameOf(offer, 'Line'), objectOf({ ...(row && { row }), ...own }, 'Line')],
+  ]
 }
 
 function operation(operationId: string, summary: string, content: object): object {
@@ -76,7 +112,7 @@ function sessionOperations(): Operations {
 function pathsOf(offer: Offer): [string, Operations][] {
   const { changes, changesWith, options, verb, words } = offer
   const path = `${API_PREFIX}${words.replace(' ', '/')}`
-  const id = words.replace(/[ -](.)/g, (_, letter: string) => letter.toUpperCase())
+  const id = idOf(offer)
   const tags = [verb.noun || verb.name]
   const entries = Object.entries(options)
   const required = entries.filter(([, { isRequired }]) => isRequired).map(([name]) => name)
@@ -86,7 +122,7 @@ function pathsOf(offer: Offer): [string, Operations][] {
   const properties = Object.fromEntries(entries.map(([name, option]) => [name, schemaOf(option)]))
   const schema = { type: 'object', properties, required, additionalProperties: false }
   const requestBody = { required: required.length > 0, content: { [JSON_MEDIA]: { schema } } }
-  const result = { [JSON_MEDIA]: named('Result'), [NDJSON_TYPE]: named('Line') }
+  const result = { [JSON_MEDIA]: named(nameOf(offer, 'Result')), [NDJSON_TYPE]: named(nameOf(offer, 'Line')) }
   const hasGet = methodsOf(offer).includes('GET')
   const own = {
     ...(hasGet && { get: { ...operation(id, verb.about, result), tags, parameters } }),

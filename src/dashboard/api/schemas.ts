@@ -1,16 +1,8 @@
 import { statuses } from '../refusal.ts'
-
-const text = (description: string): object => ({ type: 'string', description })
-const yesOrNo = (description: string): object => ({ type: 'boolean', description })
-const count = (description: string): object => ({ type: 'integer', description })
-const texts = (description: string): object => ({ type: 'array', items: { type: 'string' }, description })
-
-const row = { $ref: '#/components/schemas/Row' }
+import { count, text, texts, yesOrNo } from './fields.ts'
 
 const result = {
-  rows: { type: 'array', items: row },
   columns: texts('the fields of the rows that the command line shows'),
-  record: row,
   text: text('what was done; for a preview, what would be done'),
   notes: texts('hints for people'),
   warnings: texts('such as a broker that was left out'),
@@ -28,19 +20,18 @@ const error = {
 
 /** The JSON schemas of all bodies that do not depend on a verb. */
 export const schemas = {
-  Row: {
+  Result: {
     type: 'object',
-    additionalProperties: true,
-    description: 'The fields that the command prints with --json. An unknown value is left out or null.',
+    description: 'In rows and records, an unknown value is left out or null.',
+    properties: result,
+    required: ['notes', 'warnings', 'command'],
   },
-  Result: { type: 'object', properties: result, required: ['notes', 'warnings', 'command'] },
   Error: { type: 'object', properties: error, required: Object.keys(error) },
   Line: {
     type: 'object',
     description: 'One line of a stream. The last one has the fields of Result or Error.',
     properties: {
       type: { type: 'string', enum: ['alive', 'row', 'progress', 'warning', 'dropped', 'result', 'error'] },
-      row,
       done: count('of progress'),
       total: count('of progress'),
       about: text('of progress'),

@@ -1,0 +1,313 @@
+import { problemKinds } from '../../admin/reports/problem.ts'
+import { count, decimal, listOf, objectOf, plain, type Schema, text, texts, time, yesOrNo } from './fields.ts'
+
+const id = text('the unique id of the message')
+const offsetId = text('the id that names its broker and its place in the log')
+const keys = text('separated by spaces')
+const command = text('a command for a shell that fixes it, or shows more')
+const perm = text('R: consumers may read. W: producers may write')
+const lag = count('unread messages')
+const lagSeconds = decimal('age of the oldest unread message')
+const committed = count('the next offset that the group reads')
+const minOffset = count('the offset of the oldest message')
+const maxOffset = count('the offset that the next message gets')
+const brokerNames = text('names, joined by commas')
+const brokerId = count('brokerId. That of a master is 0')
+const member = text('its name in a Raft group')
+const role = text('such as ASYNC_MASTER, SYNC_MASTER, SLAVE, LEADER, FOLLOWER or DOWN')
+const protocol = text('remoting or grpc')
+const subscribed = text('topics with their filters, such as orders(*)')
+const delayKind = text('level or timer')
+const notes = text('hints for people, joined by semicolons')
+const stored = time('stored', 'when the broker stored it')
+const lastStored = time('lastStored', 'when the newest message was stored')
+const queue = { broker: text(), queue: count() }
+const client = { ...plain(text, 'client', 'address', 'language', 'version'), protocol }
+const brokerPlace = { ...plain(text, 'cluster', 'broker', 'address'), id: brokerId }
+const changedBrokers = { brokers: count('brokers that were changed') }
+const setting = { ...plain(text, 'name', 'value'), effect: text('none, if the server does not use it') }
+const pending = { ...plain(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
+const groupRates = { clients: count(), topics: count(), tps: decimal('messages consumed per second') }
+
+const messageShapes = {
+  Message: objectOf({
+    ...plain(text, 'topic', 'tag'),
+    ...{ ...queue, offset: count('in its queue'), id, offsetId, keys, keyList: texts() },
+    ...{ ...stored, ...time('born', 'when the producer sent it') },
+    body: text('decompressed, and read as UTF-8'),
+    bodyBase64: text('the bytes of a body that is not text'),
+    isBodyCut: yesOrNo('message at returns the whole body'),
+    bodyBytes: count('size of the whole body, if it is cut'),
+    isBodyCompressed: yesOrNo('in an export: bodyBase64 is as stored, since it cannot be decompressed'),
+    propertyMap: { type: 'object', additionalProperties: text() },
+    properties: text('name=value, separated by spaces'),
+    bornHost: text('address of the producer'),
+    storeHost: text('address of the broker'),
+    sizeBytes: count('size of its record in the log'),
+    sysFlag: count('bits for compression, transaction and address types, as in RocketMQ'),
+    flag: count('set by the producer'),
+    reconsumeTimes: count('deliveries that have failed'),
+    retries: count('reconsumeTimes, unless it is 0'),
+  }),
+  BrowsedMessage: objectOf({ cursor: text('in the last row, if there is a next page') }, 'Message'),
+  Page: objectOf({ cursor: text('continues with the next page'), scanned: count('messages that were read') }),
+  MessageCount: objectOf({ messages: count('returned'), scanned: count('of an export: read') }),
+  SentMessage: objectOf({
+    status: text(
+      'SEND_OK; or stored, but not confirmed: FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT, SLAVE_NOT_AVAILABLE',
+    ),
+    ...{ topic: text(), id, offsetId, ...queue, offset: count('left out for a delayed message') },
+  }),
+  MessageFate: objectOf({
+    ...{ group: text(), finding: text(), command, retries: count() },
+    state: text(
+      'consumed, waiting, noMembers, filtered, contradiction, retrying, deadLetter, disabled, skipped or unknown',
+    ),
+    ahead: count('unread messages before it in its queue'),
+  }),
+  TraceEvent: objectOf({
+    ...{ ...time('time', 'when it happened'), ...plain(text, 'group', 'topic'), id },
+    what: text('begins with sent, handler started or handler ended'),
+    client: text('its address'),
+    costMs: count('duration'),
+    result: text('ok or failed'),
+  }),
+  DeadLetter: objectOf(
+    {
+      origin: text('the topic that it was first sent to'),
+      isRedriven: yesOrNo('whether it was sent again'),
+      error: text('of a redrive: why it could not be sent'),
+    },
+    'Message',
+  ),
+  Redrive: objectOf({
+    matched: count('selected dead letters'),
+    wouldSend: count('of a preview'),
+    redriven: count('sent by this call'),
+    skipped: count('sent by an earlier call'),
+    failed: count(),
+  }),
+  Delay: objectOf({ ...pending, kind: delayKind, ...time('due', 'when it is delivered') }),
+  DelayCount: objectOf({
+    ...{ broker: text(), kind: delayKind, topic: text('of timers'), level: count('the delay level') },
+    ...{ pending: count('messages'), ...time('nextDue', 'when the next one is delivered') },
+  }),
+  PendingTransaction: objectOf({
+    ...{ ...pending, group: text('of the producer'), ageSeconds: count() },
+    checks: count('how often the broker has asked the producer'),
+  }),
+  ParkedTransaction: objectOf({ group: text('of the producer') }, 'Message'),
+  ResumedTransaction: objectOf({ id: offsetId }),
+}
+
+const topicShapes = {
+  ChangedTopic: objectOf({ topic: text(), ...changedBrokers, notes }),
+  ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
+  TopicName: objectOf({ topic: text(), groups: text('names, separated by spaces') }),
+  TopicSummary: objectOf({
+    ...{ topic: text(), perm, brokers: brokerNames, messages: count('stored now'), ...lastStored },
+    type: text('NORMAL, FIFO, DELAY, TRANSACTION, MIXED, UNSPECIFIED, RETRY, DLQ or SYSTEM'),
+    queues: count('on all brokers'),
+    readQueues: count('per broker'),
+    writeQueues: count('per broker'),
+    isOrdered: yesOrNo('whether clients use a fixed list of queues'),
+    isStatic: yesOrNo('whether its queues keep their numbers when they move to another broker'),
+    inPerSecond: decimal('messages'),
+    groups: count('groups that consume it'),
+    lag: count('unread messages of the group that has most'),
+    groupList: listOf(objectOf({ group: text(), lag })),
+  }),
+  TopicRoute: objectOf({
+    ...{ ...plain(text, 'broker', 'cluster'), ...plain(count, 'readQueues', 'writeQueues'), perm },
+    addresses: text('brokerId=host:port, separated by spaces'),
+  }),
+  TopicQueue: objectOf({ ...queue, minOffset, maxOffset, messages: count('stored now'), ...lastStored }),
+}
+
+const groupShapes = {
+  ChangedGroup: objectOf({ group: text(), ...changedBrokers, notes }),
+  GroupConfig: objectOf({
+    broker: text(),
+    ...plain(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
+    retryQueueNums: count('queues of its retry topic'),
+    retryMaxTimes: count('retries before a message becomes a dead letter'),
+    brokerId: count('the replica that it reads from'),
+    slowBrokerId: count('the replica that it reads from when it is far behind'),
+    notify: yesOrNo('whether members are told when others join or leave'),
+  }),
+  GroupReadable: objectOf({ ...plain(text, 'group', 'topic'), readable: yesOrNo() }),
+  GroupLag: objectOf({ group: text(), lag, ...groupRates }),
+  GroupProgress: objectOf(
+    {
+      ...{ topic: text('with a group, rows are about queues; without, about groups'), ...queue },
+      ...{ committed, maxOffset, client: text('the member that consumes the queue') },
+      ...time('lastConsumed', 'when the last consumed message was stored'),
+    },
+    'GroupLag',
+  ),
+  GroupSummary: objectOf({
+    ...{ group: text(), members: count(), lagSeconds, outPerSecond: decimal('messages') },
+    state: text(
+      'ok; idle (no members, no lag); noMembers (with lag); stuck (members, old lag, no progress); behind; disabled',
+    ),
+    lag: count('unread messages, without retries'),
+    inFlight: count('popped messages that are not acknowledged'),
+    retryLag: count('unread messages of its retry topic'),
+    deadLetters: count(),
+    deadLettersOpen: count('dead letters that were not redriven'),
+    topicList: listOf(objectOf({ topic: text(), lag, lagSeconds })),
+    ...plain(yesOrNo, 'isEnabled', 'isBroadcasting'),
+    hasContradiction: yesOrNo('whether its members contradict each other'),
+  }),
+  GroupQueue: objectOf({
+    ...{ topic: text(), ...queue, committed, maxOffset, lag, lagSeconds },
+    member: text('id of the client that consumes it'),
+  }),
+  GroupMember: objectOf({
+    ...{ ...client, queues: count(), lag, lagSeconds, subscribed },
+    isSlow: yesOrNo('whether it is much further behind than the others'),
+    subscriptionList: listOf(objectOf(plain(text, 'topic', 'filter'))),
+    contradictionList: texts('topics about which the members disagree'),
+  }),
+  MemberQueue: objectOf({
+    ...{ ...plain(text, 'client', 'topic'), ...queue },
+    commitOffset: count('the next offset, as the client has it'),
+    cached: count('messages that it holds'),
+    perSecond: decimal('messages of the topic that it consumes'),
+    stack: text('its threads, in a row of their own'),
+  }),
+  Connection: objectOf({
+    ...{ ...plain(text, 'clientId', 'clientAddr', 'language'), protocol },
+    version: count('the number of a release of RocketMQ'),
+    versionText: text('the version of a gRPC client'),
+  }),
+  ConsumerConnection: objectOf(
+    { subscribed, contradiction: text('in what the members differ, if they do') },
+    'Connection',
+  ),
+  ProducerConnection: objectOf(plain(text, 'broker', 'group'), 'Connection'),
+  Client: objectOf({
+    ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
+    ...time('lastHeartbeat', 'its last heartbeat'),
+  }),
+  RescuedQueue: objectOf({
+    ...{ ...queue, from: count('the first offset'), to: count('the offset after the last') },
+    messages: count('of a preview: messages to move'),
+    moved: count(),
+    skipped: count('moved by an earlier call'),
+  }),
+  QueueOffset: objectOf({ ...queue, committed, minOffset, maxOffset, lag }),
+  MovedOffset: objectOf({
+    ...{ ...queue, before: count('the previous offset'), now: count('the new offset') },
+    messages: count('consumed again if positive, skipped if negative'),
+    undoId: count('the id for offset undo'),
+  }),
+  ClonedOffsets: objectOf({ from: text('a group'), to: text('a group'), topic: text() }),
+  OffsetChange: objectOf({
+    ...{ ...plain(text, 'broker', 'group', 'topic'), id: count('for offset undo'), queues: count() },
+    ...{ kind: text('reset, clone or undo'), ...time('at', 'when it was made') },
+  }),
+}
+
+const brokerShapes = {
+  Broker: objectOf({
+    ...{ ...brokerPlace, version: text(), error: text('why it has no figures') },
+    ...{ inTps: decimal('messages stored per second'), outTps: decimal('messages delivered per second') },
+    ...{ diskRatio: decimal('used part of the disk, 0 to 1'), active: text('isActive as a text') },
+    isActive: yesOrNo('whether it serves as a master'),
+    ...plain(() => count('messages, with more'), 'inYesterday', 'outYesterday', 'inToday', 'outToday'),
+  }),
+  BrokerSummary: objectOf({
+    ...{ ...brokerPlace, member, role, isUp: yesOrNo(), ...plain(text, 'problem', 'version') },
+    product: text('TernMQ or RocketMQ'),
+    inPerSecond: decimal('messages. Left out for replicas, so that a sum counts each once'),
+    outPerSecond: decimal('messages'),
+    inTotal: count('messages since its start. Left out for replicas'),
+    outTotal: count('messages since its start'),
+    atMs: count('when the totals were read, in ms since 1970'),
+    diskPercent: decimal('used part of the disk'),
+    diskFreeBytes: count(),
+    connections: count('connected clients'),
+    ...time('started', 'its start'),
+  }),
+  BrokerFigure: objectOf(plain(text, 'broker', 'name', 'value')),
+  BrokerSetting: objectOf({
+    ...{ broker: text(), ...setting },
+    isDynamic: yesOrNo('whether broker set can change it'),
+  }),
+  NamesrvSetting: objectOf({ namesrv: text('its address'), ...setting }),
+  ChangedSetting: {
+    ...objectOf({ settingsWithoutEffect: text('its name, if the brokers do not use it') }),
+    additionalProperties: text('the new value, under the name of the setting'),
+  },
+  Replica: objectOf({
+    ...{ ...plain(text, 'broker', 'address', 'problem'), id: brokerId, role, member },
+    ...{ processId: count(), isInSync: yesOrNo(), bytesPerSecond: decimal('rate of copying') },
+    maxOffset: count('the end of its log, in bytes'),
+    behind: count('bytes that it lacks'),
+    behindSeconds: decimal('for how long it has been behind'),
+    inSync: count('slaves or followers of its group that are in sync'),
+    ...{ replica: text('of a slave: as address'), ackOffset: count('of a slave: as maxOffset') },
+    ...{ term: count('of Raft'), leader: text('the member that leads'), raftAddress: text() },
+  }),
+  LeaderChange: objectOf({
+    ...{ ...time('at', 'when it changed'), ...plain(text, 'broker', 'address'), term: count('of Raft') },
+    leader: text('the name of a Raft member, or the address of a master'),
+    before: text('the previous leader'),
+  }),
+  Promotion: objectOf({ master: text('its address'), leader: member }),
+  AuditEntry: objectOf({
+    ...{ ...time('at', 'the first of these requests'), lastMs: count('the last one, in ms since 1970') },
+    ...{ ...plain(text, 'user', 'details', 'brokerAddress'), broker: text('its name, or NameServer') },
+    address: text('of the caller'),
+    via: text('the program, such as dashboard or mcp'),
+    request: text('the name of the request code'),
+    subject: text('such as Topic:orders Group:billing'),
+    outcome: text('ok, refused or failed'),
+    count: count('equal requests in this entry'),
+  }),
+  Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
+  Problem: objectOf({
+    ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'finding'), command },
+    severity: text('critical or warning'),
+    kind: text(problemKinds.join(', ')),
+    count: decimal('messages; for replicaBehind bytes, for disk percent'),
+  }),
+  Check: objectOf({
+    ...{ ok: text('yes, NO or skipped'), isOk: yesOrNo('false only for NO') },
+    ...{ what: text('what was checked'), finding: text(), todo: text('what to do about it') },
+  }),
+}
+
+const userShapes = {
+  ChangedUser: objectOf(changedBrokers),
+  User: objectOf({
+    ...plain(text, 'broker', 'user'),
+    ...{ type: text('Normal or Super'), status: text('enable or disable') },
+  }),
+  Permission: objectOf({
+    ...{ broker: text(), subject: text('User:name'), policy: text('Custom or Default') },
+    ...{ resource: text('such as Topic:orders'), actions: text('joined by commas') },
+    decision: text('Allow or Deny'),
+    from: text('source addresses, joined by commas. Empty: all'),
+  }),
+  PermissionTest: objectOf({
+    ...{ ...plain(text, 'broker', 'reason'), isAllowed: yesOrNo() },
+    ...{ policy: text('the one that decides'), sourceIp: text('the address that was tested') },
+  }),
+}
+
+export type ShapeName = keyof (typeof messageShapes &
+  typeof topicShapes &
+  typeof groupShapes &
+  typeof brokerShapes &
+  typeof userShapes)
+
+/** The fields of rows and records. Generated clients name their types after the keys. */
+export const shapes: Readonly<Record<ShapeName, Schema>> = {
+  ...messageShapes,
+  ...topicShapes,
+  ...groupShapes,
+  ...brokerShapes,
+  ...userShapes,
+}

@@ -1,0 +1,213 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { callOf } from '#ternmq/admin/calls/call.ts'
+import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
+import { offerNamed, offers } from '#ternmq/admin/calls/offers.ts'
+import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
+import type { Client } from '#ternmq/client/index.ts'
+import type { Fields, Schema } from '#ternmq/dashboard/api/fields.ts'
+import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
+import { results } from '#ternmq/dashboard/api/results.ts'
+import { type GroupBroker, groupOf } from './broker-group.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+import { TestSystem, until, untilTopic } from './test-system.ts'
+
+type Json = Readonly<Record<string, unknown>>
+
+interface Answer {
+  readonly rows?: readonly Json[]
+  readonly record?: Json
+  readonly text?: string
+  readonly present?: { readonly about: string; readonly rows: readonly Json[] }
+}
+
+const document = JSON.parse(JSON.stringify(openApiDocument('1')))
+
+/** A schema with the fields of those that it refers to. */
+function resolved(schema: Schema): Schema {
+  if (schema.$ref) return resolved(document.components.schemas[schema.$ref.replace(/.*\//, '')])
+  if (!schema.allOf) return schema
+  const properties: Fields = Object.assign({}, ...schema.allOf.map((part) => resolved(part).properties))
+  return { type: 'object', properties }
+}
+
+function typesOf(value: unknown): string[] {
+  if (value === null) return ['null']
+  if (Array.isArray(value)) return ['array']
+  return Number.isInteger(value) ? ['integer', 'number'] : [typeof value]
+}
+
+/** Stricter than JSON Schema: a field that is not described is a problem too. */
+function problemsOf(value: unknown, schema: Schema | undefined, path: string): string[] {
+  if (!schema) return [`${path} is not described`]
+  const { additionalProperties, items, properties, type } = resolved(schema)
+  if (!typesOf(value).some((each) => [type].flat().includes(each)))
+    return [`${path} is ${JSON.stringify(value)}, not ${type}`]
+  if (Array.isArray(value)) return value.flatMap((item) => problemsOf(item, items, `${path}[]`))
+  if (typeof value !== 'object' || value === null) return []
+  return Object.entries(value).flatMap(([name, field]) =>
+    problemsOf(field, properties?.[name] ?? additionalProperties, `${path}.${name}`),
+  )
+}
+
+/** The described parts that results have had, such as `tail rows`. */
+const seen = new Set<string>()
+const problems = new Set<string>()
+
+/** Calls verbs, and compares their results with the OpenAPI document. */
+function callerOf(client: Client): (words: string, options?: Json) => Promise<Answer> {
+  const context = { client, user: undefined, clock: new RealClock(), reach: async () => undefined }
+  return async (words, options = {}) => {
+    const offer = offerNamed(words)
+    assert(offer, words)
+    const result = await callVerb(callOf(offer, options), {
+      ...context,
+      signal: new AbortController().signal,
+    })
+    const answer: Answer = JSON.parse(JSON.stringify(result))
+    const { content } = document.paths[`/api/v1/${words.replace(' ', '/')}`].post.responses[200]
+    for (const each of problemsOf(answer, content['application/json'].schema, words)) problems.add(each)
+    if (answer.rows?.length) seen.add(`${words} rows`)
+    if (answer.record) seen.add(`${words} record`)
+    return answer
+  }
+}
+
+async function leaveTransaction(client: Client): Promise<void> {
+  const producer = client.transactionProducer({ group: 'shop', check: () => 'unknown' })
+  await producer.send({ topic: 'payments', body: 'm' }, () => 'unknown')
+}
+
+const SETTINGS = {
+  ...GUARDED,
+  messageDelayLevel: '0s 0s 0s 0s 1h',
+  traceTopicEnable: 'true',
+  transactionCheckMax: '1',
+  transactionCheckInterval: '100',
+  transactionTimeOut: '1',
+}
+
+it('the OpenAPI document describes the result of each offered verb', async (t) => {
+  const system = await TestSystem.start(t, { settings: SETTINGS })
+  const client = await system.client(ROOT)
+  const call = callerOf(client)
+  const [topic, group, broker] = ['orders', 'billing', 'broker-a']
+  const first = async (words: string, options?: Json): Promise<Json> => {
+    let row: Json | undefined
+    await until(async () => {
+      row = (await call(words, options)).rows?.[0]
+      return row !== undefined
+    })
+    return row ?? {}
+  }
+  const change = async (words: string, options: Json): Promise<Answer> => {
+    const offer = offerNamed(words)
+    assert(offer, words)
+    await call(words, { ...options, preview: true })
+    const confirm = offer.verb.destroys?.(options)
+    return call(words, { ...options, ...(confirm && { confirm }) })
+  }
+
+  await change('topic create', { topic, queues: 1 })
+  await untilTopic(client, topic)
+  const traced = await system.client({ ...ROOT, trace: true })
+  const { messageId: id } = await traced.producer().send({ topic, body: Buffer.alloc(5000, 0xff), keys: 'k' })
+  await traced.close()
+  await leaveTransaction(client)
+  await change('message send', { topic, body: 'm', tag: 'A' })
+  await change('message send', { topic, body: 'm', delayLevel: 5 })
+  const consumer = client.consumer({ group, topic, from: 'earliest', retriesMax: 0 })
+  void consumer.run(() => {
+    throw new Error('it cannot be handled')
+  })
+  await until(() => system.broker?.topics.get('%DLQ%billing')?.queues.queues[0]?.maxOffset === 2)
+  await untilTopic(client, '%DLQ%billing')
+
+  await t.test('of those that read', async () => {
+    const user = { username: 'shop', password: 'shop-secret' }
+    await change('acl create-user', user)
+    await change('acl update-user', { ...user, status: 'enable' })
+    for (const words of ['acl grant', 'acl change'])
+      await change(words, { subject: 'User:shop', resources: 'Topic:orders', actions: 'Pub' })
+    const place = { topic, broker, queue: 0, offset: 0 }
+    const samples: Readonly<Record<string, readonly Json[]>> = {
+      'topic list': [{ groups: true }],
+      'message get': [{ topic, id }],
+      'message at': [place],
+      'message explain': [place],
+      'message browse': [{ topic, max: 1, oldestFirst: true }],
+      'broker list': [{}, { more: true }],
+      'trace show': [{ id }],
+      tail: [{ topic, from: 'now-1h', max: 1 }],
+    }
+    const values: Json = { topic, group, key: 'k', user: 'shop', resource: 'Topic:orders', action: 'Pub' }
+    await first('trace show', { id })
+    await first('transaction parked')
+    for (const { options, words } of offers.filter(({ changes }) => !changes)) {
+      const required = Object.keys(options).filter((name) => options[name]?.isRequired)
+      const usual = Object.fromEntries(required.map((name) => [name, values[name]]))
+      for (const sample of samples[words] ?? [usual]) await call(words, sample)
+    }
+    await consumer.close()
+  })
+
+  await t.test('of previews, which say what is there and what would be lost', async () => {
+    await change('offset reset', { group, topic, to: 'earliest' })
+    await call('group progress', { group, clients: true })
+    await call('group queues', { group })
+    const ofTopic = await call('topic delete', { topic, preview: true })
+    assert.match(ofTopic.text ?? '', / Lost: 2 messages\. Unread: 2 by billing\.$/)
+    assert.equal(ofTopic.present?.rows[0]?.messages, 2)
+    assert.match(
+      (await call('group delete', { group, preview: true })).text ?? '',
+      / Lost: 2 dead letters \(2 not redriven\) and 0 messages in its retry topic\. Left in its topics: 2 unread messages\.$/,
+    )
+    const shop = await system.client({ accessKey: 'shop', secretKey: 'shop-secret' })
+    const { present, text } = await callerOf(shop)('group delete', { group, preview: true })
+    assert.match(text ?? '', /^This deletes group billing.* could not be counted: /)
+    assert.deepEqual(present?.rows, [])
+  })
+
+  await t.test('of changes', async () => {
+    await change('group create', { group: 'audit' })
+    await change('offset clone', { from: group, to: 'audit', topic })
+    await change('offset skip', { group: 'audit', topic })
+    await change('offset undo', { id: (await first('offset changes')).id })
+    await change('group rescue', { group: 'audit', topic, queues: 1 })
+    await change('dlq redrive', { group })
+    await change('transaction resume', { id: (await first('transaction parked')).offsetId })
+    await change('group readable', { group, topic, readable: false })
+    await change('topic perm', { topic, perm: 'R' })
+    await change('broker set', { name: 'fileReservedTime', value: 24 })
+    await change('acl revoke', { subject: 'User:shop' })
+    await change('acl delete-user', { username: 'shop' })
+    await change('group delete', { group })
+    await change('topic delete', { topic })
+  })
+
+  await t.test('of a master and its slave, and of a transaction that is not parked yet', async (t) => {
+    const open = await TestSystem.start(t)
+    const [master, slave] = (await groupOf(t, open, 2)) as [GroupBroker, GroupBroker]
+    await master.start()
+    await slave.start()
+    await until(() => master.status?.slaves[0]?.isInSync === true)
+    const client = await open.client()
+    const call = callerOf(client)
+    await leaveTransaction(client)
+    await call('transaction pending')
+    await call('broker replication')
+    await call('broker promote', { slave: slave.address, preview: true })
+    await call('broker promote', { slave: slave.address, force: true })
+    await call('broker leaders')
+  })
+
+  assert.deepEqual([...problems], [])
+  assert.deepEqual(Object.keys(results).sort(), offers.map(({ words }) => words).sort())
+  const described = Object.entries(results).flatMap(([words, parts]) =>
+    Object.keys(parts).map((part) => `${words} ${part}`),
+  )
+  assert.deepEqual(
+    described.filter((part) => !seen.has(part)),
+    [],
+  )
+})
