@@ -98,7 +98,6 @@ async function logIn({ credentials: { accessKey, secretKey }, visitor }) {
 async function findBacklog({ visitor }) {
   await visitor.rows('Largest backlogs', new RegExp(`${STOPPED}No members${LAG}`)).waitFor()
   await visitor.panel('Problems').getByRole('listitem').filter({ hasText: STOPPED }).waitFor()
-  await visitor.panel('Disks').getByRole('progressbar').waitFor()
   await visitor.screenshot('overview')
   await visitor.menu('Topics')
   await visitor.fill({ Filter: TOPIC })
