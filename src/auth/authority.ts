@@ -17,6 +17,8 @@ export interface Principal {
   readonly secret: string
   /** Whether everything is allowed, including changes of permissions. */
   readonly isSuper: boolean
+  /** Whether it is the user of the servers themselves. Default: false. */
+  readonly isInner?: boolean
   /** Whether other addresses can have other rights. Default: false. */
   readonly dependsOnAddress?: boolean
   /** Whether the access is allowed from this address. */

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until } from './test-system.ts'
 
@@ -94,6 +95,32 @@ describe('transaction pending', () => {
     assert(Number(rows[0]?.storedMs) <= sentMs + 1, 'a check does not change the time')
     assert.equal((await pending('--max', '1'))[0]?.keys, 'first')
     assert.deepEqual(await pending('--group', 'other'), [])
+  })
+})
+
+describe('pending messages of a topic without a right', () => {
+  it('are left out', async (t) => {
+    const system = await TestSystem.start(t, { settings: GUARDED })
+    const [root, ann] = [new TestCli(system), new TestCli(system)]
+    root.credentials = ROOT
+    ann.credentials = { accessKey: 'ann', secretKey: 'of-ann' }
+    await root.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--with-namesrv')
+    await root.json('acl', 'grant', 'User:ann', 'Cluster:*,Topic:orders', 'Get', '--with-namesrv')
+    const open = (await system.client(ROOT)).transactionProducer({ group: 'shop', check: () => 'unknown' })
+    for (const topic of ['salaries', 'orders']) {
+      await root.json('topic', 'create', topic, '--queues', '1')
+      await root.json('message', 'send', topic, 'm', '--delay-level', '18')
+      await root.json('message', 'send', topic, 'm', '--delay-seconds', '3600')
+      await open.send({ topic, body: 'm' }, () => 'unknown')
+    }
+    await until(() => system.broker?.timers.progress.indexed === 2)
+    const topicsOf = async (cli: TestCli, ...words: string[]): Promise<unknown[]> =>
+      (await cli.json<Listed[]>(...words)).flatMap(({ topic }) => topic ?? [])
+    assert.equal((await topicsOf(root, 'delay', 'list')).length, 4)
+    assert.deepEqual(await topicsOf(ann, 'delay', 'list'), ['orders', 'orders'])
+    assert.deepEqual(await topicsOf(ann, 'delay', 'list', '--topic', 'salaries'), [])
+    assert.deepEqual(await topicsOf(ann, 'delay', 'summary'), ['orders'])
+    assert.deepEqual(await topicsOf(ann, 'transaction', 'pending', '--max', '1'), ['orders'])
   })
 })
 

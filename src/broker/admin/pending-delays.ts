@@ -24,12 +24,12 @@ interface Level {
 /** Lists delayed messages, those due first. It reads a limited number, however many are pending. */
 export async function listDelays(
   broker: Broker,
-  topic: string | undefined,
+  isShown: (topic: string) => boolean,
   countMax: number,
 ): Promise<PendingList<PendingDelay>> {
-  const isWanted = (delay: PendingDelay): boolean => topic === undefined || delay.topic === topic
+  const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
   const levels = await firstOfLevels(broker, isWanted, countMax)
-  const counted = broker.timers.counts().waiting.filter((each) => topic === undefined || each.topic === topic)
+  const counted = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
   const wanted = Math.min(
     countMax,
     counted.reduce((sum, { count }) => sum + count, 0),
@@ -47,14 +47,17 @@ export async function listDelays(
 }
 
 /** Counts delayed messages by level, and timers by topic. */
-export async function countDelays(broker: Broker): Promise<PendingList<DelayCount>> {
+export async function countDelays(
+  broker: Broker,
+  isShown: (topic: string) => boolean,
+): Promise<PendingList<DelayCount>> {
   const levels = (await levelsOf(broker)).map(({ level, queue, next, dueMs }): DelayCount => {
     const nextDueMs = Number.isFinite(dueMs) ? dueMs : undefined
     return { kind: 'level', topic: undefined, level, pending: queue.maxOffset - next, nextDueMs }
   })
-  const counts = broker.timers.counts().waiting
+  const counts = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
   const seen = new Set<string>()
-  const isLast = ({ topic }: PendingDelay): boolean => seen.add(topic).size >= counts.length
+  const isLast = ({ topic }: PendingDelay): boolean => isShown(topic) && seen.add(topic).size >= counts.length
   const first =
     counts.length > 0 ? await firstTimers(broker, new PendingRecords(broker, COUNT_READS_MAX), isLast) : []
   const dueMsOf = new Map(first.reverse().map(({ topic, dueMs }) => [topic, dueMs]))

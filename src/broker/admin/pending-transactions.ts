@@ -7,27 +7,38 @@ import { PendingRecords } from './pending-records.ts'
 /** Open transactions that a request looks at. */
 const SEARCHED_MAX = 200_000
 
+/** Records that a request reads at most. */
+const READS_MAX = 2000
+
+interface Wanted {
+  readonly group: string | undefined
+  readonly isShown: (topic: string) => boolean
+}
+
 /** Lists open transactions, the oldest first. */
 export async function listTransactions(
   broker: Broker,
-  group: string | undefined,
+  { group, isShown }: Wanted,
   countMax: number,
 ): Promise<PendingList<PendingTransaction>> {
   const { host, settings, store } = broker
-  const { halves, isPartial } = await search(broker, group, countMax)
-  const records = new PendingRecords(broker, countMax)
+  // only the record has the topic, so more are taken in case that some are left out
+  const { halves, isPartial } = await search(broker, group, READS_MAX)
+  const records = new PendingRecords(broker, READS_MAX)
   const entries: PendingTransaction[] = []
   for (const { origin, physicalOffset, group: producers, checks } of halves) {
+    if (entries.length === countMax) break
     if (records.isSpent) return { entries, isPartial: true, isSlave: false }
     const message = await records.read(physicalOffset)
-    if (!message) continue
+    if (!message || !isShown(message.topic)) continue
     // each check stores a newer copy
     const firstMs = origin === physicalOffset ? undefined : await store.search.storedMs(origin)
     const storedMs = firstMs === undefined ? message.storedMs : store.time.wallMs(firstMs)
     const ageMs = Math.max(Math.round(host.clock.nowMs() - storedMs), 0)
     entries.push({ ...message, storedMs, group: producers, checks, ageMs })
   }
-  return { entries, isPartial, isSlave: settings.isSlave === true }
+  const isCut = halves.length === READS_MAX && entries.length < countMax
+  return { entries, isPartial: isPartial || isCut, isSlave: settings.isSlave === true }
 }
 
 async function search(

@@ -36,6 +36,8 @@ export interface AuditQuery extends AuditFilter {
   /** The search ends when it has so many. It may return more. */
   readonly countMax: number
   readonly cursor?: string | undefined
+  /** What the reader may see of an entry. The filter applies to that, so that it reveals no more. */
+  readonly shownOf?: (entry: AuditEntry) => AuditEntry
 }
 
 /** Who has done what at a server (docs/audit-log.md). */
@@ -69,7 +71,8 @@ export class AuditLog {
     const matches = matcherOf(query)
     const found = new Map<string, AuditEntry>()
     const take = (entries: readonly AuditEntry[]): void => {
-      for (const entry of entries) if (!found.has(entry.id) && matches(entry)) found.set(entry.id, entry)
+      for (const entry of query.shownOf ? entries.map(query.shownOf) : entries)
+        if (!found.has(entry.id) && matches(entry)) found.set(entry.id, entry)
     }
     let { cursor } = query
     for (let count = 0; count < CHUNKS_MAX; count++) {

@@ -12,6 +12,7 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
+import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import type { Sources } from './guard/sources.ts'
 
@@ -41,7 +42,7 @@ export class NamesrvGateway {
     this.#host = host
     this.#dispatcher = dispatcher
     dispatcher.watcher = new RequestAudit({ ...audit, clusterName, topicOfRecord, log })
-    dispatcher.add(auditLogHandlers(audit.auditLog))
+    dispatcher.add(auditLogHandlers(audit.auditLog, readableTopics(audit.authority, audit.sources)))
     // a registration contains all topics of a broker
     dispatcher.bodyBytesMax = (code) =>
       code === RequestCode.REGISTER_BROKER ? Number.POSITIVE_INFINITY : CLIENT_BODY_BYTES_MAX

@@ -46,6 +46,7 @@ import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
 import { QuotaThrottle } from './guard/quota-throttle.ts'
+import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import type { Sources } from './guard/sources.ts'
@@ -278,7 +279,7 @@ export class RocketmqGateway {
       topicOfRecord: (physicalOffset) => messages.topicAt(physicalOffset),
       log: host.log,
     })
-    this.add(auditLogHandlers(parts.auditLog))
+    this.add(auditLogHandlers(parts.auditLog, readableTopics(parts.authority, parts.sources)))
   }
 
   #quotasChanged(): void {
@@ -291,7 +292,7 @@ export class RocketmqGateway {
       : undefined
   }
 
-  #addHandlers({ config, extendedFacts }: RocketmqGatewayParts): void {
+  #addHandlers({ audit, config, extendedFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const broker = this.#broker
     const fields = sendErrorFields(broker)
@@ -327,7 +328,7 @@ export class RocketmqGateway {
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),
       messageHandlers(broker),
-      pendingHandlers(broker),
+      pendingHandlers(broker, readableTopics(audit.authority, this.#sources)),
       retryHandlers(broker),
       recallHandlers(broker),
       transactionHandlers(broker),

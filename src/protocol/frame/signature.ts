@@ -3,6 +3,9 @@ import type { HeaderScan } from './header-scan.ts'
 
 /** Fields of a signed request (RocketMQ SessionCredentials). */
 export const ACCESS_KEY = 'AccessKey'
+
+/** Marks a request that checks the login of a person or an agent. Only TernMQ reads this field. */
+export const LOGIN_CHECK = 'isLoginCheck'
 export const SIGNATURE = 'Signature'
 const SECURITY_TOKEN = 'SecurityToken'
 

@@ -122,6 +122,7 @@ class InnerAuthority implements Authority {
       name: accessKey,
       secret: secretKey,
       isSuper: true,
+      isInner: true,
       mayDo: () => true,
       verdict: () => ({ isAllowed: true, reason: `${accessKey} is the user of the brokers themselves` }),
       refusal: () => undefined,

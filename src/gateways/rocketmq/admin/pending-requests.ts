@@ -7,17 +7,26 @@ import { encodeMessageProgress } from '../../../protocol/body/message-progress.t
 import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { ReadableTopics } from '../guard/readable-topics.ts'
 
 /** Requests about messages that wait: for their time, their producer, or a group. */
-export function pendingHandlers(broker: Broker): HandlerFamily {
+export function pendingHandlers(broker: Broker, readable: ReadableTopics): HandlerFamily {
   return {
-    [RequestCode.TERN_LIST_DELAYS]: async (request) => ({
-      body: encodePendingList(await listDelays(broker, request.optionalText('topic'), countOf(request))),
+    [RequestCode.TERN_LIST_DELAYS]: async (request) => {
+      const [wanted, isReadable] = [request.optionalText('topic'), readable(request)]
+      const isShown = (topic: string): boolean => (wanted ?? topic) === topic && isReadable(topic)
+      return { body: encodePendingList(await listDelays(broker, isShown, countOf(request))) }
+    },
+    [RequestCode.TERN_COUNT_DELAYS]: async (request) => ({
+      body: encodePendingList(await countDelays(broker, readable(request))),
     }),
-    [RequestCode.TERN_COUNT_DELAYS]: async () => ({ body: encodePendingList(await countDelays(broker)) }),
     [RequestCode.TERN_LIST_TRANSACTIONS]: async (request) => ({
       body: encodePendingList(
-        await listTransactions(broker, request.optionalText('group'), countOf(request)),
+        await listTransactions(
+          broker,
+          { group: request.optionalText('group'), isShown: readable(request) },
+          countOf(request),
+        ),
       ),
     }),
     [RequestCode.TERN_GET_MESSAGE_PROGRESS]: async (request) => {

@@ -4,7 +4,6 @@ import type { Authority, Verdict } from '../../../auth/authority.ts'
 import { type Access, parseAction } from '../../../auth/policy.ts'
 import { parseResourcePattern } from '../../../auth/resource.ts'
 import { MqError } from '../../../base/errors.ts'
-import { remoteOf } from '../../../base/peer.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Sources } from '../guard/sources.ts'
@@ -16,7 +15,7 @@ import type { Sources } from '../guard/sources.ts'
 export function permissionTestHandlers(authority: Authority | undefined, sources: Sources): HandlerFamily {
   return {
     [RequestCode.TERN_TEST_PERMISSION]: (request) => {
-      const sourceIp = givenIpOf(request) ?? ownIpOf(request, sources)
+      const sourceIp = givenIpOf(request) ?? sources.ofRequest(request).ip
       const verdict = verdictOf(authority, request.text('username'), accessOf(request), sourceIp)
       return { body: Buffer.from(JSON.stringify({ ...verdict, sourceIp })) }
     },
@@ -45,9 +44,4 @@ function givenIpOf(request: Request): string | undefined {
   const ip = request.optionalText('sourceIp')
   if (ip === undefined || (isAddressRange(ip) && !ip.includes('/'))) return ip
   throw new MqError('invalidParameter', `"${ip.slice(0, 60)}" is not an IP address`)
-}
-
-function ownIpOf({ peer }: Request, sources: Sources): string {
-  const { ip: host, port } = remoteOf(peer)
-  return sources.of({ isLocal: peer.isLocal === true, origin: peer.origin, remote: { host, port } }).ip
 }

@@ -1,6 +1,7 @@
 // Subject and details of an entry. They have only the values that are named here, so no secret and no body.
 
 import { type Access, decodeAcl, policyText } from '../../../auth/policy.ts'
+import type { AuditEntry } from '../../../protocol/body/audit-entries.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
@@ -56,6 +57,15 @@ export function headerDetails({ code, fields }: SeenRequest): string[] {
   const isPull = code === RequestCode.PULL_MESSAGE || code === RequestCode.LITE_PULL_MESSAGE
   const commits = !isPull || (Number(fields.sysFlag) & PullSysFlag.COMMIT_OFFSET) !== 0
   return fieldDetails(commits ? fields : { ...fields, commitOffset: undefined })
+}
+
+/** The entry for a reader: without the key or id of a message whose topic it may not read. */
+export function withoutKeys(entry: AuditEntry, isReadable: (topic: string) => boolean): AuditEntry {
+  // a key can contain spaces, so all that follows it is left out
+  const details = entry.details.replace(/(^| )(key|msgId)=.*/s, `$1$2=${HIDDEN}`)
+  if (details === entry.details) return entry
+  const topics = entry.subject.split(' ').flatMap((word) => /^Topic:(.*)/s.exec(word)?.[1] ?? [])
+  return topics.every(isReadable) ? entry : { ...entry, details }
 }
 
 function fieldDetails(fields: Readonly<Record<string, unknown>>): string[] {

@@ -5,14 +5,18 @@ import { AUDIT_PARTS, encodeAuditPage } from '../../../protocol/body/audit-entri
 import { encodeLeaderChanges } from '../../../protocol/body/leader-changes.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { ReadableTopics } from '../guard/readable-topics.ts'
+import { withoutKeys } from './entry-texts.ts'
 
 /** TERN_GET_AUDIT_LOG (docs/protocol/requests.md#administration). */
-export function auditLogHandlers(auditLog: AuditLog): HandlerFamily {
+export function auditLogHandlers(auditLog: AuditLog, readable: ReadableTopics): HandlerFamily {
   return {
     [RequestCode.TERN_GET_AUDIT_LOG]: async (request) => {
       const part = AUDIT_PARTS.find((each) => each === request.text('part'))
       if (!part) throw new MqError('invalidParameter', `part must be one of ${AUDIT_PARTS.join(', ')}`)
+      const isReadable = readable(request)
       const page = await auditLog.page({
+        shownOf: (entry) => withoutKeys(entry, isReadable),
         part,
         countMax: request.integer('max'),
         cursor: request.optionalText('cursor'),

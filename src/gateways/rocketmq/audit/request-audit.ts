@@ -12,7 +12,7 @@ import { reasonIfIgnored } from '../../../protocol/frame/ignored-change.ts'
 import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode, responseCodeName } from '../../../protocol/frame/response-code.ts'
-import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
+import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
 import { rightOf } from '../guard/rights.ts'
@@ -61,6 +61,9 @@ export class RequestAudit implements Watcher {
     const { code } = header
     const rule = auditRuleOf(code)
     if (rule === 'none') return undefined
+    // a check of a login is sent without a signature too, to learn whether there are users
+    if (rule === 'lookups' && (!this.#parts.authority || header.optionalText(LOGIN_CHECK) !== undefined))
+      return undefined
     const fields = header.fields()
     if (code === RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN && fields.readable === undefined) return undefined
     const isLarge = bodyEnd - bodyAt > SMALL_BODY_BYTES
@@ -144,6 +147,7 @@ class WatchedRequest implements Watch {
   #end(outcome: AuditOutcome, reason?: string): void {
     const { auditLog, log, showsSetting, sources } = this.#parts
     const { code, fields, rule } = this.#request
+    if (rule === 'lookups' && outcome !== 'refused') return
     const [user, connection] = [this.#user, this.#connection]
     const { claimed, ip } = sources.of(connection)
     const isChange = rule === 'changes' || rule === 'secrets'

@@ -6,7 +6,7 @@ import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { SparseLog } from '../../../base/sparse-log.ts'
 import { forEachInSteps, runToEnd, type Steps } from '../../../base/steps.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
-import { ACCESS_KEY, isSigned } from '../../../protocol/frame/signature.ts'
+import { ACCESS_KEY, isSigned, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../remoting/request-dispatcher.ts'
 import { rightOf } from './rights.ts'
@@ -110,6 +110,8 @@ export class RequestGuard implements Guard {
     const isRight = isSigned(header, bodyAt, bodyEnd, principal?.secret ?? '')
     // the response does not reveal whether the access key exists
     if (!principal || !isRight) throw this.#refusal(connection, header, 'check signature failed')
+    if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
+      throw this.#refusal(connection, header, 'the inner credentials cannot log in')
     const { claimed, ip } = this.#parts.sources.of(connection)
     const refusal = principal.refusal(ip) ?? (claimed === undefined ? undefined : principal.refusal(claimed))
     if (refusal !== undefined) throw this.#refusal(connection, header, refusal)

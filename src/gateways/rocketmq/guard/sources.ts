@@ -1,5 +1,5 @@
 import type { Endpoint } from '../../../base/host.ts'
-import type { Peer, StatedOrigin } from '../../../base/peer.ts'
+import { type Peer, remoteOf, type StatedOrigin } from '../../../base/peer.ts'
 import { isLoopback } from '../../../base/written/address.ts'
 import { isProven } from '../../../protocol/frame/origin.ts'
 
@@ -29,6 +29,11 @@ export class Sources {
     const source = this.#known.get(origin) ?? this.#sourceOf(peer, origin, origin.address)
     this.#known.set(origin, source)
     return source
+  }
+
+  ofRequest({ peer }: { readonly peer: Peer }): Source {
+    const { ip: host, port } = remoteOf(peer)
+    return this.of({ isLocal: peer.isLocal === true, origin: peer.origin, remote: { host, port } })
   }
 
   #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): Source {
