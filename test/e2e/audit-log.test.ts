@@ -64,7 +64,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       'NameServer | Topic:orders',
     ])
     assert.deepEqual(await lines(cli, ['details'], '--request', 'pull'), ['queueId=0 queueOffset=0'])
-    assert.deepEqual(await lines(cli, ['outcome'], '--kind', 'refusals'), ['failed', 'failed'])
+    assert.deepEqual(await lines(cli, ['outcome'], '--kind', 'refusals'), ['refused', 'failed'])
     assert.deepEqual(await lines(cli, columns, '--grep', 'confidential'), [])
     assert.match((await cli.run('broker', 'audit', '--max', '1')).out, /There are more entries/)
   })
@@ -116,6 +116,25 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       '- | UPDATE_BROKER_CONFIG |  | refused | (check signature failed) fileReservedTime=1',
       'shop | UPDATE_BROKER_CONFIG |  | refused | (User:shop has no permission to access Cluster:DefaultCluster from 127.0.0.1) fileReservedTime=1',
     ])
+  })
+})
+
+describe('a user whom only the NameServer lets in', () => {
+  it('gets a refusal, and no empty audit log or broker that seems to be down', async (t) => {
+    const system = await TestSystem.start(t)
+    await system.startSlave({ ...GUARDED, brokerName: 'guarded', brokerRole: 'ASYNC_MASTER', brokerId: '0' })
+    const cli = new TestCli(system)
+    cli.credentials = ROOT
+    await until(async () => (await cli.run('broker', 'list')).out.includes('guarded'))
+    await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--broker', 'guarded')
+    cli.credentials = { accessKey: 'ann', secretKey: 'of-ann' }
+    const rows = await cli.json<Row[]>('broker', 'replication')
+    const { isInSync, problem } = rows.find(({ broker }) => broker === 'guarded') ?? {}
+    assert.match(`${isInSync} ${problem}`, /^undefined refuses this user/)
+    await system.stopBroker()
+    await until(async () => (await cli.run('broker', 'replication')).exitCode !== 0)
+    for (const name of ['audit', 'replication'])
+      assert.match((await cli.run('broker', name)).error, /ann has no permission/)
   })
 })
 

@@ -8,8 +8,22 @@ export interface CallError {
   readonly message: string
 }
 
+/** Servers respond to these with NO_PERMISSION, as RocketMQ does, although no right is missing. */
+const NO_MATTER_OF_RIGHTS: readonly (readonly [RegExp, ErrorKind])[] = [
+  [/the user is existed|can only be set at the start|cannot be changed at run time/i, 'refused'],
+  [/the (user|acl|subject of \S+) is not exist/i, 'notFound'],
+]
+
+function kindOf(error: unknown): ErrorKind {
+  if (!(error instanceof MqError)) return 'internal'
+  if (error.kind !== 'noPermission') return error.kind
+  return NO_MATTER_OF_RIGHTS.find(([text]) => text.test(error.message))?.[1] ?? error.kind
+}
+
 /** Describes an error of `callOf` or `callVerb`, without the hints that only a terminal can follow. */
 export function callErrorOf(error: unknown, call?: Call): CallError {
-  const kind = error instanceof MqError ? error.kind : 'internal'
-  return { kind, message: reasonText(error, call && { verb: call.offer.verb, given: call.given }) }
+  return {
+    kind: kindOf(error),
+    message: reasonText(error, call && { verb: call.offer.verb, given: call.given }),
+  }
 }

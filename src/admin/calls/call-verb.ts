@@ -105,8 +105,8 @@ async function contentOf(call: Call, context: VerbContext, collected: Collected)
 }
 
 function effectOf(call: Call): string {
-  const { verb } = call.offer
-  return verb.effect?.(call.input) ?? `This would ${verb.about}: ${commandOf(call)}`
+  const { does, verb } = call.offer
+  return verb.effect?.(call.input) ?? `This would ${does ?? verb.about}: ${commandOf(call)}`
 }
 
 function shownOf(output: Output): Content {

@@ -86,3 +86,23 @@ describe('commandOf', () => {
     assert.equal(printed.toString(), `${words.join('|')}|`)
   })
 })
+
+describe('what differs from a terminal', () => {
+  it('is required, without a word about files', () => {
+    assert.throws(() => call('message send', { topic: 't' }), /Missing body: body of the message\.$/)
+    assert.throws(
+      () => call('acl create-user', { username: 'u' }),
+      /Missing password: secret key of the user\.$/,
+    )
+    assert.equal(offerNamed('message get')?.options.id?.isRequired, true)
+  })
+
+  it('is that no secret setting is repeated', () => {
+    const commandFor = (name: string): string =>
+      commandOf(call('broker set', { name, value: 'confidential' }))
+    const secrets = ['haSecret', 'initAuthenticationUser', 'innerClientAuthenticationCredentials']
+    for (const name of [...secrets, 'tlsServerKeyPassword', 'tls.client.keyPassword'])
+      assert.doesNotMatch(commandFor(name), /confidential/)
+    assert.match(commandFor('superUsersReadSecrets'), /confidential/)
+  })
+})

@@ -6,6 +6,9 @@ import type { Offer } from './offers.ts'
 /** Options whose values are never repeated in an answer. */
 const SECRETS: ReadonlySet<string> = new Set(['password'])
 
+/** Names of settings whose values are never repeated either. */
+const SECRET_SETTING = /(secret|password|credentials|initAuthenticationUser)$/i
+
 /** A call of an offered verb whose options are valid. */
 export interface Call {
   readonly offer: Offer
@@ -34,6 +37,8 @@ export function callOf(offer: Offer, options: Readonly<Record<string, unknown>>)
     ...(isAsked && ownPreview && { [ownPreview]: 'true' }),
   }
   const input = inputOf(verb.options, given, (name) => name)
+  for (const [name, about] of Object.entries(offer.required ?? {}))
+    if (!(name in given)) throw new MqError('invalidParameter', `Missing ${name}: ${about}.`)
   const changes = offer.changes && (changesWith === undefined || changesWith in given)
   const isPreview = changes && (isAsked || (ownPreview !== undefined && input[ownPreview] === true))
   return { offer, given, input, isPreview, isChange: changes && !isPreview, confirm }
@@ -66,7 +71,7 @@ function unknownOption({ words, options }: Pick<Offer, 'words' | 'options'>, nam
   )
 }
 
-/** The same call for a shell. Secrets are left out: the command then asks for them. */
+/** The same call for a shell. The command asks for a password, and the value of a secret setting is `***`. */
 export function commandOf({ offer: { verb, words }, given, input }: Call): string {
   const flags = Object.entries(verb.options).flatMap(([name, { form }]) => {
     const text = given[name]
@@ -75,7 +80,9 @@ export function commandOf({ offer: { verb, words }, given, input }: Call): strin
     if (form === '') return input[name] === true ? [`--${flagOf(name)}`] : []
     return [`--${flagOf(name)}${text.startsWith('-') ? '=' : ' '}${shellWord(text)}`]
   })
-  const values = verb.positional.flatMap((name) => given[name] ?? [])
+  const shown =
+    words === 'broker set' && SECRET_SETTING.test(given.name ?? '') ? { ...given, value: '***' } : given
+  const values = verb.positional.flatMap((name) => shown[name] ?? [])
   const quoted = values.map(shellWord)
   const rest = values.some((value) => value.startsWith('-'))
     ? [...flags, '--', ...quoted]

@@ -9,6 +9,10 @@ interface Terms {
   readonly changesWith?: string
   /** Options that callers cannot give, such as those with files. */
   readonly without?: readonly string[]
+  /** Options that callers must give, although a terminal can do without, with their descriptions. */
+  readonly required?: Readonly<Record<string, string>>
+  /** What the change does, if the help of the verb names more than callers can do. */
+  readonly does?: string
   /** Options that always have this value. */
   readonly fixed?: Readonly<Record<string, string>>
   /** Defaults that differ from those of the command line. */
@@ -35,7 +39,11 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'group create': CHANGES,
   'group delete': CHANGES,
   'group config': READS,
-  'group readable': { changes: true, changesWith: 'readable' },
+  'group readable': {
+    changes: true,
+    changesWith: 'readable',
+    does: 'change whether a group may read a topic',
+  },
   'group list': READS,
   'group summary': READS,
   'group progress': READS,
@@ -46,8 +54,17 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'group producers': READS,
   'group rescue': CHANGES,
   'client list': READS,
-  'message send': { changes: true, without: ['file', 'format', 'fromLine', 'rate', 'dryRun'] },
-  'message get': { changes: false, without: ['consumer', 'group'] },
+  'message send': {
+    changes: true,
+    without: ['file', 'format', 'fromLine', 'rate', 'dryRun'],
+    required: { body: 'body of the message' },
+    does: 'send a message',
+  },
+  'message get': {
+    changes: false,
+    without: ['consumer', 'group'],
+    required: { id: 'unique id, or offset id' },
+  },
   'message find': READS,
   'message at': READS,
   'message browse': READS,
@@ -58,7 +75,7 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'offset skip': CHANGES,
   'offset clone': CHANGES,
   'offset changes': READS,
-  'offset undo': CHANGES,
+  'offset undo': { changes: true, does: 'restore the offsets before that change' },
   'broker list': READS,
   'broker summary': READS,
   'broker status': READS,
@@ -66,14 +83,18 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'broker set': CHANGES,
   'broker replication': READS,
   'broker leaders': READS,
-  'broker promote': CHANGES,
+  'broker promote': { changes: true, does: 'make this broker the master or leader of its group' },
   'broker audit': READS,
   'cluster list': READS,
   'cluster problems': READS,
   'namesrv config': READS,
   'trace show': READS,
-  'acl create-user': { ...CHANGES_USERS, without: ['passwordFile'] },
-  'acl update-user': { ...CHANGES_USERS, without: ['passwordFile'] },
+  'acl create-user': {
+    ...CHANGES_USERS,
+    without: ['passwordFile'],
+    required: { password: 'secret key of the user' },
+  },
+  'acl update-user': { ...CHANGES_USERS, without: ['passwordFile'], does: 'change a user' },
   'acl delete-user': CHANGES_USERS,
   'acl users': READS,
   'acl grant': CHANGES_USERS,
@@ -124,13 +145,19 @@ function offerOf(verb: Verb, words: string, { without = [], ...terms }: Terms): 
     ([name]) => !without.includes(name) && terms.fixed?.[name] === undefined,
   )
   const options = {
-    ...Object.fromEntries(given.map(([name, option]) => [name, withDefault(option, terms.defaults?.[name])])),
+    ...Object.fromEntries(given.map(([name, option]) => [name, offeredOption(name, option, terms)])),
     ...(terms.changes && { preview: PREVIEW }),
     ...(verb.destroys && { confirm: CONFIRM }),
   }
   return { ...terms, words, verb, options, ownPreview }
 }
 
-function withDefault(option: Option<unknown>, text: string | undefined): Option<unknown> {
+function offeredOption(
+  name: string,
+  option: Option<unknown>,
+  { defaults, required }: Terms,
+): Option<unknown> {
+  const [about, text] = [required?.[name], defaults?.[name]]
+  if (about !== undefined) return { ...option, about, isRequired: true }
   return text === undefined ? option : { ...option, fallback: option.parse('', text) }
 }

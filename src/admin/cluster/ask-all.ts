@@ -7,13 +7,16 @@ export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
 
 /**
  * Collects the lists of several servers. Warns of each server that is down or refuses.
+ * @param namesrvs are asked too. Their lists do not make up for brokers that all refuse
  * @throws ClientError if all do
  */
 export async function askAll<Item>(
   context: VerbContext,
-  servers: readonly Server[],
+  brokers: readonly Server[],
   ask: (server: Server) => Promise<readonly Item[]>,
+  namesrvs: readonly Server[] = [],
 ): Promise<{ readonly server: Server; readonly item: Item }[]> {
+  const servers = [...brokers, ...namesrvs]
   const failures: (readonly [Server, ClientError])[] = []
   const lists = await mapTogether(servers, async (server) => {
     try {
@@ -24,6 +27,10 @@ export async function askAll<Item>(
       return []
     }
   })
+  const refusals = failures.filter(
+    ([server, { code }]) => code === 'noPermission' && brokers.includes(server),
+  )
+  if (refusals[0] && refusals.length === brokers.length) throw refusals[0][1]
   if (failures[0] && failures.length === servers.length) throw failures[0][1]
   for (const [{ address, brokerName }, { message }] of failures)
     context.warn(`${brokerName} at ${address} is left out: ${message}`)

@@ -27,6 +27,9 @@ export function isChosenByAddress({ address, brokerName }: BrokerAddress): boole
   return brokerName === address
 }
 
+/** How the failure of a broker begins that runs, but does not show its state to this user. */
+export const REFUSES = 'refuses this user'
+
 /** Asks a broker for its state as a master or slave. */
 export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<Registered> {
   try {
@@ -35,11 +38,12 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
     const brokerId = isChosenByAddress(broker) ? status.self.brokerId : broker.brokerId
     return { ...broker, brokerId, status, failure: '' }
   } catch (error) {
-    const isRefused =
+    const isUnknown =
       error instanceof ClientError && /request is not signed|signature failed/.test(error.message)
     // a master's refusal is one of all brokers. A slave may not have copied a new user yet
-    if (isRefused && broker.brokerId === MASTER_ID) throw error
-    const failure = `${isRefused ? 'refuses this user' : 'does not respond'}: ${messageOf(error)}`
+    if (isUnknown && broker.brokerId === MASTER_ID) throw error
+    const isRefused = isUnknown || (error instanceof ClientError && error.code === 'noPermission')
+    const failure = `${isRefused ? REFUSES : 'does not respond'}: ${messageOf(error)}`
     return { ...broker, status: undefined, failure }
   }
 }

@@ -17,14 +17,24 @@ test('CSV begins with a byte order mark and a header, also without rows', () => 
 test('text that a spreadsheet would run or convert gets an apostrophe', () => {
   const formulas = ['=1+1', '+1', '-a', '@SUM(A1)', '＝1', '＋1', '－1', '＠a', '\u200b=1', "'a"]
   const values = ['007', '12345678901234567890', '1E5', '1/2', '2026-12-18', '50%', '$5', '(5)', '12:30']
-  for (const text of [...formulas, ...values, 'SEPT2', '1-Mar', 'TRUE', '#N/A', '１２', '3月4日'])
+  for (const text of [
+    ...formulas,
+    ...values,
+    '192.168.100.200',
+    'SEPT2',
+    '1-Mar',
+    'TRUE',
+    '#N/A',
+    '１２',
+    '3月4日',
+  ])
     assert.equal(cellOf(text), `'${text}`)
   for (const text of ['  =1', '\ta', '\ra', '\u3000＝1', ' 12 ', '1,5'])
     assert.equal(cellOf(text), `"'${text}"`)
 })
 
 test('other text is only quoted', () => {
-  for (const text of ['order-1', '7F0000011E5A', 'e5', 'may', '127.0.0.1:10911', 'a=b', ''])
+  for (const text of ['order-1', '7F0000011E5A', 'e5', 'may', '127.0.0.1:10911', '10.240.0.2', 'a=b', ''])
     assert.equal(cellOf(text), text)
   assert.equal(cellOf('a "b",\n- c'), '"a ""b"",\n- c"')
   assert.equal(cellOf(new JsonOnly({ a: 1 })), '"{""a"":1}"')

@@ -21,8 +21,8 @@ const VALUE = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[
 /** Spreadsheets read no longer text as a value. */
 const VALUE_LENGTH_MAX = 400
 
-/** It looks like a value, but no spreadsheet reads it as one. */
-const ADDRESS = /^\d+(?:\.\d+){3}:\d+$/
+/** It looks like a value, but is none. `192.168.100.200` is one where points separate thousands. */
+const ADDRESS = /^(?!\d+(?:\.\d{3}){3}$)\d+(?:\.\d+){3}(?::\d+)?$/
 
 /**
  * Writes rows as CSV (RFC 4180) for spreadsheets. A text that they would run or convert gets a `'`

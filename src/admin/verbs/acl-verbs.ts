@@ -88,10 +88,7 @@ const updateUser = verb('acl', 'update-user', {
   async run(context, input) {
     const password = await givenPassword(context, input)
     if ((password ?? input.type ?? input.status) === undefined)
-      throw new ClientError(
-        'invalidParameter',
-        'Nothing to change: give --password-file, --password, --type or --status.',
-      )
+      throw new ClientError('invalidParameter', 'Nothing to change: give a new password, type or status.')
     const user = {
       username: input.username,
       ...(password !== undefined && { password }),

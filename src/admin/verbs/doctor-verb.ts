@@ -121,7 +121,7 @@ async function checkAddress(
     return true
   } catch (error) {
     if (isForbidden(error)) {
-      const todo = 'set TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY to those of a user who may read the cluster'
+      const todo = 'use the key of a user who has Get on the cluster'
       report(`broker ${name}`, `${address} responds, but does not show its state: ${error.message}`, todo)
       return true
     }

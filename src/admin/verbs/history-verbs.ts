@@ -35,13 +35,12 @@ const audit = verb('broker', 'audit', {
       time === undefined ? undefined : timeMs(time, clock.nowMs())
     const filter = { user, kind, request, grep, fromMs: msOf(from), toMs: msOf(to) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
-    const servers = [
-      ...(await brokersOf(context, { broker, cluster })),
-      ...namesrvs.map((address) => ({ address, brokerName: 'NameServer' })),
-    ]
     // one more shows whether there are more
-    const found = await askAll(context, servers, ({ address }) =>
-      auditEntriesAt(context, address, filter, max + 1),
+    const found = await askAll(
+      context,
+      await brokersOf(context, { broker, cluster }),
+      ({ address }) => auditEntriesAt(context, address, filter, max + 1),
+      namesrvs.map((address) => ({ address, brokerName: 'NameServer' })),
     )
     const sorted = found.sort((one, other) => other.item.atMs - one.item.atMs)
     const rows = sorted.slice(0, max).map(

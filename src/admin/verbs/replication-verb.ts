@@ -1,3 +1,4 @@
+import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
@@ -5,6 +6,7 @@ import type { RaftGroup } from '../cluster/raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { type GroupMember, missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
+import { REFUSES } from '../cluster/replication-report.ts'
 import { type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -27,13 +29,21 @@ const replication = verb('broker', 'replication', {
     const registered = await cluster.chosen(input)
     const others = await unregisteredMembers(cluster, registered)
     const groups = await replicationGroups(cluster, clock, [...registered, ...others])
+    const all = groups.flatMap(({ members }) => members)
+    if (all[0] && all.every(({ problem }) => problem.startsWith(REFUSES)))
+      throw new ClientError('noPermission', `${all[0].address} ${all[0].problem}`)
     const rows = groups.flatMap((group): Row[] => {
       const { brokerName, members, raft } = group
       if (raft) return raft.members.map((member) => memberRow(raft, member))
       const inSync = members.filter(({ isInSync, role }) => role === 'SLAVE' && isInSync).length
       return members.map((member) => {
         const problem = member.problem || (member.role === 'SYNC_MASTER' ? missingCopies(group) : '')
-        return { ...rowOf(brokerName, { ...member, problem }), inSync }
+        const isUnknown = problem.startsWith(REFUSES) && member.logEnd === undefined
+        return {
+          ...rowOf(brokerName, { ...member, problem }),
+          ...(isUnknown && { isInSync: undefined }),
+          inSync,
+        }
       })
     })
     const shown = {
