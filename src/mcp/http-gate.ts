@@ -1,7 +1,8 @@
 import { callErrorOf } from '../admin/calls/call-error.ts'
 import type { Host } from '../base/host.ts'
 import type { Client } from '../client/index.ts'
-import { admitWithoutLogin, ClusterLogins } from '../dashboard/access/cluster-logins.ts'
+import { ClusterLogins } from '../dashboard/access/cluster-logins.ts'
+import { ClusterUsers } from '../dashboard/access/cluster-users.ts'
 import { BASIC_CHALLENGE, basicCredentials, Logins } from '../dashboard/access/logins.ts'
 import { type AccessRules, type Visitor, visitorOf } from '../dashboard/access/visitor.ts'
 import type { Caller } from '../dashboard/api/api-request.ts'
@@ -38,16 +39,22 @@ export interface Admitted {
 export class HttpGate {
   readonly #parts: HttpGateParts
   readonly #cluster: ClusterLogins
+  readonly #users: ClusterUsers
   readonly #logins: Logins
   readonly #calls: RunningCalls
 
   constructor(parts: HttpGateParts) {
-    const { host, use } = parts
-    const isRight = (credentials: Credentials, address: string): Promise<boolean> =>
+    const { host, isInsecureOpen, use } = parts
+    const accepts = (credentials: Credentials, address: string): Promise<boolean> =>
       use(callerOf(credentials, address), (client) => this.#cluster.accepts(client))
     this.#parts = parts
     this.#cluster = new ClusterLogins(host.clock, (work) => use(undefined, work))
-    this.#logins = new Logins({ ...host, isRight })
+    const questions = { hasUsers: () => this.#cluster.needsLogin(), accepts }
+    this.#users = new ClusterUsers(host, { hasUsers: false, isInsecureOpen }, questions)
+    this.#logins = new Logins({
+      ...host,
+      isRight: (credentials, address) => this.#users.isRight(credentials, address),
+    })
     // servers refuse the further requests of a user who is disabled during a call
     this.#calls = new RunningCalls(host.clock, () => true)
   }
@@ -80,10 +87,9 @@ export class HttpGate {
 
   /** Undefined if the cluster has no users. */
   async #credentialsOf(exchange: Exchange, visitor: Visitor): Promise<Credentials | undefined> {
-    if (!(await this.#cluster.needsLogin())) {
-      admitWithoutLogin(visitor, this.#parts.isInsecureOpen)
-      return undefined
-    }
+    // fails if no NameServer responds, which must not look like a cluster without users
+    await this.#cluster.needsLogin()
+    if (!(await this.#users.needsLogin(visitor))) return undefined
     if (visitor.loginProblem !== undefined) throw new Refusal('tlsRequired', visitor.loginProblem)
     const credentials = basicCredentials(exchange)
     if (!credentials) throw new Refusal('loginRequired', 'Send your user and secret with HTTP Basic.')

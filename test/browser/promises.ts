@@ -159,7 +159,7 @@ export const promises: Checks = {
 
   async 'user-who-only-reads'({ another, scene }) {
     await scene.ternmq('acl', 'create-user', 'support', '--password', 'secret of support')
-    await scene.ternmq('acl', 'grant', 'User:support', 'Cluster:*,Topic:*,Group:*', 'Get,List')
+    await scene.ternmq('acl', 'grant', 'User:support', 'Cluster:*', 'Get,List')
     const visitor = await another()
     await visitor.logIn({ user: 'support', secret: 'secret of support' })
     for (const name of ['Overview', 'Topics', 'Groups', 'Dead letters', 'Clients', 'Brokers']) {

@@ -210,3 +210,48 @@ it('a dashboard that is turned off has no routes', async (t) => {
   const { call } = await started(t, ['--dashboard-mode=disabled'])
   for (const route of ['/', 'session']) assert.match((await call(route)).message ?? '', /no such route/)
 })
+
+it('users with few rights see no messages of other topics, and learn why a call has failed', async (t) => {
+  const { call } = await started(t, [], {
+    TERNMQ_AUTHENTICATION_ENABLED: 'true',
+    TERNMQ_AUTHORIZATION_ENABLED: 'true',
+    TERNMQ_INIT_AUTHENTICATION_USER: '{"username":"root","password":"root-secret"}',
+  })
+  const [support, shop] = [basic('support:of-support'), basic('shop:of-shop')]
+  for (const [username, resources] of [
+    ['support', 'Cluster:*'],
+    ['shop', 'Topic:orders'],
+  ]) {
+    await call('acl/create-user', { username, password: `of-${username}` }, ROOT)
+    await call('acl/grant', { subject: `User:${username}`, resources, actions: 'Get,List' }, ROOT)
+  }
+  await call('topic/create', { topic: 'salaries' }, ROOT)
+  await call('group/create', { group: 'billing' }, ROOT)
+  await call('message/send', { topic: 'salaries', body: 'm', keys: 'k1' }, ROOT)
+  for (const route of [
+    'broker/summary',
+    'topic/summary',
+    'group/summary',
+    'client/list',
+    'cluster/problems',
+  ]) {
+    const { status, warnings } = await call(route, {}, support)
+    assert.deepEqual([status, warnings], [200, []], route)
+  }
+  for (const user of [support, shop])
+    assert.equal((await call('message/find', { topic: 'salaries', key: 'k1' }, user)).status, 403)
+  const refused = await call('broker/audit', { user: 'shop' }, ROOT)
+  assert.deepEqual(refused.rows?.map(({ outcome }) => outcome).slice(0, 1), ['refused'])
+
+  await call('message/find', { topic: 'salaries', key: 'k1' }, ROOT)
+  const searches = async (user: Headers, grep: string) =>
+    (await call('broker/audit', { grep }, user)).rows?.length
+  assert.deepEqual([await searches(ROOT, 'key=k1'), await searches(support, 'key=k1')], [1, 0])
+  assert.equal(await searches(support, 'key=***'), 1)
+
+  assert.equal((await call('acl/create-user', { username: 'shop', password: 'again' }, ROOT)).status, 409)
+  assert.equal((await call('acl/update-user', { username: 'nobody', type: 'Super' }, ROOT)).status, 404)
+  const preview = await call('message/send', { topic: 'salaries', body: 'm', preview: true }, ROOT)
+  assert.match(preview.text ?? '', /^This would send a message: /)
+  assert.match((await call('/topics')).message ?? '', /dashboard.*openapi/)
+})

@@ -85,6 +85,7 @@ describe('ternmq mcp --port', () => {
       assert.equal(outcome, '401 loginRequired')
       assert.match(headers['www-authenticate'] ?? '', /^Basic/)
       assert.equal(await outcomeOf(url, basic('root', 'wrong')), '401 loginRequired')
+      assert.equal(await outcomeOf(url, basic('inner', 'inner-secret')), '401 loginRequired')
       assert.equal(await outcomeOf(`https://${place}`, asRoot), '200')
     })
 

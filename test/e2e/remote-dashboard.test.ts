@@ -9,7 +9,12 @@ import { TestSystem } from './test-system.ts'
 interface Response {
   readonly status: number
   readonly cookie: string
-  readonly json: { readonly kind?: string; readonly needsLogin?: boolean; readonly rows?: unknown[] }
+  readonly json: {
+    readonly kind?: string
+    readonly needsLogin?: boolean
+    readonly idleMinutes?: number
+    readonly rows?: unknown[]
+  }
 }
 
 /** The environment has the super user, which the dashboard must not use. */
@@ -36,20 +41,23 @@ describe('ternmq dashboard', () => {
     for (const topic of ['orders', 'salaries']) await cli.json('topic', 'create', topic, '--queues', '1')
     await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--with-namesrv')
     await cli.json('acl', 'grant', 'User:ann', 'Topic:orders', 'Get', '--with-namesrv')
-    const { ask } = await serve(t, system.namesrv)
-    assert.equal((await ask('session')).json.needsLogin, true)
+    const { ask, server } = await serve(t, system.namesrv, '--idle-minutes', '7')
+    const { idleMinutes, needsLogin } = (await ask('session')).json
+    assert.deepEqual([needsLogin, idleMinutes], [true, 7])
+    assert.equal((await ask('session', {}, { user: 'inner', secret: 'inner-secret' })).status, 401)
     assert.equal((await ask('topic/status?topic=orders')).status, 401)
     assert.equal((await ask('session', {}, { user: 'ann', secret: 'wrong' })).status, 401)
     const { cookie } = await ask('session', {}, { user: 'ann', secret: 'of-ann' })
     assert.equal((await ask('topic/status?topic=orders', { cookie })).json.rows?.length, 1)
     assert.equal((await ask('topic/status?topic=salaries', { cookie })).json.kind, 'noPermission')
+    assert.match((await server.stop('SIGTERM')).stderr, /logged in.*"ann"/)
   })
 
   it('serves a cluster without users to this machine, and does not join it', async (t) => {
     const { namesrv } = await TestSystem.start(t)
-    const { ask, server, url } = await serve(t, namesrv, '--read-only', '--tls-proxies', '127.0.0.1')
+    const { ask, server, url } = await serve(t, namesrv, '--read-only')
     assert.match(await (await fetch(url)).text(), /<script/)
-    assert.equal((await fetch(`${url}/healthz`)).status, 200)
+    for (const path of ['healthz', 'readyz']) assert.equal((await fetch(`${url}/${path}`)).status, 200)
     assert.equal((await fetch(`${url}/metrics`)).status, 404)
     assert.equal((await ask('broker/summary')).json.rows?.length, 1)
     assert.equal((await ask('topic/create', {}, { topic: 'orders' })).json.kind, 'readOnly')

@@ -5,6 +5,7 @@ import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { LOGIN_CHECK } from '../../protocol/frame/signature.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { Refusal } from '../refusal.ts'
 import type { Visitor } from './visitor.ts'
@@ -99,13 +100,18 @@ function firstAcceptance(asked: readonly Promise<boolean>[]): Promise<boolean> {
 
 /** @throws ClientError if the server does not respond, or is not ready */
 async function isAccepted({ admin, clientId }: Client, server: string): Promise<boolean> {
+  const mark = { [LOGIN_CHECK]: 'true' }
   try {
     if (server === NAMESRV)
       await admin.askNamesrv({
         code: RequestCode.GET_ROUTEINFO_BY_TOPIC,
-        extFields: { topic: SystemTopic.AUTO_CREATE },
+        extFields: { ...mark, topic: SystemTopic.AUTO_CREATE },
       })
-    else await admin.ask(server, { code: RequestCode.UNREGISTER_CLIENT, extFields: { clientID: clientId } })
+    else
+      await admin.ask(server, {
+        code: RequestCode.UNREGISTER_CLIENT,
+        extFields: { ...mark, clientID: clientId },
+      })
     return true
   } catch (error) {
     const code = error instanceof ClientError ? error.responseCode : undefined

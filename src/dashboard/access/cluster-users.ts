@@ -55,7 +55,7 @@ export class ClusterUsers implements Users {
     if (isRight === undefined)
       throw new Refusal(
         'busy',
-        'No broker that has users responds. If the cluster no longer has users, restart the dashboard.',
+        'No broker that has users responds. If the cluster no longer has users, restart this server.',
       )
     this.#checks.set(credentials, { isRight, nextMs: this.#host.clock.monoMs() + RECHECK_MS })
     return isRight

@@ -19,12 +19,13 @@ const FAMILIAR_MAX = 1024
 /** The failures of an address or user, as the time at which all are forgiven. */
 interface Debt {
   untilMs: number
+  /** The ends of the attempts in progress, which are part of `untilMs`. */
+  readonly running: Set<Promise<void>>
 }
 
-/** An attempt that may go on. It counts as failed until `forgive`, so parallel ones gain nothing. */
+/** An attempt that may go on. It counts as failed until its end, so parallel ones gain nothing. */
 export interface Attempt {
-  /** @param isRight whether the secret was right. False: it could not be checked */
-  forgive(isRight: boolean): void
+  end(outcome: 'right' | 'wrong' | 'unchecked'): void
 }
 
 /**
@@ -43,8 +44,19 @@ export class LoginBrake {
     this.#key = random.bytes(16)
   }
 
-  /** @returns the milliseconds to wait, if the attempt must not be made now */
-  begin(user: string, address: string): Attempt | number {
+  /**
+   * Waits for attempts in progress, if their outcome decides about this one.
+   * @returns the milliseconds to wait, if the attempt must not be made now
+   */
+  async begin(user: string, address: string): Promise<Attempt | number> {
+    for (;;) {
+      const begun = this.#tryToBegin(user, address)
+      if (!Array.isArray(begun)) return begun
+      await Promise.race(begun)
+    }
+  }
+
+  #tryToBegin(user: string, address: string): Attempt | number | Promise<void>[] {
     const nowMs = this.#clock.monoMs()
     const network = networkOf(address)
     const pair = `${network} ${user}`
@@ -55,35 +67,51 @@ export class LoginBrake {
           [this.#debtIn(this.#addresses, network), OF_ADDRESS],
           [this.#debtIn(this.#users, user), OF_USER],
         ]
-    const waitMs = debts.reduce(
-      (most, [{ untilMs }, { free, intervalMs }]) =>
-        Math.max(most, untilMs - nowMs - (free - 1) * intervalMs),
-      0,
-    )
-    if (waitMs > 0) return waitMs
-    for (const [debt, { intervalMs }] of debts) debt.untilMs = Math.max(debt.untilMs, nowMs) + intervalMs
+    const waits = debts.map(([{ running, untilMs }, { free, intervalMs }]) => {
+      const ms = untilMs - nowMs - (free - 1) * intervalMs
+      return { ms, certainMs: ms - running.size * intervalMs, running }
+    })
+    if (waits.some(({ certainMs }) => certainMs > 0)) return Math.max(...waits.map(({ ms }) => ms))
+    const deciding = waits.flatMap(({ ms, running }) => (ms > 0 ? [...running] : []))
+    if (deciding.length > 0) return deciding
+    let resolve = (): void => undefined
+    const ended = new Promise<void>((onEnd) => {
+      resolve = onEnd
+    })
+    for (const [debt, { intervalMs }] of debts) {
+      debt.untilMs = Math.max(debt.untilMs, nowMs) + intervalMs
+      debt.running.add(ended)
+    }
     return {
-      forgive: (isRight) => {
-        for (const [debt, { intervalMs }] of debts) debt.untilMs -= intervalMs
-        if (isRight) this.#remember(pair)
+      end: (outcome) => {
+        for (const [debt, { intervalMs }] of debts) {
+          debt.running.delete(ended)
+          if (outcome !== 'wrong') debt.untilMs -= intervalMs
+        }
+        if (outcome === 'right') this.#remember(pair)
+        resolve()
       },
     }
   }
 
   #debtIn(debts: Map<number, Debt>, name: string): Debt {
     const slot = createHmac('sha256', this.#key).update(name).digest().readUInt32BE() % SLOTS
-    const debt = debts.get(slot) ?? { untilMs: Number.NEGATIVE_INFINITY }
+    const debt = debts.get(slot) ?? noDebt()
     debts.set(slot, debt)
     return debt
   }
 
   #remember(pair: string): void {
-    const debt = this.#familiar.get(pair) ?? { untilMs: Number.NEGATIVE_INFINITY }
+    const debt = this.#familiar.get(pair) ?? noDebt()
     this.#familiar.delete(pair)
     this.#familiar.set(pair, debt)
     const [oldest] = this.#familiar.keys()
     if (oldest !== undefined && this.#familiar.size > FAMILIAR_MAX) this.#familiar.delete(oldest)
   }
+}
+
+function noDebt(): Debt {
+  return { untilMs: Number.NEGATIVE_INFINITY, running: new Set() }
 }
 
 /** One machine can have all IPv6 addresses with the same first 64 bits. */

@@ -46,6 +46,15 @@ describe('Logins', () => {
     assert.equal(await attempt('b', 'guess'), 'tooManyLogins 10')
   })
 
+  it('lets in any number of users that come from one address at once', async () => {
+    const { attempt } = door()
+    const outcomes = await times(30, (index) => attempt(`user${index}`, index === 2 ? 'typo' : 'right'))
+    assert.deepEqual(
+      outcomes.filter((outcome) => outcome !== 'ok'),
+      ['loginRequired'],
+    )
+  })
+
   it('counts the addresses of one IPv6 network together', async () => {
     const { attempt, checked } = door()
     await times(20, (index) => attempt(`user${index}`, 'guess', `2001:db8::${index}:1`))

@@ -44,7 +44,7 @@ export class Logins {
 
   async #attempt(credentials: Credentials, address: string): Promise<void> {
     const user = credentials.accessKey.slice(0, USER_LENGTH_MAX)
-    const attempt = this.#brake.begin(user, address)
+    const attempt = await this.#brake.begin(user, address)
     if (typeof attempt === 'number') {
       const seconds = String(Math.ceil(attempt / 1000))
       this.#log.warn({ user, address }, 'login refused: too many have failed')
@@ -56,10 +56,11 @@ export class Logins {
     try {
       isRight = user !== '' && credentials.secretKey !== '' && (await this.#isRight(credentials, address))
     } catch (error) {
-      attempt.forgive(false)
+      attempt.end('unchecked')
       throw error
     }
-    if (isRight) return attempt.forgive(true)
+    attempt.end(isRight ? 'right' : 'wrong')
+    if (isRight) return
     this.#log.warn({ user, address }, 'login failed')
     throw new Refusal('loginRequired', 'The user or the secret is wrong, or the user is disabled.')
   }

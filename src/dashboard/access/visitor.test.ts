@@ -123,6 +123,10 @@ describe('the address of a visitor', () => {
       ['127.0.0.1', '198.51.100.1', '0.0.0.0'],
     ] as const)
       assert.equal(visit({ peer, headers: { 'x-forwarded-for': forwarded } }).address, address, forwarded)
-    assert.equal(visit({}, { proxies: ['127.0.0.1'] }).address, '127.0.0.1')
+  })
+
+  it('is not loopback for a listed proxy that adds no header', () => {
+    assert.equal(visit({}, { proxies: ['127.0.0.1'] }).address, '0.0.0.0')
+    assert.equal(visit({}, { proxies: ['127.0.0.2'] }).address, '127.0.0.1')
   })
 })

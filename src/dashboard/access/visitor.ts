@@ -42,8 +42,9 @@ export function visitorOf(request: WebRequest, rules: AccessRules, isPage = fals
   const { isTls, peer } = request
   const isForwarded = (request.header('x-forwarded-for') ?? request.header('forwarded')) !== undefined
   const isLoopbackHost = isLoopback(bare(host.hostname)) || host.hostname === '0.0.0.0'
-  const isLocal = isLoopback(peer) && isLoopbackHost && !isForwarded
-  const isProxied = !isLocal && rules.proxies.some((range) => isInRange(peer, range))
+  // by default, nginx replaces `Host` and adds no header, so its requests look like local ones
+  const isProxied = rules.proxies.some((range) => isInRange(peer, range))
+  const isLocal = isLoopback(peer) && isLoopbackHost && !isForwarded && !isProxied
   if (rules.isTlsEnforced && !isTls && !isProxied)
     throw new Refusal('tlsRequired', `This server requires TLS. Use https://${host.host}.`)
   const { certificate, proxies } = rules.settingNames

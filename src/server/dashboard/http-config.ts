@@ -29,6 +29,7 @@ export function httpConfigOf(flags: HttpFlags, log: Logger): HttpConfig {
       ...checked('bindAddress', '--bind-address', bindAddress),
       ...checked('dashboardHosts', FLAG_NAMES.hosts, hosts),
       ...checked('dashboardTlsProxies', FLAG_NAMES.proxies, tlsProxies),
+      ...checked('dashboardIdleMinutes', '--idle-minutes', flags.idleMinutes),
       ...checked('tlsServerCertPath', FLAG_NAMES.certificate, tlsServerCertPath),
       ...checked('tlsServerKeyPath', '--tls-server-key-path', tlsServerKeyPath),
     },

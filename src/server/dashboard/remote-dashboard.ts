@@ -24,7 +24,8 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
     const { access, host } = remote
     const { isReadOnly, namesrv, security } = settings
     const http = httpConfigOf(settings.http, host.log)
-    const users = await usersOf(remote, settings.http.insecureOpen === true)
+    const logins = new ClusterLogins(host.clock, (work) => remote.use(UNSIGNED, false, work))
+    const users = await usersOf(remote, logins, settings.http.insecureOpen === true)
     const dashboard = connectDashboard(
       {
         host,
@@ -37,7 +38,7 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
     if (security.accessKey) host.log.warn({}, 'TERNMQ_ACCESS_KEY is not used: each person logs in')
     await serveUntilStopped(remote, http, {
       what: 'the dashboard',
-      respond: (request, response) => respond(request, response, dashboard),
+      respond: (request, response) => respond(request, response, dashboard, logins),
       isBusy: (socket) => dashboard.isBusy(socket),
       lineOf: (url) => `Dashboard for ${namesrv}${isReadOnly ? ', read-only' : ''}: ${url}`,
     }).finally(() => dashboard.close())
@@ -45,8 +46,11 @@ export function serveDashboard(settings: DashboardSettings, interrupt: AbortSign
 }
 
 /** Asks the cluster once, so that a wrong address is reported at the start. */
-async function usersOf({ host, use }: RemoteProcess, isInsecureOpen: boolean): Promise<ClusterUsers> {
-  const logins = new ClusterLogins(host.clock, (work) => use(UNSIGNED, false, work))
+async function usersOf(
+  { host, use }: RemoteProcess,
+  logins: ClusterLogins,
+  isInsecureOpen: boolean,
+): Promise<ClusterUsers> {
   const hasUsers = await logins.needsLogin().catch((cause: unknown) => {
     const { kind, message } = callErrorOf(cause)
     throw new MqError(kind, `${message}\nGive the NameServer of the cluster with --namesrv.`, { cause })
@@ -67,11 +71,22 @@ async function respond(
   request: IncomingMessage,
   response: ServerResponse,
   dashboard: ServedDashboard,
+  logins: ClusterLogins,
 ): Promise<void> {
   const { method = '', url = '' } = request
   const { path } = targetOf(url)
   if (isDashboardRoute(method, path)) return dashboard.respond(request, response)
   const exchange = exchangeOf(request, response)
   if (path === '/healthz') sendJson(exchange, 200, { status: 'ok' })
-  else new Refusal('notFound', 'There is no such route. The dashboard is at /.').send(exchange)
+  else if (path === '/readyz')
+    await logins.needsLogin().then(
+      () => sendJson(exchange, 200, { status: 'ready' }),
+      // everybody can read this, so it has no addresses
+      () => sendJson(exchange, 503, { status: 'not ready', reason: 'no NameServer responds' }),
+    )
+  else
+    new Refusal(
+      'notFound',
+      'There is no such route. The dashboard is at /, and its API at /api/v1/openapi.json.',
+    ).send(exchange)
 }

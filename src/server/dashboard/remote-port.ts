@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
-import { endpointText } from '../config/addresses.ts'
+import { dialText } from '../config/addresses.ts'
 import { openHttpPort } from '../http/http-port.ts'
 import { TlsFiles } from '../security/tls-files.ts'
 import type { HttpConfig } from './http-config.ts'
@@ -40,7 +40,7 @@ export async function serveUntilStopped(
     tls: tls && new TlsHandshakes(tls, new SparseLog(host.log, host.clock)),
   })
   files.watch()
-  process.stdout.write(`${lineOf(`${tls ? 'https' : 'http'}://${endpointText(endpoint)}`)}\n`)
+  process.stdout.write(`${lineOf(`${tls ? 'https' : 'http'}://${dialText(endpoint, config)}`)}\n`)
   if (!signal.aborted) await once(signal, 'abort')
   files.stop()
   server.close()

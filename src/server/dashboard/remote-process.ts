@@ -38,7 +38,7 @@ function print(fields: object, text: string): void {
 }
 
 /** Standard output belongs to the protocol of MCP, or has the address. */
-const log: Logger = { debug: ignore, info: ignore, warn: print, error: print }
+const log: Logger = { debug: ignore, info: print, warn: print, error: print }
 
 /** Runs `serve`, and closes its clients afterwards. */
 export async function runRemote(
@@ -48,7 +48,7 @@ export async function runRemote(
   const ending = new AbortController()
   process.once('SIGTERM', () => ending.abort())
   // the result of a call has its errors, so the log of the clients is off
-  const clients = new CallerClients(realHost({ ...log, warn: ignore, error: ignore }))
+  const clients = new CallerClients(realHost({ debug: ignore, info: ignore, warn: ignore, error: ignore }))
   const access: ClusterAccess = {
     namesrv: addressesOf(namesrv),
     security: { client: security.tls ? clientTlsOf(security.tls) : undefined },

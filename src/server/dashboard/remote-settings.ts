@@ -13,6 +13,8 @@ export interface HttpFlags {
   readonly tlsServerCertPath?: string
   readonly tlsServerKeyPath?: string
   readonly insecureOpen?: boolean
+  /** Only `ternmq dashboard` has sessions. */
+  readonly idleMinutes?: string
 }
 
 /** The command line of `ternmq dashboard`. */

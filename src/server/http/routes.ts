@@ -61,7 +61,8 @@ export async function respond(
     else {
       // the body of the request is not read
       response.shouldKeepAlive = false
-      const message = `there is no such route; use GET with ${[...ROUTES.keys()].join(', ')}`
+      const others = serving.dashboard ? ['/ (the dashboard)', '/api/v1/openapi.json (the API)'] : []
+      const message = `there is no such route; use GET with ${[...others, ...ROUTES.keys()].join(', ')}`
       sendJson(response, 404, { statusCode: 404, error: 'Not Found', message })
     }
   } catch (error) {
