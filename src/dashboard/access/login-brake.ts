@@ -71,7 +71,8 @@ export class LoginBrake {
       const ms = untilMs - nowMs - (free - 1) * intervalMs
       return { ms, certainMs: ms - running.size * intervalMs, running }
     })
-    if (waits.some(({ certainMs }) => certainMs > 0)) return Math.max(...waits.map(({ ms }) => ms))
+    if (waits.some(({ certainMs }) => certainMs > 0))
+      return waits.reduce((most, { ms }) => Math.max(most, ms), 0)
     const deciding = waits.flatMap(({ ms, running }) => (ms > 0 ? [...running] : []))
     if (deciding.length > 0) return deciding
     let resolve = (): void => undefined
