@@ -1,5 +1,5 @@
 import { Center, Loader } from '@mantine/core'
-import { type ReactNode, useEffect } from 'react'
+import { type ReactNode, useEffect, useState } from 'react'
 import { useSession } from './api/session.ts'
 import { DialogHost } from './parts/dialog.tsx'
 import { ErrorNotice } from './parts/notice.tsx'
@@ -11,6 +11,8 @@ import { locale, t, useLanguage } from './text/language.ts'
 export function App(): ReactNode {
   useLanguage()
   const { data: session, error } = useSession()
+  const [wasLoggedIn, setWasLoggedIn] = useState(false)
+  if (session?.isLoggedIn && !wasLoggedIn) setWasLoggedIn(true)
   const language = locale()
   useEffect(() => document.documentElement.setAttribute('lang', language), [language])
   if (!session)
@@ -19,7 +21,7 @@ export function App(): ReactNode {
         {error ? <ErrorNotice error={error} /> : <Loader role="status" aria-label={t('Loading')} />}
       </Center>
     )
-  if (session.needsLogin && !session.isLoggedIn) return <Login session={session} />
+  if (session.needsLogin && !session.isLoggedIn) return <Login session={session} hasEnded={wasLoggedIn} />
   return (
     <DialogHost key={session.user}>
       <Layout session={session} />

@@ -32,7 +32,8 @@ export const firstStart: Checks = {
 
       await server.stop('SIGTERM')
       await visitor.click('Refresh')
-      await visitor.sees('The server does not respond.')
+      await visitor.sees('The server does not respond. Check')
+      await visitor.sees('this page is out of date')
     }),
 
   'read-only': (parts) =>

@@ -127,6 +127,63 @@ export const promises: Checks = {
     await eventually(() => assert.rejects(scene.ternmq('topic', 'route', 'by-keyboard')))
   },
 
+  async 'focus-stays-in-dialogs'({ visitor }) {
+    const { keyboard } = visitor.page
+    await keyboard.press('Control+k')
+    await visitor.dialog.locator('input:focus').waitFor()
+    // the group comes before its retry topic
+    await keyboard.type('shipping')
+    await visitor.dialog.getByRole('link', { name: '%RETRY%shipping' }).waitFor()
+    await visitor.dialog.getByRole('link', { name: 'shipping Group' }).waitFor()
+    await keyboard.press('Enter')
+    await visitor.page.getByRole('button', { name: 'Reset offsets' }).press('Enter')
+    await visitor.fill({ 'Move to': 'latest' })
+    await visitor.dialog.getByRole('button', { name: 'Preview' }).press('Enter')
+    await visitor.dialog.locator('button:focus', { hasText: 'Reset' }).waitFor()
+    await keyboard.press('Escape')
+    await visitor.page.locator('button:focus', { hasText: 'Reset offsets' }).waitFor()
+  },
+
+  async 'back-and-addresses'({ visitor }) {
+    await visitor.visit('messages?topic=orders&tags=paid')
+    await visitor.click('Next page')
+    await visitor.sees('Page 2.')
+    await visitor.rows('Results').first().getByRole('link').click()
+    await visitor.panel('Details').waitFor()
+    await visitor.page.goBack()
+    await visitor.sees('Page 2.')
+    await visitor.visit('messages?topic=orders&tags=created&from=1000000000000')
+    await visitor.sees('Page 1.')
+    assert.equal(await visitor.page.getByLabel('Tags').inputValue(), 'created')
+    assert.match(await visitor.page.getByLabel('From').inputValue(), /^2001-09-0/)
+    await visitor.visit('topic?name=no-such-topic')
+    await visitor.page.getByRole('alert').waitFor()
+    await visitor.page.getByRole('button', { name: 'Delete' }).waitFor({ state: 'detached' })
+  },
+
+  async 'long-names'({ visitor, scene }) {
+    const [topic, group] = ['T'.repeat(120), 'G'.repeat(120)]
+    await scene.ternmq('topic', 'create', topic, '--queues', '1')
+    await scene.ternmq('group', 'create', group)
+    await eventually(() => scene.ternmq('message', 'send', topic, 'x'))
+    await scene.ternmq('offset', 'reset', group, topic, '--to', 'earliest')
+    for (const [name, route] of Object.entries({
+      topics: 'topics',
+      overview: '',
+      groups: 'groups',
+      group: `group?name=${group}`,
+    })) {
+      await visitor.visit(route)
+      await visitor.page
+        .locator('td', { hasText: name === 'group' ? topic : group })
+        .first()
+        .waitFor()
+      await visitor.screenshot(`long-names-${name}`)
+    }
+    await scene.ternmq('group', 'delete', group, '--yes')
+    await scene.ternmq('topic', 'delete', topic, '--yes')
+  },
+
   async 'rights-of-the-user'({ another, scene }) {
     await scene.ternmq('acl', 'create-user', 'reader', '--password', 'secret of reader')
     await scene.ternmq('acl', 'grant', 'User:reader', 'Topic:clicks,Group:TOOLS_CONSUMER', 'Get,Sub')

@@ -37,6 +37,11 @@ export class ApiError extends Error {
   }
 }
 
+/** Whether an error says that a topic, group or message does not exist. */
+export function isMissing(error: unknown): boolean {
+  return error instanceof ApiError && ['topicNotExist', 'groupNotExist', 'notFound'].includes(error.kind)
+}
+
 /** Whether the user has done something since the last request. Only that prolongs a session. */
 let hasActed = true
 
@@ -118,7 +123,8 @@ async function send(url: string, init: RequestInit, accept: string): Promise<Res
 }
 
 function failed(cause: unknown, signal: AbortSignal | null | undefined): never {
-  throw signal?.aborted ? cause : new ApiError('unreachable', String(cause), { cause })
+  const isCancelled = signal?.aborted && signal.reason?.name !== 'TimeoutError'
+  throw isCancelled ? cause : new ApiError('unreachable', String(cause), { cause })
 }
 
 function postOf(input: Input): RequestInit {

@@ -48,6 +48,8 @@ export interface GroupRow {
   readonly lag: Maybe<number>
   readonly lagSeconds: Maybe<number>
   readonly outPerSecond: Maybe<number>
+  /** Popped messages without an acknowledgement. */
+  readonly inFlight?: Maybe<number>
   readonly retryLag: Maybe<number>
   readonly deadLetters: Maybe<number>
   readonly deadLettersOpen: Maybe<number>

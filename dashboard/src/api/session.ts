@@ -16,13 +16,13 @@ export interface Session {
 
 const SESSION_URL = urlOf('session')
 
-/** A page without requests of its own must also notice that its session has ended. */
-const CHECK_MS = 30_000
+/** The check notices an ended session, and a server that hangs. Other requests may take long. */
+const CHECK_MS = 5000
 
 export function useSession(): UseQueryResult<Session> {
   return useQuery({
     queryKey: SESSION_KEY,
-    queryFn: () => request<Session>(SESSION_URL),
+    queryFn: () => request<Session>(SESSION_URL, { signal: AbortSignal.timeout(CHECK_MS) }),
     staleTime: CHECK_MS,
     refetchInterval: CHECK_MS,
     refetchOnWindowFocus: 'always',

@@ -1,10 +1,11 @@
 import { Button, Fieldset, Group, Progress, Stack, Text, TextInput } from '@mantine/core'
-import { type ReactNode, useEffect, useState } from 'react'
+import { type ReactNode, useEffect, useRef, useState } from 'react'
 import type { Input } from '../api/http.ts'
 import { refreshAll } from '../api/queries.ts'
 import { type Job, type JobState, useJob } from '../api/use-job.ts'
 import { numberText } from '../text/format.ts'
 import { t } from '../text/language.ts'
+import { ActionButton } from './action-button.tsx'
 import { Command } from './command.tsx'
 import { useDialogs } from './dialog.tsx'
 import { ErrorNotice, Notice, Notices } from './notice.tsx'
@@ -34,6 +35,7 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
   const trial = useJob<Row, Fields>(verb)
   const job = useJob<Row, Fields>(verb)
   const [typed, setTyped] = useState('')
+  const button = useRef<HTMLButtonElement>(null)
   if (job.phase === 'done') return <Outcome job={job} result={props.result} onDone={props.onDone} />
 
   const trialInput = { ...input, preview: true }
@@ -43,6 +45,8 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
   const needsPreview = preview !== undefined && !isPreviewed
   const submit = async (): Promise<void> => {
     if (needsPreview) return trial.start(trialInput)
+    // the fields are disabled now
+    button.current?.focus()
     dialog.setBusy(true)
     await job.start({ ...input, confirm })
     dialog.setBusy(false)
@@ -79,14 +83,14 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
           <Button variant="default" onClick={isRunning ? job.stop : dialog.close}>
             {isRunning ? t('Stop') : t('Cancel')}
           </Button>
-          <Button
-            type="submit"
+          <ActionButton
+            ref={button}
             {...(confirm !== undefined && { color: 'red' })}
             disabled={confirm !== undefined && typed.trim() !== confirm}
-            loading={isRunning || trial.phase === 'running'}
+            isRunning={isRunning || trial.phase === 'running'}
           >
             {needsPreview ? (props.previewLabel ?? t('Preview')) : action}
-          </Button>
+          </ActionButton>
         </Group>
       </Stack>
     </form>

@@ -17,6 +17,8 @@ export interface Order<Row> {
   readonly direction: 'ascending' | 'descending'
 }
 
+const WHOLE_LENGTH_MAX = 23
+
 /** Sorts `topic-2` before `topic-10`. */
 const NAMES = new Intl.Collator('en', { numeric: true })
 
@@ -60,4 +62,9 @@ export function filtered<Row>(
       .toLowerCase()
     return words.every((word) => all.includes(word))
   })
+}
+
+/** Whether a text must be able to break anywhere, so that it does not push other columns out of view. */
+export function isLong(cell: ReactNode): boolean {
+  return typeof cell === 'string' && cell.length > WHOLE_LENGTH_MAX
 }

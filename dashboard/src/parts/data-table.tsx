@@ -10,9 +10,10 @@ import {
 } from '@mantine/core'
 import { Search } from 'lucide-react'
 import { type ReactNode, useMemo, useState } from 'react'
+import { useKept } from '../shell/use-kept.ts'
 import { numberText } from '../text/format.ts'
 import { t } from '../text/language.ts'
-import { type Column, cellOf, filtered, type Order, sorted } from './columns.ts'
+import { type Column, cellOf, filtered, isLong, type Order, sorted } from './columns.ts'
 
 const UNBROKEN_LENGTH_MAX = 12
 
@@ -38,10 +39,10 @@ interface DataTableProps<Row> {
 export function DataTable<Row>(props: DataTableProps<Row>): ReactNode {
   const { label, rows, columns, empty, searched, pageSize = 50, keyOf, tools } = props
   const [order, setOrder] = useState(props.order)
-  const [filter, setFilter] = useState('')
+  const [filter, setFilter] = useKept(`filter of ${label}`, '')
   const [wantedPage, setPage] = useState(1)
   const ordered = useMemo(() => sorted(rows, order), [rows, order])
-  const found = filtered(ordered, searched ?? [], filter)
+  const found = searched ? filtered(ordered, searched, filter) : ordered
   const pageCount = Math.ceil(found.length / pageSize)
   const page = Math.max(Math.min(wantedPage, pageCount), 1)
   const shown = found.slice((page - 1) * pageSize, page * pageSize)
@@ -152,6 +153,7 @@ function Cells<Row>({
             data-kind={column.kind ?? 'text'}
             data-title={column.title}
             data-short={isShort || undefined}
+            data-long={isLong(cell) || undefined}
           >
             {cell}
           </Table.Td>

@@ -38,7 +38,7 @@ export function DialogHost({ children }: { readonly children: ReactNode }): Reac
   useWindowEvent('beforeunload', (event) => isBusy && event.preventDefault())
   return (
     <DialogContext value={{ open: (next) => setDialog((old) => old ?? next), close, setBusy }}>
-      {children}
+      <div inert={dialog !== undefined}>{children}</div>
       <Modal.Root
         opened={dialog !== undefined}
         onClose={close}

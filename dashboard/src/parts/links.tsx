@@ -2,6 +2,7 @@ import type { ReactNode } from 'react'
 import type { Input } from '../api/http.ts'
 import { hrefOf } from '../shell/route.ts'
 import { t } from '../text/language.ts'
+import { isLong } from './columns.ts'
 
 export function Link({
   page,
@@ -13,7 +14,7 @@ export function Link({
   readonly children: ReactNode
 }): ReactNode {
   return (
-    <a className="link" href={hrefOf(page, params)}>
+    <a className="link" data-long={isLong(children) || undefined} href={hrefOf(page, params)}>
       {children}
     </a>
   )

@@ -12,16 +12,23 @@ interface TimeInputProps {
 
 /** A time in the zone of the browser. The server gets milliseconds, so its own zone does not matter. */
 export function TimeInput({ label, value, onChange, isRequired = false }: TimeInputProps): ReactNode {
-  // the browser keeps a time that is half typed
-  const [first] = useState(value && timeText(Number(value)).replace(' ', 'T'))
+  // the browser keeps a time that is half typed. A value from elsewhere replaces the field
+  const [field, setField] = useState({ value, first: value, count: 0 })
+  if (value !== field.value) setField({ value, first: value, count: field.count + 1 })
+  const change = (text: string): void => {
+    const next = text && String(new Date(text).getTime())
+    setField({ ...field, value: next })
+    onChange(next)
+  }
   return (
     <TextInput
+      key={field.count}
       type="datetime-local"
       step={1}
       label={label}
       required={isRequired}
-      defaultValue={first}
-      onChange={({ target }) => onChange(target.value && String(new Date(target.value).getTime()))}
+      defaultValue={field.first && timeText(Number(field.first)).replace(' ', 'T')}
+      onChange={({ target }) => change(target.value)}
     />
   )
 }

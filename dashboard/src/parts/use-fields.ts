@@ -6,6 +6,7 @@ type Changed = (event: ChangeEvent<HTMLInputElement | HTMLTextAreaElement | HTML
 export interface Fields<Name extends string> {
   readonly values: Readonly<Record<Name, string>>
   set(name: Name, value: string): void
+  setAll(values: Readonly<Record<Name, string>>): void
   /** Properties for an input whose `onChange` gets an event. */
   text(name: Name): { value: string; onChange: Changed }
   /** Properties for an input whose `onChange` gets the value. */
@@ -20,6 +21,7 @@ export function useFields<Name extends string>(initial: Readonly<Record<Name, st
   return {
     values,
     set,
+    setAll: setValues,
     text: (name) => ({ value: values[name], onChange: ({ target }) => set(name, target.value) }),
     choice: (name) => ({ value: values[name], onChange: (value) => set(name, value) }),
     flag: (name) => ({

@@ -50,6 +50,8 @@ function Targets(): ReactNode {
     ...namesOf(topics).map((name) => ({ label: name, kind: t('Topic'), href: hrefOf('topic', { name }) })),
     ...namesOf(groups).map((name) => ({ label: name, kind: t('Group'), href: hrefOf('group', { name }) })),
   ]
+  // the closest match first, which Enter opens
+  if (wanted !== '') targets.sort((one, other) => one.label.length - other.label.length)
   return (
     <form
       onSubmit={(event) => {

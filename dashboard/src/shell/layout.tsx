@@ -1,8 +1,8 @@
-import { AppShell, Burger, Button, Group, NavLink, Stack, Text } from '@mantine/core'
+import { AppShell, Box, Burger, Button, Group, NavLink, Stack, Text } from '@mantine/core'
 import { useDisclosure, useMediaQuery, useWindowEvent } from '@mantine/hooks'
 import { useMutation } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
-import { logOut, type Session } from '../api/session.ts'
+import { logOut, type Session, useSession } from '../api/session.ts'
 import { ErrorNotice, Notice, Pill } from '../parts/notice.tsx'
 import { Page } from '../parts/page.tsx'
 import { timeZone } from '../text/format.ts'
@@ -16,6 +16,7 @@ import { hrefOf, useRoute } from './route.ts'
 /** Header, navigation, and the page of the address. */
 export function Layout({ session }: { readonly session: Session }): ReactNode {
   const { page, params } = useRoute()
+  const isSilent = useSession().isError
   const [isOpen, menu] = useDisclosure()
   const isWide = useMediaQuery('(min-width: 62em)', true, { getInitialValueInEffect: false })
   useWindowEvent('hashchange', menu.close)
@@ -54,6 +55,11 @@ export function Layout({ session }: { readonly session: Session }): ReactNode {
         <Account session={session} />
       </AppShell.Navbar>
       <AppShell.Main inert={!isWide && isOpen}>
+        {isSilent && (
+          <Box mb="md">
+            <Notice tone="bad">{t('The server does not respond, so this page is out of date.')}</Notice>
+          </Box>
+        )}
         <ErrorBoundary key={`${page} ${params.name}`}>
           <View />
         </ErrorBoundary>

@@ -1,13 +1,20 @@
-import { Button, Center, Group, Stack, Text, TextInput, Title } from '@mantine/core'
+import { Center, Group, Stack, Text, TextInput, Title } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
 import { logIn, type Session } from '../api/session.ts'
+import { ActionButton } from '../parts/action-button.tsx'
 import { ErrorNotice, Notice } from '../parts/notice.tsx'
 import { useFields } from '../parts/use-fields.ts'
 import { t } from '../text/language.ts'
 import { ColorButton, LanguageButton } from './preferences.tsx'
 
-export function Login({ session }: { readonly session: Session }): ReactNode {
+export function Login({
+  session,
+  hasEnded,
+}: {
+  readonly session: Session
+  readonly hasEnded: boolean
+}): ReactNode {
   const { values, text } = useFields({ user: '', secret: '' })
   // the secret is not an argument, which the cache of mutations would keep
   const login = useMutation({ mutationFn: () => logIn(values), gcTime: 0 })
@@ -41,10 +48,11 @@ export function Login({ session }: { readonly session: Session }): ReactNode {
                 required
                 {...text('secret')}
               />
+              {hasEnded && login.isIdle && (
+                <Notice tone="plain">{t('Your session has ended. Log in again.')}</Notice>
+              )}
               <ErrorNotice error={login.error} />
-              <Button type="submit" loading={login.isPending}>
-                {t('Log in')}
-              </Button>
+              <ActionButton isRunning={login.isPending}>{t('Log in')}</ActionButton>
               <Text size="xs" c="dimmed">
                 {t('Use a user of the broker. You are logged out after {count} idle minutes.', {
                   count: String(session.idleMinutes),

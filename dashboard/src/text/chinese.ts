@@ -78,6 +78,8 @@ export const chinese = {
   Decision: '决策',
   'Delay level {level}': '延时等级 {level}',
   'Delayed messages': '延时消息',
+  'Delayed messages and open transactions are not in their topic yet.':
+    '延时消息和未决的事务消息尚未进入其主题。',
   'Delays and transactions': '延时与事务',
   Delete: '删除',
   'Delete group {group}': '删除消费组 {group}',
@@ -206,6 +208,7 @@ export const chinese = {
   'None of these messages matches. The next page searches further.':
     '这一批消息都不符合条件。下一页会继续查找。',
   'Normal user': '普通用户',
+  'Not acknowledged': '未确认',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':
     '尚未做任何更改。将重投 {count} 条死信，跳过此前已重投的 {skipped} 条。',
@@ -223,6 +226,7 @@ export const chinese = {
   'Only read': '只读',
   'Only to this group': '仅投递给此消费组',
   'Only write': '只写',
+  'Open dead letters': '待处理死信',
   'Open the group': '打开消费组',
   Operation: '操作类型',
   Operations: '操作类型',
@@ -248,6 +252,8 @@ export const chinese = {
   Protocol: '协议',
   Queue: '队列',
   'Queue and offset': '队列和位点',
+  'Queue {queue} of {topic} stands still in group {group}. Unread messages: {count}.':
+    '消费组 {group} 在 {topic} 的队列 {queue} 上已停滞，有 {count} 条消息未消费。',
   Queues: '队列',
   'Queues per broker': '每个 Broker 的队列数',
   'Read and write': '读写',
@@ -343,6 +349,7 @@ export const chinese = {
     '位点已重置。将重新消费 {again} 条消息，已跳过 {skipped} 条。',
   'The oldest message: consume all again': '最早的消息：全部重新消费',
   'The previous offsets are restored.': '已恢复原来的位点。',
+  'The server does not respond, so this page is out of date.': '服务器没有响应，此页面的数据已过时。',
   'The server does not respond. Check that it runs, and your network.':
     '服务器没有响应。请检查它是否在运行，以及网络是否正常。',
   'The subscriptions of the members of {group} contradict each other.': '{group} 各成员的订阅关系不一致。',
@@ -398,8 +405,11 @@ export const chinese = {
   Warning: '警告',
   'Was it consumed?': '消费情况',
   'What to do': '处理建议',
+  'With fewer queues, producers stop using the others. Consumers still get what is in them.':
+    '减少队列后，生产者不再使用多出的队列，消费者仍会收到其中已有的消息。',
   Yes: '是',
   'You have no permission for this.': '你没有此操作的权限。',
+  'Your session has ended. Log in again.': '会话已结束，请重新登录。',
   '{age} ago': '{age}前',
   '{count} d': '{count} 天',
   '{count} h': '{count} 小时',

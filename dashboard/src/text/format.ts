@@ -60,3 +60,8 @@ export function flagText(value: Maybe<boolean>): string {
 export function timeZone(): string {
   return Intl.DateTimeFormat().resolvedOptions().timeZone
 }
+
+/** Converts the times in a sentence of the server, which are in UTC. */
+export function withLocalTimes(sentence: string): string {
+  return sentence.replace(/\d{4}-\d\d-\d\dT[\d:.]{8,12}Z/g, (time) => timeText(Date.parse(time)))
+}

@@ -1,11 +1,12 @@
 import type { ReactNode } from 'react'
+import { isMissing } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { GroupRow, Maybe } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Link, NameLink } from '../../parts/links.tsx'
-import { Notice } from '../../parts/notice.tsx'
+import { ErrorNotice, Notice } from '../../parts/notice.tsx'
 import { Figures, Page, PageTabs } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, useRoute } from '../../shell/route.ts'
@@ -40,7 +41,14 @@ const adviceByState: Readonly<Record<string, Phrase>> = {
 
 export function GroupPage(): ReactNode {
   const { name: group = '' } = useRoute().params
-  const summary = useVerb<GroupRow>('group summary', { group }).data?.rows?.[0]
+  const { data, error } = useVerb<GroupRow>('group summary', { group })
+  if (isMissing(error))
+    return (
+      <Page kind={t('Group')} title={group}>
+        <ErrorNotice error={error} />
+      </Page>
+    )
+  const summary = data?.rows?.[0]
   const advice = adviceByState[summary?.state ?? '']
   return (
     <Page
@@ -54,6 +62,7 @@ export function GroupPage(): ReactNode {
         figures={[
           [t('Lag'), numberText(summary?.lag)],
           [t('Lag in time'), secondsText(summary?.lagSeconds)],
+          ...(summary?.inFlight ? [[t('Not acknowledged'), numberText(summary.inFlight)] as const] : []),
           [t('Members'), numberText(summary?.members)],
           [t('Out per second'), numberText(summary?.outPerSecond)],
           [t('Retries'), numberText(summary?.retryLag)],

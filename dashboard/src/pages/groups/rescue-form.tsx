@@ -19,6 +19,8 @@ interface Backlog {
   readonly moved?: number
 }
 
+const SUFFIX = '-rescue'
+
 export function RescueForm({
   group,
   topics,
@@ -27,13 +29,14 @@ export function RescueForm({
   readonly topics: readonly string[]
 }): ReactNode {
   const { values, text, choice, flag } = useFields({
-    topic: topics[0] ?? '',
+    // after an interruption, the new topic may have the larger lag
+    topic: topics.find((name) => !name.endsWith(SUFFIX)) ?? topics[0] ?? '',
     into: '',
     queues: '32',
     rate: '',
     force: 'false',
   })
-  const into = values.into.trim() || `${values.topic}-rescue`
+  const into = values.into.trim() || values.topic + SUFFIX
   return (
     <ChangeForm<Backlog>
       verb="group rescue"

@@ -5,10 +5,10 @@ import type { Maybe } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
 import { NameInput } from '../../parts/name-input.tsx'
-import { Notice } from '../../parts/notice.tsx'
+import { Notice, Notices } from '../../parts/notice.tsx'
 import { TimeInput } from '../../parts/time-input.tsx'
 import { useFields } from '../../parts/use-fields.ts'
-import { isKnown, numberText } from '../../text/format.ts'
+import { isKnown, numberText, sumOf, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { QueueInputs } from '../messages/queue-inputs.tsx'
 import { Undo, type UndoCall } from './undo.tsx'
@@ -20,7 +20,7 @@ interface Move {
   readonly before: Maybe<number>
   readonly now: number
   /** Positive: consumed again. Negative: skipped. */
-  readonly messages: number
+  readonly messages: Maybe<number>
   readonly undoId?: Maybe<number>
 }
 
@@ -53,7 +53,12 @@ export function ResetForm({ group, topics }: ResetFormProps): ReactNode {
       verb="offset reset"
       input={{ group, topic, ...place }}
       action={t('Reset')}
-      preview={({ result }) => <Moves moves={result?.rows ?? []} isPreview />}
+      preview={({ result }) => (
+        <>
+          <Notices tone="warning" lines={result?.notes} />
+          <Moves moves={result?.rows ?? []} isPreview />
+        </>
+      )}
       result={({ result }) => (
         <>
           <Moves moves={result?.rows ?? []} isPreview={false} />
@@ -83,8 +88,13 @@ function Moves({
   readonly moves: readonly Move[]
   readonly isPreview: boolean
 }): ReactNode {
+  const countOf = ({ messages }: Move, sign: number): number | undefined =>
+    isKnown(messages) ? Math.max(sign * messages, 0) : undefined
+  // a sum of some queues would look like that of all
   const total = (sign: number): string =>
-    numberText(moves.reduce((sum, { messages }) => sum + Math.max(sign * messages, 0), 0))
+    moves.every(({ messages }) => isKnown(messages))
+      ? numberText(sumOf(moves.map((move) => countOf(move, sign))))
+      : UNKNOWN
   const counts = { again: total(1), skipped: total(-1) }
   return (
     <>
@@ -109,8 +119,8 @@ function Moves({
           { title: t('Queue'), key: 'queue', kind: 'number' },
           { title: t('Offset before'), key: 'before', kind: 'number' },
           { title: t('Offset after'), key: 'now', kind: 'number' },
-          { title: t('Again'), kind: 'number', cell: ({ messages }) => Math.max(messages, 0) },
-          { title: t('Skipped'), kind: 'number', cell: ({ messages }) => Math.max(-messages, 0) },
+          { title: t('Again'), kind: 'number', cell: (move) => countOf(move, 1) },
+          { title: t('Skipped'), kind: 'number', cell: (move) => countOf(move, -1) },
         ]}
       />
     </>

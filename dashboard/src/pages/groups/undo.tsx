@@ -1,8 +1,9 @@
-import { Button, Group } from '@mantine/core'
+import { Group } from '@mantine/core'
 import { useMutation } from '@tanstack/react-query'
 import { type ReactNode, useRef } from 'react'
 import { call, type Input } from '../../api/http.ts'
 import { refreshAll } from '../../api/queries.ts'
+import { ActionButton } from '../../parts/action-button.tsx'
 import { ErrorNotice, Notice } from '../../parts/notice.tsx'
 import { t } from '../../text/language.ts'
 
@@ -29,9 +30,9 @@ export function Undo({ calls }: { readonly calls: readonly UndoCall[] }): ReactN
     <>
       <ErrorNotice error={undo.error} />
       <Group>
-        <Button variant="default" loading={undo.isPending} onClick={() => undo.mutate()}>
+        <ActionButton variant="default" isRunning={undo.isPending} onClick={() => undo.mutate()}>
           {t('Undo')}
-        </Button>
+        </ActionButton>
       </Group>
     </>
   )

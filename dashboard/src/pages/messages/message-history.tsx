@@ -1,6 +1,6 @@
 import { Text } from '@mantine/core'
 import type { ReactNode } from 'react'
-import { ApiError } from '../../api/http.ts'
+import { isMissing } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessagePlace } from '../../api/rows.ts'
 import { Command } from '../../parts/command.tsx'
@@ -8,7 +8,7 @@ import { DataTable } from '../../parts/data-table.tsx'
 import { NameLink } from '../../parts/links.tsx'
 import { Pill, type Tone } from '../../parts/notice.tsx'
 import { Panel, VerbPanel } from '../../parts/panel.tsx'
-import { numberText, timeText } from '../../text/format.ts'
+import { numberText, timeText, withLocalTimes } from '../../text/format.ts'
 import { type Phrase, t, useLanguage } from '../../text/language.ts'
 
 interface Explanation {
@@ -72,7 +72,7 @@ function Reason({
   const reason = useLanguage() === 'en' ? undefined : states[state]?.[2]
   return (
     <>
-      {reason ? t(reason, { ahead: numberText(ahead) }) : finding}
+      {reason ? t(reason, { ahead: numberText(ahead) }) : withLocalTimes(finding)}
       {command && <Command text={command} />}
     </>
   )
@@ -93,10 +93,7 @@ export function Trace({ id }: { readonly id: string }): ReactNode {
   const empty = t(
     'No client has traced this message. That requires traceTopicEnable on the broker, and tracing in the clients.',
   )
-  if (
-    id === '' ||
-    (query.error instanceof ApiError && ['topicNotExist', 'notFound'].includes(query.error.kind))
-  )
+  if (id === '' || isMissing(query.error))
     return (
       <Panel title={t('Trace')}>
         <Text size="sm" c="dimmed">

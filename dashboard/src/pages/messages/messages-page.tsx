@@ -11,7 +11,7 @@ import { t } from '../../text/language.ts'
 import { FilterInputs } from './filter-inputs.tsx'
 import { LiveTail } from './live-tail.tsx'
 import { QueueInputs } from './queue-inputs.tsx'
-import { BrowsedMessages, MessagesWithKey, MessageWithId } from './results.tsx'
+import { BrowsedMessages, forgetPages, MessagesWithKey, MessageWithId } from './results.tsx'
 import { SendButton } from './send-form.tsx'
 
 const EMPTY = {
@@ -80,6 +80,12 @@ interface SearchProps {
 function Search({ way, topic, topicInput }: SearchProps): ReactNode {
   const { params } = useRoute()
   const fields = useFields<Name>({ ...EMPTY, ...params })
+  const address = JSON.stringify(params)
+  const [shownAddress, setShownAddress] = useState(address)
+  if (address !== shownAddress) {
+    setShownAddress(address)
+    fields.setAll({ ...EMPTY, ...params })
+  }
   const [searchCount, setSearchCount] = useState(0)
   const { required, optional } = ways[way]
   const inputOf = (values: Readonly<Record<string, string>>): Input =>
@@ -88,6 +94,7 @@ function Search({ way, topic, topicInput }: SearchProps): ReactNode {
   const submit = (): void => {
     const next = inputOf({ ...fields.values, topic })
     const isSame = Object.keys(next).every((name) => (next[name] ?? '') === (input[name] ?? ''))
+    forgetPages()
     if (isSame) setSearchCount(searchCount + 1)
     else setParams(next)
   }

@@ -1,9 +1,11 @@
 import { Button, Group, Text } from '@mantine/core'
-import { type ReactNode, useState } from 'react'
+import type { ReactNode } from 'react'
 import type { Input } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessageRow } from '../../api/rows.ts'
+import { Link } from '../../parts/links.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
+import { keep, useKept } from '../../shell/use-kept.ts'
 import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { ExportLinks } from './export-links.tsx'
@@ -20,10 +22,16 @@ interface PageEnd {
 }
 
 const ONCE = { refreshMs: false } as const
+const CURSORS = 'cursors'
+
+/** Lets the next search begin at its first page. */
+export function forgetPages(): void {
+  keep(CURSORS, [])
+}
 
 /** The messages of a topic or queue, page by page. An export has all pages. */
 export function BrowsedMessages({ input }: ResultsProps): ReactNode {
-  const [cursors, setCursors] = useState<readonly string[]>([])
+  const [cursors, setCursors] = useKept<readonly string[]>(CURSORS, [])
   const query = useVerb<MessageRow, PageEnd>('message browse', { ...input, cursor: cursors.at(-1) }, ONCE)
   const { cursor, scanned } = query.data?.record ?? {}
   return (
@@ -78,7 +86,12 @@ export function MessagesWithKey({ input }: ResultsProps): ReactNode {
       query={query}
       actions={query.isSuccess && <ExportLinks verb="message find" input={input} />}
     >
-      {(rows) => <MessageTable rows={rows} empty={t('No messages match.')} />}
+      {(rows) => (
+        <>
+          <MessageTable rows={rows} empty={t('No messages match.')} />
+          {rows.length === 0 && <PendingHint />}
+        </>
+      )}
     </VerbPanel>
   )
 }
@@ -89,5 +102,16 @@ export function MessageWithId({ input }: ResultsProps): ReactNode {
     <VerbPanel title={t('Results')} query={query}>
       {(_, { record }) => <MessageTable rows={record ? [record] : []} empty={t('No messages match.')} />}
     </VerbPanel>
+  )
+}
+
+function PendingHint(): ReactNode {
+  return (
+    <Text size="sm">
+      {t('Delayed messages and open transactions are not in their topic yet.')}{' '}
+      <Link page="pending" params={{}}>
+        {t('Delays and transactions')}
+      </Link>
+    </Text>
   )
 }

@@ -2,6 +2,7 @@ import { Center, Loader, Progress, SimpleGrid, Stack, Text } from '@mantine/core
 import { lazy, type ReactNode, Suspense } from 'react'
 import { useVerb, type VerbQuery } from '../../api/queries.ts'
 import type { BrokerRow, GroupRow } from '../../api/rows.ts'
+import { useSession } from '../../api/session.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { NameLink } from '../../parts/links.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
@@ -21,9 +22,12 @@ const LARGEST_COUNT = 10
 export function OverviewPage(): ReactNode {
   const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: RATES_REFRESH_MS })
   const groups = useVerb<GroupRow>('group summary')
-  const rates = useRates(brokers.data?.rows, brokers.dataUpdatedAt)
-  const now = brokers.isError ? undefined : rates.at(-1)
-  const [brokerRows, groupRows] = [brokers.data?.rows, groups.data?.rows]
+  const isSilent = useSession().isError
+  // the cache has the result of the last visit
+  const rates = useRates(brokers.isFetchedAfterMount ? brokers.data?.rows : undefined, brokers.dataUpdatedAt)
+  const brokerRows = isSilent || brokers.isError ? undefined : brokers.data?.rows
+  const groupRows = isSilent || groups.isError ? undefined : groups.data?.rows
+  const now = brokerRows && rates.at(-1)
   const upCount = brokerRows?.filter(({ isUp }) => isUp).length
   return (
     <Page title={t('Overview')} actions={<DoctorButton />}>
@@ -33,10 +37,10 @@ export function OverviewPage(): ReactNode {
           [t('Out per second'), numberText(now?.outPerSecond)],
           [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
           [
-            t('Dead letters'),
+            t('Open dead letters'),
             numberText(sumOf(groupRows?.map((row) => row.deadLettersOpen ?? row.deadLetters))),
           ],
-          [t('Brokers up'), brokerRows && !brokers.isError ? `${upCount} / ${brokerRows.length}` : UNKNOWN],
+          [t('Brokers up'), brokerRows ? `${upCount} / ${brokerRows.length}` : UNKNOWN],
         ]}
       />
       <SimpleGrid cols={{ base: 1, lg: 2 }}>

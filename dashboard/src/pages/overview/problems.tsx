@@ -6,7 +6,7 @@ import { Command } from '../../parts/command.tsx'
 import { Notice, Pill } from '../../parts/notice.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { hrefOf } from '../../shell/route.ts'
-import { bytesText, numberText, UNKNOWN } from '../../text/format.ts'
+import { bytesText, isKnown, numberText, UNKNOWN } from '../../text/format.ts'
 import { type Phrase, t } from '../../text/language.ts'
 
 interface Problem {
@@ -16,6 +16,8 @@ interface Problem {
   readonly topic?: Maybe<string>
   readonly broker?: Maybe<string>
   readonly address?: Maybe<string>
+  /** Of a group that makes progress in other queues. */
+  readonly queue?: Maybe<number>
   readonly client?: Maybe<string>
   readonly count?: Maybe<number>
   readonly finding: string
@@ -65,6 +67,11 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     page: 'pending',
     tab: 'transactions',
   },
+}
+
+const STUCK_QUEUE: Advice = {
+  sentence: 'Queue {queue} of {topic} stands still in group {group}. Unread messages: {count}.',
+  ...toGroup,
 }
 
 const REFRESH_MS = 10_000
@@ -117,8 +124,11 @@ function firstOfEachKind(problems: readonly Problem[]): Problem[] {
 
 function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
   const { address, broker, client, command, count, finding, group, kind, severity } = problem
-  const advice = adviceByKind[kind]
+  const advice =
+    kind === 'stuck' && isKnown(problem.queue) && severity !== 'critical' ? STUCK_QUEUE : adviceByKind[kind]
   const names = {
+    topic: problem.topic ?? UNKNOWN,
+    queue: numberText(problem.queue),
     group: group ?? UNKNOWN,
     broker: broker ?? UNKNOWN,
     address: address ?? UNKNOWN,

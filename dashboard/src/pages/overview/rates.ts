@@ -7,7 +7,7 @@ export const CHART_HEIGHT = 170
 
 const HISTORY_MS = 5 * 60_000
 
-/** Over a longer pause, as in a hidden tab, an average would not be the present rate. */
+/** After a longer pause, as in a hidden tab, the chart begins again. */
 const PAUSE_MS_MAX = 30_000
 
 /** Messages per second of the whole cluster. */
@@ -30,7 +30,9 @@ export function useRates(brokers: readonly BrokerRow[] | undefined, atMs: number
     const total = (way: 'in' | 'out'): number | undefined =>
       sumOf(brokers.map((row) => rateOf(way, row, before.get(row.address))))
     const rate = { atMs, inPerSecond: total('in'), outPerSecond: total('out') }
-    setHistory({ brokers, rates: [...history.rates.filter((old) => old.atMs > atMs - HISTORY_MS), rate] })
+    const isPaused = atMs - (history.rates.at(-1)?.atMs ?? 0) > PAUSE_MS_MAX
+    const kept = isPaused ? [] : history.rates.filter((old) => old.atMs > atMs - HISTORY_MS)
+    setHistory({ brokers, rates: [...kept, rate] })
   }
   return history.rates
 }

@@ -56,6 +56,11 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
           {...text('broker')}
         />
       </SimpleGrid>
+      {topic && values.queues !== '' && Number(values.queues) < Number(first.queues) && (
+        <Notice tone="warning">
+          {t('With fewer queues, producers stop using the others. Consumers still get what is in them.')}
+        </Notice>
+      )}
     </ChangeForm>
   )
 }

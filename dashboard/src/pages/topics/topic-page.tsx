@@ -1,12 +1,13 @@
 import { Button } from '@mantine/core'
 import type { ReactNode } from 'react'
+import { isMissing } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { GroupRow, Maybe, TopicRow } from '../../api/rows.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
 import { Link } from '../../parts/links.tsx'
-import { Notice, Pill } from '../../parts/notice.tsx'
+import { ErrorNotice, Notice, Pill } from '../../parts/notice.tsx'
 import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { go, hrefOf, useRoute } from '../../shell/route.ts'
@@ -27,8 +28,15 @@ interface QueueRow {
 
 export function TopicPage(): ReactNode {
   const { name: topic = '' } = useRoute().params
-  const summary = useVerb<TopicRow>('topic summary', { topic }).data?.rows?.[0]
+  const { data, error } = useVerb<TopicRow>('topic summary', { topic })
+  const summary = data?.rows?.[0]
   const groups = useVerb<GroupRow>('group summary', { topic })
+  if (isMissing(error))
+    return (
+      <Page kind={t('Topic')} title={topic}>
+        <ErrorNotice error={error} />
+      </Page>
+    )
   return (
     <Page
       kind={t('Topic')}

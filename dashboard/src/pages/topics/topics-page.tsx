@@ -15,7 +15,11 @@ export function TopicsPage(): ReactNode {
   const [system, setSystem] = useState(false)
   const topics = useVerb<TopicRow>('topic summary', { system: system || undefined })
   // the names of many topics come much sooner than their figures
-  const names = useVerb<TopicRow>('topic list', {}, { refreshMs: false, isEnabled: topics.isPending && !system })
+  const names = useVerb<TopicRow>(
+    'topic list',
+    {},
+    { refreshMs: false, isEnabled: topics.isPending && !system },
+  )
   const isEarly = topics.isPending && !system && names.data?.rows?.some(isOrdinary) === true
   const loader = isEarly && <Loader size="xs" role="status" aria-label={t('Loading')} />
   const actions = (
