@@ -71,6 +71,8 @@ interface BrokerParts {
   readonly turn: Turn
   readonly store: MessageStore
   readonly processId: number
+  /** Monotonic time of the start, if the server has had another broker before. */
+  readonly bootMonoMs?: number
 }
 
 /**
@@ -135,11 +137,14 @@ export class Broker {
   readonly #leftovers: Leftovers
   readonly #settling: StepRunner
   readonly #expiry: ClientExpiry
+  readonly #bootMonoMs: number | undefined
+  #bootMs = 0
   #startedMs = 0
 
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
   constructor(parts: BrokerParts) {
     const { settings, turn, store } = parts
+    this.#bootMonoMs = parts.bootMonoMs
     const { clock } = store
     // all parts use the store's clock, which notices when the wall clock is set and adjusts waiting
     // times
@@ -295,6 +300,7 @@ export class Broker {
    */
   #clockSet(byMs: number): void {
     this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
+    this.#bootMs += byMs
     this.#startedMs += byMs
     this.clients.clockSet(byMs)
     this.locks.clockSet(byMs)
@@ -348,9 +354,9 @@ export class Broker {
     ]
   }
 
-  /** Wall clock time of the start, in ms since 1970. */
+  /** Wall clock time of the start, in ms since 1970. Elections do not change it. */
   get startedMs(): number {
-    return this.#startedMs
+    return this.#bootMs
   }
 
   /** Reason why messages are refused now; undefined if the broker is writable. */
@@ -373,7 +379,10 @@ export class Broker {
    * @throws MqError storeLocked, storeUnreadable
    */
   *openingStore(): Steps<RecoveryReport> {
-    this.#startedMs = this.host.clock.nowMs()
+    const { clock } = this.host
+    const runningMs = this.#bootMonoMs === undefined ? 0 : Math.round(clock.monoMs() - this.#bootMonoMs)
+    this.#bootMs = clock.nowMs() - runningMs
+    this.#startedMs = clock.nowMs()
     const { settings } = this.store
     if (!settings.acceptsLostLog) refuseForeignLog(this.host.disk, settings, () => this.#metadata.isThere)
     return yield* this.store.opening(this.#metadata.opening())

@@ -187,9 +187,17 @@ describe('summaries', () => {
       assert.equal((await summary()).state, 'behind')
       clock.aheadMs = 65_000
       assertRows(await problems(), [{ kind: 'stuck', topic: 'orders', count: 6 }, { kind: 'slowMember' }])
+      const stuck = { kind: 'stuck', broker: 'broker-a', queue: 1 }
+      assertRows((await problems()).slice(0, 1), [{ ...stuck, severity: 'critical' }])
+      await send(1)
+      await until(async () => {
+        await consumers[0]?.commit()
+        return (await summary()).lag === 7
+      })
+      assertRows((await problems()).slice(0, 1), [{ ...stuck, severity: 'warning' }])
       // progress ends it, although the unread messages are as old as before
       await cli.json('offset', 'reset', 'billing', 'orders', '--queue', '1', '--offset', '1')
-      assertRows(await rows('group', 'summary'), [{ state: 'behind', lag: 5 }])
+      assertRows(await rows('group', 'summary'), [{ state: 'behind', lag: 6 }])
     } finally {
       release()
     }
@@ -245,11 +253,51 @@ describe('summaries', () => {
     }
     await pop(600_000)
     assertRows([await summary()], [{ lag: 6, inFlight: 2, retryLag: 0 }])
+    assertRows(await cli.json('group', 'queues', 'billing'), [{ inFlight: 2 }, { inFlight: 0 }])
     await pop(100)
     await until(async () => (await summary()).retryLag === 2)
     assertRows([await summary()], [{ lag: 4, topicList: (await summary()).topicList }])
     const lags = await lagsOf(system.broker as Broker)
     assert.equal(lags.find(({ labels }) => labels.is_retry === 'false')?.behind, 4)
+  })
+
+  it('show a group that holds its messages for long as behind', async (t) => {
+    const { cli, client, clock, rows, send, summary } = await setUp(t)
+    await cli.json('group', 'create', 'billing')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
+    await send(1)
+    const consumer = client.pop({ group: 'billing', topic: 'orders', invisibleMs: 600_000 })
+    await until(async () => {
+      await consumer.pull({ waitMs: 0 })
+      return (await summary()).inFlight === 2
+    })
+    clock.aheadMs = 20_000
+    assertRows([await summary()], [{ state: 'behind', lag: 0, inFlight: 2 }])
+    assert.ok(Number((await summary()).inFlightSeconds) >= 20)
+    const own = { language: 'NODE_JS', version: 'ternmq/client' }
+    assertRows(await rows('group', 'members', 'billing'), [{ ...own, lag: undefined }])
+    const listed = await rows('client', 'list')
+    assertRows(listed, [
+      { ...own, kind: 'consumer' },
+      { ...own, kind: 'producer' },
+    ])
+    await consumer.close()
+  })
+
+  it('leave the messages of a reset unknown for a broadcast', async (t) => {
+    const { cli, join, rows, send, summary } = await setUp(t)
+    await send(2)
+    await cli.json('group', 'create', 'billing')
+    const reset = ['offset', 'reset', 'billing', 'orders', '--to', 'earliest']
+    const unknown = [0, 1].map(() => ({ before: undefined, now: 0, messages: undefined }))
+    await join('one', { mode: 'broadcast' })
+    await until(async () => (await summary()).isBroadcasting === true)
+    for (const words of [[...reset, '--preview'], reset, reset]) {
+      assertRows(await rows(...words), unknown)
+      const { out, error } = await cli.run(...words)
+      assert.match(out + error, /Group billing broadcasts/)
+      assert.doesNotMatch(out + error, /To undo/)
+    }
   })
 
   it('count the dead letters that were not sent again, also after a restart', async (t) => {

@@ -81,9 +81,18 @@ describe('commandOf', () => {
   })
 
   it('quotes words for a shell', { skip: process.platform === 'win32' }, () => {
-    const words = ['', 'a b', "it's", '$HOME', '`id`', 'a\\', 'a\nb', '*', '~', 'a;b', '订单']
+    const words = ['', 'a b', "it's", '$HOME', '`id`', 'a\\', '*', '~', 'a;b', '订单']
     const printed = execFileSync('sh', ['-c', `printf '%s|' ${words.map(shellWord).join(' ')}`])
     assert.equal(printed.toString(), `${words.join('|')}|`)
+  })
+
+  it('writes control characters as escapes that a shell reads', {
+    skip: process.platform === 'win32',
+  }, () => {
+    const words = ['one\ntwo\n', "\tit's \\n!\r", '\u001b[2J1', '订\u202e单\u009b7']
+    const line = words.map(shellWord).join(' ')
+    assert.doesNotMatch(line, /[\p{Cc}\p{Cf}]/u)
+    assert.equal(execFileSync('bash', ['-c', `printf '%s|' ${line}`]).toString(), `${words.join('|')}|`)
   })
 })
 

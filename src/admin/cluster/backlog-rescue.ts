@@ -10,6 +10,7 @@ import { type MessageQueue, messageQueueKey } from '../../protocol/model/message
 import { counted } from '../output/rows.ts'
 import type { Row, VerbContext } from '../verb.ts'
 import type { BrokerAddress } from './cluster.ts'
+import { Failover, type QueuePlace } from './failover.ts'
 import { clientCount } from './group-progress.ts'
 import { mapTogether } from './many-requests.ts'
 import { QueueReader } from './queue-reader.ts'
@@ -50,9 +51,7 @@ interface Rescued {
 }
 
 /** Unread messages of a group in a queue, up to its end at the start. */
-interface Backlog {
-  readonly queue: MessageQueue
-  readonly address: string
+interface Backlog extends QueuePlace {
   readonly from: number
   readonly end: number
 }
@@ -96,6 +95,7 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   const backlogs = await backlogsOf(context, order, await cluster.mastersOf(order.topic))
   const total = backlogs.reduce((sum, { from, end }) => sum + Math.max(end - from, 0), 0)
   const pace = new Pace(context, order.rate)
+  const failover = new Failover(context)
   const rows: Row[] = []
   const skipped: Place[] = []
   // a low rate stays even: at most a tenth of a second's messages are moved together
@@ -103,9 +103,10 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   let done = 0
   context.progress(0, total, `messages of ${order.topic}`)
   const targets = new Map(backlogs.filter(({ from, end }) => end > from).map((each) => [each.address, each]))
-  for (const backlog of targets.values()) await prepareTarget(context, order, backlog)
-  for (const backlog of backlogs) {
-    const mover = new BacklogMover(context, order, backlog)
+  for (const backlog of targets.values())
+    await failover.run(backlog, () => prepareTarget(context, order, backlog))
+  const movers = backlogs.map((backlog) => new BacklogMover(context, order, backlog, failover))
+  for (const mover of movers) {
     for await (const handled of mover.moveAll(pace, count)) {
       done += handled
       context.progress(done, total, `messages of ${order.topic}`)
@@ -113,6 +114,7 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
     rows.push(mover.row)
     pushAll(skipped, mover.skipped)
   }
+  if (failover.hasRepeated) await mapTogether(movers, (mover) => mover.commitAgain())
   return { rows, consumed: await consumedOf(context, order.group, skipped) }
 }
 
@@ -167,7 +169,11 @@ class BacklogMover {
   readonly #order: RescueOrder
   readonly #backlog: Backlog
   readonly #reader: QueueReader
-  #isFirst = true
+  readonly #failover: Failover
+  /** Offsets of the present batch that were sent, and those that are done with. */
+  readonly #sent = new Set<number>()
+  readonly #handled = new Set<number>()
+  #committed: number | undefined
   /**
    * Whether an earlier run may have moved the next messages: the group was reset since then, or the
    * commit after them failed.
@@ -176,7 +182,8 @@ class BacklogMover {
   #moved = 0
   #isAtEnd = false
 
-  constructor(context: VerbContext, order: RescueOrder, backlog: Backlog) {
+  constructor(context: VerbContext, order: RescueOrder, backlog: Backlog, failover: Failover) {
+    this.#failover = failover
     this.#context = context
     this.#order = order
     this.#backlog = backlog
@@ -201,12 +208,32 @@ class BacklogMover {
   async *moveAll(pace: Pace, countMax: number): AsyncGenerator<number> {
     const { signal } = this.#context
     const { from, end } = this.#backlog
-    if (end > from && !signal.aborted) await this.#acceptReset()
+    if (end > from && !signal.aborted) await this.#failover.run(this.#reader, () => this.#acceptReset())
     while (!this.#isAtEnd && this.#reader.offset < end) {
       await pace.step(Math.min(countMax, end - this.#reader.offset))
       if (signal.aborted) return
-      yield await this.#moveNext(countMax)
+      const before = this.#reader.offset
+      this.#sent.clear()
+      this.#handled.clear()
+      const handled = await this.#failover.run(this.#reader, () =>
+        this.#moveNext(countMax).catch((error: unknown) => {
+          this.#reader.offset = before
+          throw error
+        }),
+      )
+      if (handled !== undefined) yield handled
     }
+  }
+
+  /** A broker that has crashed, or its successor, may lack the last commit. */
+  async commitAgain(): Promise<void> {
+    const { admin } = this.#context.cluster.client
+    const offset = this.#committed
+    if (offset === undefined) return
+    await this.#failover.run(this.#reader, async () => {
+      const known = await admin.committedOffset(this.#order.group, this.#backlog.queue)
+      if ((known ?? 0) < offset) await this.#commit(offset)
+    })
   }
 
   /**
@@ -214,9 +241,9 @@ class BacklogMover {
    * group's next pull.
    */
   async #acceptReset(): Promise<void> {
-    const { queue, address, from } = this.#backlog
+    const { queue, from } = this.#backlog
     try {
-      await this.#context.cluster.broker(address, RequestCode.PULL_MESSAGE, {
+      await this.#context.cluster.broker(this.#reader.address, RequestCode.PULL_MESSAGE, {
         consumerGroup: this.#order.group,
         topic: queue.topic,
         queueId: queue.queueId,
@@ -249,24 +276,27 @@ class BacklogMover {
     }
     // ordered messages are moved one by one into one queue, to keep their order
     const isOrdered = messages.some(({ properties }) => properties.has(PropertyName.SHARDING_KEY))
-    const skippedBefore = this.skipped.length
     if (isOrdered) for (const message of messages) await this.#move(message)
     else await mapTogether(messages, (message) => this.#move(message))
     await this.#commit(last.queueOffset + 1)
-    if (this.#isFirst) await this.#checkCommitted(last.queueOffset + 1)
-    this.#isFirst = false
+    if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
+    this.#committed = last.queueOffset + 1
     // a run that was killed may have moved any of the messages of a whole batch
     const isNearStart = last.queueOffset + 1 < this.#backlog.from + BATCH_COUNT
-    this.#mayBeCopied = isNearStart || this.skipped.length > skippedBefore
+    this.#mayBeCopied = isNearStart || this.#handled.size > this.#sent.size
     return last.queueOffset + 1 - before
   }
 
   async #move(message: MessageExt): Promise<void> {
     const { cluster } = this.#context
     const { into, queueCount } = this.#order
-    const where = { address: this.#backlog.address, topic: into }
-    const copy = this.#mayBeCopied ? await copyOf(cluster, message, where) : undefined
-    if (copy) {
+    const offset = message.queueOffset
+    if (this.#handled.has(offset)) return
+    const where = { address: this.#reader.address, topic: into }
+    const wasSent = this.#sent.has(offset)
+    const copy = this.#mayBeCopied || wasSent ? await copyOf(cluster, message, where) : undefined
+    if (copy && !wasSent) {
+      this.#handled.add(offset)
       const { queueId, queueOffset } = copy
       const { brokerName } = this.#backlog.queue
       this.skipped.push({ queue: { topic: into, brokerName, queueId }, queueOffset })
@@ -274,7 +304,9 @@ class BacklogMover {
     }
     const key = message.properties.get(PropertyName.SHARDING_KEY)
     const queueId = key === undefined ? message.queueOffset : Math.abs(javaHashCode(key))
-    await resend(cluster, message, { ...where, queueId: queueId % queueCount, drop: [] })
+    this.#sent.add(offset)
+    if (!copy) await resend(cluster, message, { ...where, queueId: queueId % queueCount, drop: [] })
+    this.#handled.add(offset)
     this.#moved++
   }
 
@@ -294,7 +326,7 @@ class BacklogMover {
   }
 
   async #commit(offset: number): Promise<void> {
-    const { queue, address } = this.#backlog
+    const { queue, address } = this.#reader
     await this.#context.cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, {
       consumerGroup: this.#order.group,
       topic: queue.topic,

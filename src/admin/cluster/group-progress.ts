@@ -192,6 +192,16 @@ export async function clientIds(cluster: Cluster, group: string, address: string
   return (await consumersIfAny(cluster, group, address))?.connections.map(({ clientId }) => clientId) ?? []
 }
 
+/** Whether members that broadcast are connected. False also if the brokers do not tell it. */
+export async function isBroadcasting(
+  cluster: Cluster,
+  group: string,
+  brokers: readonly { readonly address: string }[],
+): Promise<boolean> {
+  const answers = await Promise.allSettled(brokers.map(({ address }) => consumersAt(cluster, group, address)))
+  return answers.some((each) => each.status === 'fulfilled' && each.value.messageModel === 'BROADCASTING')
+}
+
 /** Clients and subscriptions of a group at one broker. Undefined if no client is connected. */
 export async function consumersIfAny(
   cluster: Cluster,

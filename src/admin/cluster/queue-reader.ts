@@ -14,8 +14,8 @@ export class QueueReader {
   readonly queue: MessageQueue
   /** Offset of the next message. */
   offset: number
-  /** Address of the broker. */
-  readonly address: string
+  /** Address of the broker. A `Failover` changes it. */
+  address: string
   readonly #cluster: Cluster
   readonly #isSlave: boolean
 

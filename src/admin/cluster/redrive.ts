@@ -6,6 +6,7 @@ import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Cluster } from './cluster.ts'
+import { Failover, isOutage, type QueuePlace } from './failover.ts'
 import { mapTogether } from './many-requests.ts'
 import { type QueueReader, readersIfThere } from './queue-reader.ts'
 import { statusAt } from './refused-brokers.ts'
@@ -51,14 +52,14 @@ interface RedriveResult {
   readonly counts: RedriveCounts
   /** Failed dead letters that the same command can never send. */
   readonly hopeless: number
+  /** Why the last of the failed dead letters was not sent. */
+  readonly reason: string | undefined
 }
 
 /** Dead letters that follow each other in a queue. */
 interface Letters {
   readonly messages: readonly MessageExt[]
-  /** Name and address of their broker. */
-  readonly broker: string
-  readonly address: string
+  readonly place: QueuePlace
 }
 
 /** A queue with dead letters, up to an offset. */
@@ -83,6 +84,7 @@ interface RedriveRules {
 export async function* lettersOf(
   context: VerbContext,
   choice: LetterChoice,
+  failover: Failover,
   countMax = LETTERS_PER_PULL,
 ): AsyncGenerator<Letters> {
   const { signal } = context
@@ -92,10 +94,10 @@ export async function* lettersOf(
   }
   let [left, seen] = [choice.max, 0]
   report(0)
-  for await (const { messages: pulled, ...place } of pullsOf(queues)) {
+  for await (const { messages: pulled, place } of pullsOf(queues, failover)) {
     const selected = pulled.filter((message) => isSelected(message, choice)).slice(0, left)
     for (let at = 0; at < selected.length && !signal.aborted; at += countMax) {
-      yield { ...place, messages: selected.slice(at, at + countMax) }
+      yield { place, messages: selected.slice(at, at + countMax) }
       report(seen + Math.min(at + countMax, selected.length))
     }
     left -= selected.length
@@ -155,10 +157,12 @@ export async function redrive(
   choice: LetterChoice,
   rules: RedriveRules,
 ): Promise<RedriveResult> {
-  const run = new Redrive(context, choice.group, rules)
+  const failover = new Failover(context)
+  const run = new Redrive(context, { ...rules, group: choice.group }, failover)
   // a low rate stays even: at most a tenth of a second's letters are sent together
   const countMax = rules.rate === undefined ? undefined : Math.ceil(rules.rate / 10)
-  for await (const letters of lettersOf(context, choice, countMax)) await run.send(letters)
+  for await (const letters of lettersOf(context, choice, failover, countMax))
+    if (!(await run.send(letters))) break
   return run
 }
 
@@ -166,41 +170,65 @@ export async function redrive(
 class Redrive implements RedriveResult {
   readonly counts: RedriveCounts = { matched: 0, redriven: 0, skipped: 0, failed: 0 }
   hopeless = 0
+  reason: string | undefined
   readonly #context: VerbContext
   readonly #group: string
   readonly #rules: RedriveRules
   readonly #pace: Pace
+  readonly #failover: Failover
+  /** The dead letters of the present part that have no result yet. */
+  #open = new Set<MessageExt>()
+  /** Those of them that a broker may have stored. */
+  readonly #sent = new Set<MessageExt>()
   /** By address: whether a broker stores the messages of a connection in their order. */
   readonly #keepsOrder = new Map<string, boolean>()
 
-  constructor(context: VerbContext, group: string, rules: RedriveRules) {
+  constructor(
+    context: VerbContext,
+    { group, ...rules }: RedriveRules & { group: string },
+    failover: Failover,
+  ) {
+    this.#failover = failover
     this.#context = context
     this.#group = group
     this.#rules = rules
     this.#pace = new Pace(context, rules.rate)
   }
 
-  async send({ address, messages }: Letters): Promise<void> {
+  /** @returns false if their broker stays away */
+  async send({ place, messages }: Letters): Promise<boolean> {
+    this.#open = new Set(messages)
+    this.#sent.clear()
+    try {
+      await this.#failover.run(place, () => this.#sendOpen(place.address))
+      return true
+    } catch (error) {
+      if (!isOutage(error)) throw error
+      for (const message of [...this.#open]) this.#fail(message, error)
+      return false
+    }
+  }
+
+  async #sendOpen(address: string): Promise<void> {
     const { cluster, signal } = this.#context
     const { again, target } = this.#rules
-    const areDue = await mapTogether(messages, (message) =>
+    await mapTogether([...this.#open], (message) =>
       this.#attempt(message, async (topic) => {
-        if (signal.aborted) return false
-        if (again || !(await copyOf(cluster, message, { address, topic }))) return true
-        this.#count('skipped')
-        return false
+        if (signal.aborted || again || !(await copyOf(cluster, message, { address, topic }))) return
+        this.#count(message, this.#sent.has(message) ? 'redriven' : 'skipped')
       }),
     )
-    const due = messages.filter((_, index) => areDue[index])
-    if (due.length === 0) return
+    const due = [...this.#open]
+    if (due.length === 0 || signal.aborted) return
     await this.#pace.step(due.length)
     // consumers of the retry topic read the message's own topic from this property
     const drop = target === 'retry' ? [] : [PropertyName.RETRY_TOPIC]
-    const sendOne = (message: MessageExt): Promise<unknown> =>
+    const sendOne = (message: MessageExt): Promise<void> =>
       this.#attempt(message, async (topic) => {
         if (signal.aborted) return
+        this.#sent.add(message)
         await resend(cluster, message, { address, topic, queueId: -1, drop })
-        this.#count('redriven')
+        this.#count(message, 'redriven')
       })
     await mapTogether(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
   }
@@ -213,24 +241,30 @@ class Redrive implements RedriveResult {
     return isInOrder
   }
 
-  /** Runs a step with the target topic of a dead letter. Counts and prints its failure. */
-  async #attempt<Result>(
-    message: MessageExt,
-    step: (topic: string) => Promise<Result>,
-  ): Promise<Result | undefined> {
+  /**
+   * Runs a step with the target topic of a dead letter. Counts and prints its failure.
+   * @throws ClientError while the broker is away
+   */
+  async #attempt(message: MessageExt, step: (topic: string) => Promise<void>): Promise<void> {
     const topic = targetTopicOf(message, this.#group, this.#rules.target)
     try {
       if (topic === undefined) throw new ClientError('messageIllegal', NO_ORIGIN)
-      return await step(topic)
+      await step(topic)
     } catch (error) {
-      this.#count('failed')
-      this.hopeless += Number(clientErrorOf(error).code === 'messageIllegal')
-      printFailure(this.#context, message, topic, error)
-      return undefined
+      if (isOutage(error)) throw error
+      this.#fail(message, error)
     }
   }
 
-  #count(result: Exclude<keyof RedriveCounts, 'matched'>): void {
+  #fail(message: MessageExt, error: unknown): void {
+    this.#count(message, 'failed')
+    this.hopeless += Number(clientErrorOf(error).code === 'messageIllegal')
+    this.reason = messageOf(error)
+    printFailure(this.#context, message, targetTopicOf(message, this.#group, this.#rules.target), error)
+  }
+
+  #count(message: MessageExt, result: Exclude<keyof RedriveCounts, 'matched'>): void {
+    this.#open.delete(message)
     this.counts.matched++
     this.counts[result]++
   }
@@ -252,13 +286,13 @@ function printFailure(
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }
 
-async function* pullsOf(queues: readonly LetterQueue[]): AsyncGenerator<Letters> {
+async function* pullsOf(queues: readonly LetterQueue[], failover: Failover): AsyncGenerator<Letters> {
   for (const { reader, end } of queues)
     while (reader.offset < end) {
-      const pulled = await reader.next(LETTERS_PER_PULL)
+      const pulled = (await failover.run(reader, () => reader.next(LETTERS_PER_PULL))) ?? []
       if (pulled.length === 0) break
       const messages = pulled.filter(({ queueOffset }) => queueOffset < end)
-      yield { messages, broker: reader.queue.brokerName, address: reader.address }
+      yield { messages, place: reader }
     }
 }
 

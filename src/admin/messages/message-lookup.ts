@@ -82,7 +82,7 @@ export async function byId(cluster: Cluster, topic: string | undefined, id: stri
     'notFound',
     topic === undefined
       ? `no broker has a message with the offset id ${id}. For a unique id, give the topic too: ternmq message get <topic> <id>`
-      : `topic ${topic} has no message with id ${id}. To find it by a key, use ternmq message find ${topic} ${id}`,
+      : `topic ${topic} has no message with id ${id}. Delayed messages and those of open transactions are not in their topic yet: see ternmq delay list and ternmq transaction pending`,
   )
 }
 

@@ -1,6 +1,7 @@
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import type { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf, type SilentBrokers } from '../cluster/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
@@ -29,6 +30,8 @@ export interface ScanOrder {
   readonly positionOf?: (queue: MessageQueue) => number | undefined
   /** Brokers to leave out if they do not respond. Default: the scan fails. */
   readonly silent?: SilentBrokers
+  /** Waits for brokers that go away during the scan. */
+  readonly failover?: Failover
 }
 
 /** A message with the broker that has it. */
@@ -132,7 +135,8 @@ export class TopicScan {
     const load = (): Promise<void> => lane.load(Math.min(LOADED_BYTES_MAX / sharing, LANE_BYTES_MAX))
     this.#unload(lane)
     lane.nextMs = undefined
-    await (this.#order.silent?.ask(lane.reader.address, load) ?? load())
+    const { failover, silent } = this.#order
+    await (silent?.ask(lane.reader.address, load) ?? failover?.run(lane.reader, load) ?? load())
     this.#bytes += lane.bytes
   }
 

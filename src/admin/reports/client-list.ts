@@ -1,4 +1,4 @@
-import { releaseOf } from '../../protocol/body/client-kind.ts'
+import { shownKindOf } from '../../protocol/body/client-kind.ts'
 import { decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
@@ -57,8 +57,7 @@ async function producersAt(
       kind: 'producer' as const,
       group,
       address: producer.remoteIP.replace(/^.*\//, ''),
-      language: producer.language,
-      version: releaseOf(producer),
+      ...shownKindOf(producer),
       protocol: producer.protocol ?? 'remoting',
       heartbeatMs: producer.lastUpdateTimestamp,
     })),

@@ -1,8 +1,10 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
 import { brokerProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
+import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
 import { groupSummaries } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
@@ -29,9 +31,14 @@ export async function clusterProblems(
     groupSummaries(survey, choice, 'ages').catch(orNone),
     survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
   ])
+  const detailed = await mapTogether(groups, async (summary) => {
+    if (stateOf(summary, stuckMs) !== 'stuck') return summary
+    const scope = { ...choice, group: summary.group }
+    return (await groupSummaries(survey, scope, 'queues').catch(orNone))[0] ?? summary
+  })
   const all = [
     ...brokerProblems(brokers),
-    ...groups.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
+    ...detailed.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
     ...parked.flatMap(({ reports }) => reports),
   ].sort(worstFirst)
   const counts = new Map<string, number>()

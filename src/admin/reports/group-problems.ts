@@ -1,17 +1,18 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { isSlow, stateOf } from './group-health.ts'
-import type { GroupSummary } from './group-summaries.ts'
+import { type GroupSummary, queuesOf } from './group-summaries.ts'
 import { commandOf, type Problem } from './problem.ts'
 
-/** The problems of a group. */
+/** The problems of a group. That of a stuck group names the queue if the summary has the queues. */
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
   return [...backlogProblems(summary, stuckMs), ...memberProblems(summary), ...letterProblems(summary)]
 }
 
 function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
-  const { group, lag = 0, stalledMs = 0, topics } = summary
+  const { group, lag = 0, topics } = summary
   const state = stateOf(summary, stuckMs)
   if (lag === 0 || (state !== 'disabled' && state !== 'noMembers' && state !== 'stuck')) return []
   const sizeOf = (each: Backlog): number => (state === 'stuck' ? each.stalledMs : each.lag) ?? 0
@@ -28,8 +29,27 @@ function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
     const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
     return [{ severity: 'critical', kind: 'noMembers', ...about, finding, command }]
   }
-  const finding = `Group ${group} has made no progress in a queue of ${topic} for ${spanText(stalledMs)}, and has ${unread}.`
-  return [{ severity: 'critical', kind: 'stuck', ...about, finding, command }]
+  return [{ kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs), command }]
+}
+
+/** Where a stuck group stands still, and whether it moves elsewhere. */
+function standstillOf(
+  summary: GroupSummary,
+  topic: string | undefined,
+  stuckMs: number,
+): Pick<Problem, 'severity' | 'finding' | 'broker' | 'queue'> {
+  const queues = queuesOf(summary).filter((each) => !isRetryTopic(each.topic))
+  const stalled = queues.filter(({ lag, stalledMs = -1 }) => lag && stalledMs >= stuckMs)
+  const first = stalled.find((each) => each.topic === topic && each.stalledMs === summary.stalledMs)
+  const isMoving = queues.some(({ committed, unmovedMs = stuckMs }) => committed && unmovedMs < stuckMs)
+  const where = first ? `queue ${first.queue} of ${topic} on ${first.broker}` : `a queue of ${topic}`
+  const sentences = [
+    `Group ${summary.group} has made no progress in ${where} for ${spanText(summary.stalledMs ?? 0)}, and has ${unreadText(summary)}.`,
+    stalled.length > 1 && `It stands still in ${counted(stalled.length, 'queue')}.`,
+    isMoving && 'It makes progress in other queues.',
+  ]
+  const finding = sentences.filter(Boolean).join(' ')
+  return { severity: isMoving ? 'warning' : 'critical', broker: first?.broker, queue: first?.queue, finding }
 }
 
 function memberProblems({ contradictions = [], group, members = [] }: GroupSummary): Problem[] {

@@ -12,7 +12,7 @@ import {
 } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { groupReportsAt } from './broker-reports.ts'
-import { byName, byTopic, type Placed, sumOf } from './merge.ts'
+import { byName, byTopic, maxOf, type Placed, sumOf } from './merge.ts'
 import type { Scope, Survey } from './survey.ts'
 
 /** A group on all brokers. Its backlog is without its retry topics. Undefined means unknown. */
@@ -23,6 +23,7 @@ export interface GroupSummary extends Backlog {
   readonly outPerSecond: number | undefined
   readonly retryLag: number | undefined
   readonly inFlight: number | undefined
+  readonly inFlightMs: number | undefined
   readonly deadLetters: number | undefined
   readonly deadLettersOpen: number | undefined
   readonly topics: readonly TopicBacklog[]
@@ -89,6 +90,7 @@ function summaryOf(group: string, parts: readonly Placed<GroupReport>[]): GroupS
     outPerSecond: sumOf(reports.map(({ outPerSecond }) => outPerSecond)),
     retryLag: retryLag ?? (total.lag === undefined ? undefined : 0),
     inFlight: sumOf(reports.map(({ inFlight }) => inFlight)),
+    inFlightMs: maxOf(reports.map(({ inFlightMs }) => inFlightMs)),
     deadLetters: sumOf(reports.map(({ deadLetters }) => deadLetters)),
     deadLettersOpen: isOpenKnown ? sumOf(reports.map(({ deadLettersOpen }) => deadLettersOpen)) : undefined,
     topics: topics.sort((one, other) => (one.topic < other.topic ? -1 : 1)),

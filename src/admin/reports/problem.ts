@@ -23,6 +23,7 @@ export type Problem = {
   readonly group?: string | undefined
   readonly topic?: string | undefined
   readonly broker?: string | undefined
+  readonly queue?: number | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
   /** Its unit depends on the kind. */

@@ -1,5 +1,5 @@
 import type { ClientConnection } from '../../protocol/body/client-connection.ts'
-import { releaseOf } from '../../protocol/body/client-kind.ts'
+import { shownKindOf } from '../../protocol/body/client-kind.ts'
 import type { ConsumerConnection, Contradiction } from '../../protocol/body/consumer-connection.ts'
 import type { ConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
 import { addBacklog, type MemberReport, noBacklog, type QueueBacklog } from '../../protocol/body/reports.ts'
@@ -87,8 +87,7 @@ function memberOf(
   return {
     client: connection.clientId,
     address: connection.clientAddr,
-    language: connection.language,
-    version: releaseOf(connection),
+    ...shownKindOf(connection),
     protocol: connection.protocol ?? 'remoting',
     heartbeatMs: undefined,
     queues: hasQueues ? 0 : undefined,

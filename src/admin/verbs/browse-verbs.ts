@@ -1,3 +1,4 @@
+import { Failover } from '../cluster/failover.ts'
 import { SilentBrokers } from '../cluster/queue-reader.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
@@ -139,7 +140,8 @@ const exportAll = verb('message', 'export', {
   positional: ['topic'],
   async run(context, input) {
     const isWanted = filterOf(input)
-    const scan = await TopicScan.open(context, scanOrderOf(context, input, 'oldest'))
+    const failover = new Failover(context)
+    const scan = await TopicScan.open(context, { ...scanOrderOf(context, input, 'oldest'), failover })
     const csv = input.format === 'csv' && !context.isJson ? new CsvWriter() : undefined
     let messages = 0
     for (let found = await scan.next(); found; found = await scan.next()) {

@@ -5,7 +5,7 @@ import { decodeOffsetTable } from '../../protocol/body/offset-table.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
-import { mustExist } from '../cluster/group-progress.ts'
+import { isBroadcasting, mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { flag, moment, optionalInteger, required, requiredInteger, text, timeMs } from '../option.ts'
 import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
@@ -13,6 +13,8 @@ import { done, JsonOnly, type Output, type Row, table, type Verb, verb } from '.
 
 const ALL_QUEUES = -1
 const END = -1
+
+const COLUMNS = ['broker', 'queue', 'before', 'now', 'messages']
 
 /** Only brokers of TernMQ store previous offsets. */
 const needs =
@@ -75,7 +77,9 @@ const reset = verb('offset', 'reset', {
     const open = await previewRows(cluster, chosen, { topic, timestampMs, queue, offset })
     if (queue !== undefined && open.length + closed.length === 0)
       throw new ClientError('notFound', `Topic ${topic} has no queue ${queue}.`)
-    return table([...open, ...closed.map((row) => movedRow(row, Number(row.after)))])
+    const rows = [...open, ...closed.map((row) => movedRow(row, Number(row.after)))]
+    if (await isBroadcasting(cluster, group, brokers)) return broadcastTable(group, rows)
+    return table(rows, COLUMNS, unknownNotes(group, rows))
   },
 })
 
@@ -221,6 +225,7 @@ async function move(
       moved.set(`${brokerName}/${queueId}`, now)
   }
   const rows = movedRows(before, moved)
+  if (await isBroadcasting(cluster, group, brokers)) return broadcastTable(group, rows)
   const hasMoved = rows.some(({ before: was, now }) => was !== now)
   const ids = hasMoved ? await undoIds(cluster, { group, topic }, brokers) : new Map<string, number>()
   const commands = ids
@@ -235,9 +240,24 @@ async function move(
     ids?.get(brokers.length === 1 ? namesOf(brokers) : String(broker))
   return table(
     rows.map((row) => ({ ...row, undoId: new JsonOnly(idOf(row)) })),
-    ['broker', 'queue', 'before', 'now', 'messages'],
-    commands.map((command) => `To undo: ternmq offset ${command}`),
+    COLUMNS,
+    [...unknownNotes(group, rows), ...commands.map((command) => `To undo: ternmq offset ${command}`)],
   )
+}
+
+/** Offsets that a broker has of such a group say nothing about its members. */
+function broadcastTable(group: string, rows: readonly Row[]): Output {
+  return table(
+    rows.map((row) => ({ ...row, before: undefined, messages: undefined })),
+    COLUMNS,
+    `Group ${group} broadcasts: each member keeps its own offsets. So it is unknown how many messages they consume again or skip, and there is no undo.`,
+  )
+}
+
+function unknownNotes(group: string, rows: readonly Row[]): string[] {
+  const count = rows.filter(({ messages }) => messages === undefined).length
+  const text = `Group ${group} has no earlier offset in ${counted(count, 'queue')}, so the number of messages there is unknown.`
+  return count === 0 ? [] : [text]
 }
 
 /** Ids of the newest changes, by broker. Undefined if the brokers do not store previous offsets. */
@@ -349,9 +369,15 @@ function movedRows(before: readonly Row[], moved: ReadonlyMap<string, number>): 
 }
 
 /**
- * The number of messages that are consumed again (positive) or skipped (negative). In a queue that
- * the topic no longer has, a group without an offset gets no messages, as if it were at the end.
+ * The number of messages that are consumed again (positive) or skipped (negative), if it is known. In a
+ * queue that the topic no longer has, a group without an offset gets no messages, as if it were at the end.
  */
 function movedRow({ broker, queue, committed, reached = committed }: Row, now: number): Row {
-  return { broker, queue, before: committed, now, messages: Number(reached ?? 0) - now }
+  return {
+    broker,
+    queue,
+    before: committed,
+    now,
+    messages: reached === undefined ? undefined : Number(reached) - now,
+  }
 }

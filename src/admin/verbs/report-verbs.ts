@@ -82,6 +82,7 @@ const groupSummary = verb('group', 'summary', {
       'members',
       'lag',
       'lagSeconds',
+      ...inFlightColumn(shown),
       'outPerSecond',
       'retryLag',
       'deadLetters',
@@ -97,6 +98,11 @@ const groupSummary = verb('group', 'summary', {
   },
 })
 
+/** Only groups that pop need it. */
+function inFlightColumn(rows: readonly { readonly inFlight?: Value }[]): string[] {
+  return rows.some(({ inFlight }) => inFlight) ? ['inFlight'] : []
+}
+
 function groupRow(summary: GroupSummary, stuckMs: number): Row {
   const { contradictions, group, members, topics } = summary
   return {
@@ -107,6 +113,7 @@ function groupRow(summary: GroupSummary, stuckMs: number): Row {
     lagSeconds: lagSecondsOf(summary),
     outPerSecond: summary.outPerSecond,
     inFlight: summary.inFlight,
+    inFlightSeconds: summary.inFlightMs === undefined ? undefined : Math.floor(summary.inFlightMs / 1000),
     retryLag: summary.retryLag,
     deadLetters: summary.deadLetters,
     deadLettersOpen: summary.deadLettersOpen,
@@ -148,10 +155,21 @@ const groupQueues = verb('group', 'queues', {
         maxOffset,
         lag,
         lagSeconds: lagSecondsOf(each),
+        inFlight: each.inFlight,
         member: client,
       }
     })
-    const columns = ['topic', 'broker', 'queue', 'committed', 'maxOffset', 'lag', 'lagSeconds', 'member']
+    const columns = [
+      'topic',
+      'broker',
+      'queue',
+      'committed',
+      'maxOffset',
+      'lag',
+      'lagSeconds',
+      ...inFlightColumn(rows),
+      'member',
+    ]
     return { ...table(rows.sort(byTopicAndQueue), columns), spare: ['maxOffset', 'committed'] }
   },
 })
@@ -163,7 +181,8 @@ const groupMembers = verb('group', 'members', {
   options: ofGroup,
   positional: ['group'],
   async run(context, input) {
-    const { contradictions = [], members = [] } = await oneGroup(context, input)
+    const summary = await oneGroup(context, input)
+    const { contradictions = [], members = [] } = summary
     const isDivided = contradictions.some(({ kind }) => kind === 'topics' || kind === 'filter')
     const disputed = isDivided ? disputedTopics(members) : []
     const rows = members.map((member): Row => {
@@ -173,6 +192,7 @@ const groupMembers = verb('group', 'members', {
         ...{ client, address, language, version, protocol, queues },
         lag: queues === 0 ? 0 : member.lag,
         lagSeconds: queues === 0 ? 0 : lagSecondsOf(member),
+        isPopping: member.isPopping,
         isSlow: isSlow(member, members),
         subscribed: list?.map(({ filter, topic }) => `${topic}(${filter})`).join(', '),
         subscriptionList: new JsonOnly(list ?? []),
@@ -195,12 +215,19 @@ const groupMembers = verb('group', 'members', {
       'subscribed',
     ]
     return {
-      ...table(rows, columns, notes),
+      ...table(rows, columns, [...notes, ...popNotes(summary)]),
       shown: { isSlow: { heading: 'slow' } },
       spare: ['version', 'language', 'address', ...(isDivided ? [] : ['subscribed'])],
     }
   },
 })
+
+function popNotes({ inFlight = 0, lag = 0, members = [] }: GroupSummary): string[] {
+  if (!members.some(({ isPopping }) => isPopping)) return []
+  return [
+    `Members that pop, as 5.x clients do, share all queues. The group has ${counted(lag, 'unread message')}, and ${inFlight} received but not acknowledged.`,
+  ]
+}
 
 const clientList = verb('client', 'list', {
   about: 'list the connected producers and consumers, each with its groups',

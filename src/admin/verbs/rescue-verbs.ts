@@ -2,6 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
+import { Failover } from '../cluster/failover.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import {
@@ -98,13 +99,14 @@ const send = verb('dlq', 'redrive', {
     const choice = choiceOf(context, input)
     if (input.dryRun) return dryRun(context, choice, input)
     const { target, rate, again } = input
-    const { counts, hopeless } = await redrive(context, choice, { target, rate, again })
+    const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again })
     if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
     const advice = [
       `${counted(counts.failed, 'dead letter')} could not be sent.`,
       hopeless > 0 &&
         `Another run cannot help ${hopeless} of them: see the reasons above. Your program can read them from the topic ${dlqTopicOf(input.group)}.`,
       hopeless < counts.failed && `Run the command again${hopeless > 0 ? ' for the others' : ''}.`,
+      hopeless < counts.failed && `The last reason: ${reason}`,
     ]
     if (context.signal.aborted && counts.failed === 0)
       context.warn('The redrive was interrupted. Run it again to send the rest.')
@@ -200,6 +202,24 @@ function redrivenCheck(
   return async (found) => (isRefused ? undefined : check(found).catch(refused))
 }
 
+/** The selected dead letters in parts, each with whether it was sent to the target before. */
+async function* checkedLetters(
+  context: VerbContext,
+  choice: LetterChoice,
+  target: (typeof redriveTargets)[number],
+): AsyncGenerator<{ found: FoundMessage; isSent: boolean }[]> {
+  const failover = new Failover(context)
+  for await (const { messages, place } of lettersOf(context, choice, failover)) {
+    const checked = await failover.run(place, () =>
+      mapTogether(messages, async (message) => {
+        const found = { message, broker: place.queue.brokerName, address: place.address }
+        return { found, isSent: await isRedriven(context.cluster, found, { group: choice.group, target }) }
+      }),
+    )
+    yield checked ?? []
+  }
+}
+
 /** Lists the dead letters, and counts what a redrive would do with them. */
 async function dryRun(
   context: VerbContext,
@@ -209,11 +229,8 @@ async function dryRun(
   const { cluster, clock } = context
   const { group } = choice
   const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
-  for await (const { messages, broker, address } of lettersOf(context, choice)) {
-    const part = messages.map((message) => ({ message, broker, address }))
-    const areSent = await mapTogether(part, (found) => isRedriven(cluster, found, { group, target }))
-    for (const [at, found] of part.entries()) {
-      const isSent = areSent[at] === true
+  for await (const part of checkedLetters(context, choice, target)) {
+    for (const { found, isSent } of part) {
       counts.matched++
       if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
       else counts[isSent && !again ? 'skipped' : 'wouldSend']++

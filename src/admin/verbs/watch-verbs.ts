@@ -1,6 +1,7 @@
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { clientCountsText } from '../cluster/client-counts.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
+import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
@@ -39,11 +40,12 @@ const tail = verb('', 'tail', {
       queueId: input.queue,
       from,
     })
+    const failover = new Failover(context)
     let shown = 0
     context.notify(`Waiting for messages of ${input.topic}. Press Ctrl+C to stop.`)
     while (!signal.aborted) {
       let isQuiet = true
-      for await (const found of newMessages(readers)) {
+      for await (const found of newMessages(readers, failover)) {
         if (signal.aborted) break
         isQuiet = false
         if (!isWanted(found.message)) continue
@@ -93,10 +95,13 @@ const top = verb('', 'top', {
 export const watchVerbs: readonly Verb[] = [tail, top]
 
 /** New messages of each queue since the last call. */
-async function* newMessages(readers: readonly QueueReader[]): AsyncGenerator<FoundMessage> {
+async function* newMessages(
+  readers: readonly QueueReader[],
+  failover: Failover,
+): AsyncGenerator<FoundMessage> {
   for (let at = 0; at < readers.length; at += READERS_TOGETHER) {
     const pages = await mapTogether(readers.slice(at, at + READERS_TOGETHER), async (reader) =>
-      (await reader.next()).map((message) => ({
+      ((await failover.run(reader, () => reader.next())) ?? []).map((message) => ({
         message,
         broker: reader.queue.brokerName,
         address: reader.address,

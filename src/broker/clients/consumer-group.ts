@@ -24,6 +24,8 @@ export interface Client {
   readonly version: number
   /** The version of a client whose protocol has no number for it, such as `5.0.8`. */
   readonly versionText?: string
+  /** See `ClientKind`. */
+  readonly library?: string
   readonly channel: ClientChannel
 }
 

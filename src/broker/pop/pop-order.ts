@@ -71,6 +71,14 @@ export class PopOrder implements MetadataTable {
     return highestOf(open.map((offset) => visibleMsOf(info, offset)))
   }
 
+  /** Number of messages of the queue that are invisible, and not acknowledged. */
+  heldCount(queue: GroupQueue, nowMs: number): number {
+    const info = this.#find(queue)
+    if (!info) return 0
+    return info.queueOffsets.filter((offset, at) => !isAcked(info, at) && visibleMsOf(info, offset) > nowMs)
+      .length
+  }
+
   /** Wall clock time at which a message is visible again. Undefined unless this pop still holds it. */
   visibleMs(queue: GroupQueue, queueOffset: number, popTimeMs: number): number | undefined {
     const info = this.#find(queue)

@@ -301,6 +301,11 @@ export class PopService {
     return this.#inFlight.heldCount(offsets, queueId)
   }
 
+  /** Returns when the oldest of the messages of `heldCount` was popped. */
+  heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined {
+    return this.#inFlight.heldSinceMs(offsets, queueId)
+  }
+
   /** Returns when a popped message is delivered again. Undefined unless a client holds it. */
   heldUntilMs(
     offsets: GroupTopicState | undefined,

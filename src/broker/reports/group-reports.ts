@@ -1,4 +1,4 @@
-import { releaseOf } from '../../protocol/body/client-kind.ts'
+import { shownKindOf } from '../../protocol/body/client-kind.ts'
 import {
   addBacklog,
   type Backlog,
@@ -78,11 +78,14 @@ class GroupReading {
   readonly #withQueues: boolean
   #outPerSecond = 0
   #inFlight = 0
+  #inFlightMs = 0
+  readonly #nowMs: number
 
   constructor(parts: Parts, config: SubscriptionGroupConfig, slices: ReportSlices) {
     this.#parts = parts
     this.#config = config
     this.#slices = slices
+    this.#nowMs = parts.broker.host.clock.nowMs()
     this.#online = parts.broker.clients.consumerGroup(config.groupName)
     this.#withAges = hasDetail(parts.request.detail, 'ages')
     this.#withQueues = hasDetail(parts.request.detail, 'queues')
@@ -106,6 +109,7 @@ class GroupReading {
       isBroadcasting: online?.isBroadcasting ?? false,
       outPerSecond: rateOf(this.#outPerSecond),
       inFlight: this.#inFlight,
+      inFlightMs: Math.round(this.#inFlightMs),
       deadLetters: counts?.all,
       deadLettersOpen: counts?.open,
       topics,
@@ -179,11 +183,11 @@ class GroupReading {
     return {
       client: clientId,
       address,
-      language: languageName(language),
-      version: releaseOf(client),
+      ...shownKindOf({ ...client, language: languageName(language) }),
       protocol: channel.protocol,
       heartbeatMs: online.heartbeatMsOf(connectionId),
       queues: isPopping || online.isBroadcasting ? undefined : 0,
+      isPopping,
       filters: this.#withQueues ? Object.fromEntries(filters) : undefined,
       ...noBacklog(),
     }
@@ -203,7 +207,7 @@ class GroupReading {
       const reading = this.#withAges ? this.#addAges(place, backlog, monoMs) : undefined
       if (reading) await reading
       addBacklog(sum, backlog)
-      this.#addQueue(place, backlog)
+      this.#addQueue(place, backlog, monoMs)
     }
     return sum
   }
@@ -237,8 +241,21 @@ class GroupReading {
     backlog.stalledMs = Math.round(Math.min(backlog.ageMs, unmovedMs))
   }
 
-  #addQueue({ offsets, queue, queueId, topic }: Place, backlog: Backlog): void {
-    if (offsets) this.#inFlight += this.#parts.broker.pops.heldCount(offsets, queueId)
+  /** @returns the number of messages of this queue that are in flight */
+  #addInFlight({ offsets, queueId, topic }: Place, { lag }: Backlog): number {
+    if (!offsets) return 0
+    const { pops } = this.#parts.broker
+    const [group, nowMs] = [this.#config.groupName, this.#nowMs]
+    const ordered = lag ? pops.order.heldCount({ group, topic: topic.name, queueId }, nowMs) : 0
+    const count = pops.heldCount(offsets, queueId) + ordered
+    this.#inFlight += count
+    this.#inFlightMs = Math.max(this.#inFlightMs, nowMs - (pops.heldSinceMs(offsets, queueId) ?? nowMs))
+    return count
+  }
+
+  #addQueue(place: Place, backlog: Backlog, monoMs: number): void {
+    const { offsets, queue, queueId, topic } = place
+    const inFlight = this.#addInFlight(place, backlog)
     const index = this.#indexes.get(offsets?.activity.pullerOf(queueId) ?? -1)
     const member = index === undefined ? undefined : this.#members[index]
     if (member && !topic.isRetry && !this.#online?.isBroadcasting) {
@@ -246,7 +263,10 @@ class GroupReading {
       addBacklog(member, backlog)
     }
     if (!this.#withQueues) return
+    const unmovedMs = offsets?.activity.unmovedMs(queueId, monoMs) ?? Number.POSITIVE_INFINITY
     this.#queues.push({
+      inFlight,
+      unmovedMs: Number.isFinite(unmovedMs) ? Math.max(Math.round(unmovedMs), 0) : undefined,
       topic: topic.name,
       queue: queueId,
       committed: offsets?.get(queueId),

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
+import { OWN_LIBRARY } from '../../protocol/body/client-kind.ts'
 import { type ConsumerData, encodeHeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
@@ -193,7 +194,8 @@ export class Heartbeats {
       withoutSub: false,
     })
     try {
-      const response = await connection.invoke({ code: RequestCode.HEART_BEAT, body }, TIMEOUT_MS)
+      const extFields = { library: OWN_LIBRARY }
+      const response = await connection.invoke({ code: RequestCode.HEART_BEAT, extFields, body }, TIMEOUT_MS)
       if (response.code !== ResponseCode.SUCCESS) {
         throw refusalOf(response, `heartbeat to broker ${connection.address}`)
       }

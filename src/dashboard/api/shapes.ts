@@ -152,6 +152,7 @@ const groupShapes = {
     ),
     lag: count('unread messages, without retries'),
     inFlight: count('popped messages that are not acknowledged'),
+    inFlightSeconds: count('for how long the oldest of them has been held, without ordered ones'),
     retryLag: count('unread messages of its retry topic'),
     deadLetters: count(),
     deadLettersOpen: count('dead letters that were not redriven'),
@@ -161,10 +162,12 @@ const groupShapes = {
   }),
   GroupQueue: objectOf({
     ...{ topic: text(), ...queue, committed, maxOffset, lag, lagSeconds },
+    inFlight: count('popped messages that are not acknowledged'),
     member: text('id of the client that consumes it'),
   }),
   GroupMember: objectOf({
     ...{ ...client, queues: count(), lag, lagSeconds, subscribed },
+    isPopping: yesOrNo('whether it pops, and so has no queues and no lag of its own'),
     isSlow: yesOrNo('whether it is much further behind than the others'),
     subscriptionList: listOf(objectOf(plain(text, 'topic', 'filter'))),
     contradictionList: texts('topics about which the members disagree'),
@@ -199,7 +202,7 @@ const groupShapes = {
   QueueOffset: objectOf({ ...queue, committed, minOffset, maxOffset, lag }),
   MovedOffset: objectOf({
     ...{ ...queue, before: count('the previous offset'), now: count('the new offset') },
-    messages: count('consumed again if positive, skipped if negative'),
+    messages: count('consumed again if positive, skipped if negative. Unknown without a previous offset'),
     undoId: count('the id for offset undo'),
   }),
   ClonedOffsets: objectOf({ from: text('a group'), to: text('a group'), topic: text() }),
@@ -269,6 +272,7 @@ const brokerShapes = {
   Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
   Problem: objectOf({
     ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'finding'), command },
+    queue: count('for stuck: the queue that has stood still for the longest time'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),
     count: decimal('messages; for replicaBehind bytes, for disk percent'),

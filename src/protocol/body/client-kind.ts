@@ -12,6 +12,20 @@ export interface ClientKind {
   readonly protocol?: string
   /** An extension of TernMQ: the release of a client that has no ordinal, such as `5.0.8`. */
   readonly versionText?: string
+  /** An extension of TernMQ: `OWN_LIBRARY`, if the client has said so. */
+  readonly library?: string
+}
+
+/** What the client of TernMQ sends in the header field `library` of its heartbeats. */
+export const OWN_LIBRARY = 'ternmq/client'
+
+/** Language and release for people. The client of TernMQ sends others, which all brokers understand. */
+export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'versionText' | 'library'>): {
+  language: LanguageName
+  version: string | undefined
+} {
+  if (kind.library === OWN_LIBRARY) return { language: 'NODE_JS', version: OWN_LIBRARY }
+  return { language: kind.language, version: releaseOf(kind) }
 }
 
 /**
@@ -37,19 +51,20 @@ export function releaseText(name: string): string {
 }
 
 /** The extensions of TernMQ. RocketMQ's tools skip fields that they do not know. */
-export function kindExtensionsJson({ protocol, versionText }: ClientKind): FastJsonObject {
-  return { ...(protocol && { protocol }), ...(versionText && { versionText }) }
+export function kindExtensionsJson({ library, protocol, versionText }: ClientKind): FastJsonObject {
+  return { ...(protocol && { protocol }), ...(versionText && { versionText }), ...(library && { library }) }
 }
 
 /** An unknown language becomes OTHER, so that one unusual client does not make the whole list unreadable. */
 export function readClientKind(fields: JsonFields): ClientKind {
-  const [name, protocol, versionText] = ['language', 'protocol', 'versionText'].map((key) =>
-    fields.text(key, ''),
+  const [name, protocol, versionText, library] = ['language', 'protocol', 'versionText', 'library'].map(
+    (key) => fields.text(key, ''),
   )
   return {
     language: name !== undefined && isLanguageName(name) ? name : 'OTHER',
     version: fields.int32('version', 0),
     ...(protocol && { protocol }),
     ...(versionText && { versionText }),
+    ...(library && { library }),
   }
 }

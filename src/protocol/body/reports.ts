@@ -53,6 +53,10 @@ export interface QueueBacklog extends Backlog {
   readonly maxOffset: number
   /** Index of the member that consumes it. */
   readonly member: number | undefined
+  /** Messages that were popped, and are not acknowledged yet. */
+  readonly inFlight?: number | undefined
+  /** Time since its offset has changed. */
+  readonly unmovedMs?: number | undefined
 }
 
 /** A member of a group, with the backlog of its queues outside of retry topics. */
@@ -66,6 +70,7 @@ export interface MemberReport extends Backlog {
   readonly heartbeatMs: number | undefined
   /** Undefined also for a member that pops or broadcasts, as it has no queues of its own. */
   queues: number | undefined
+  readonly isPopping?: boolean | undefined
   /** Its filters by topic. */
   readonly filters: Readonly<Record<string, string>> | undefined
 }
@@ -78,6 +83,8 @@ export interface GroupReport {
   readonly outPerSecond: number | undefined
   /** Messages that were popped, and are not acknowledged yet. */
   readonly inFlight: number | undefined
+  /** For how long the oldest of them has been held. Without ordered ones, which count as lag. */
+  readonly inFlightMs?: number | undefined
   readonly deadLetters: number | undefined
   /** Dead letters that were not sent again. */
   readonly deadLettersOpen: number | undefined
@@ -174,6 +181,7 @@ export function decodeGroupReports(body: Buffer): GroupReport[] {
     isBroadcasting: fields.flag('isBroadcasting'),
     outPerSecond: fields.number('outPerSecond'),
     inFlight: fields.optionalInteger('inFlight'),
+    inFlightMs: fields.optionalInteger('inFlightMs'),
     deadLetters: fields.optionalInteger('deadLetters'),
     deadLettersOpen: fields.optionalInteger('deadLettersOpen'),
     topics: fields.objects('topics', readTopicBacklog),
@@ -212,6 +220,8 @@ function readQueue(fields: JsonFields): QueueBacklog {
     committed: fields.optionalInteger('committed'),
     maxOffset: fields.integer('maxOffset'),
     member: fields.optionalInteger('member'),
+    inFlight: fields.optionalInteger('inFlight'),
+    unmovedMs: fields.optionalInteger('unmovedMs'),
     ...readBacklog(fields),
   }
 }
@@ -225,6 +235,7 @@ function readMember(fields: JsonFields): MemberReport {
     protocol: fields.text('protocol'),
     heartbeatMs: fields.optionalInteger('heartbeatMs'),
     queues: fields.optionalInteger('queues'),
+    isPopping: fields.has('isPopping') ? fields.flag('isPopping') : undefined,
     filters: fields.has('filters') ? Object.fromEntries(fields.table('filters', readText)) : undefined,
     ...readBacklog(fields),
   }

@@ -36,6 +36,8 @@ import { MemberTables } from './member-tables.ts'
 export interface MemberParts extends SharedParts {
   readonly host: Host
   readonly processId: number
+  /** Monotonic time of the start of the member. */
+  readonly bootMonoMs: number
   readonly namesrvAddrs: readonly string[]
   /** Address for clients. */
   readonly advertised: Advertised
@@ -105,6 +107,7 @@ export class MemberBroker {
       turn,
       store,
       processId,
+      bootMonoMs: parts.bootMonoMs,
     })
     this.broker = broker
     broker.replication = parts.replication

@@ -62,6 +62,7 @@ export class RunningMember {
   readonly #folder: RaftFolder
   /** Without that of the machine, each new process may follow a power loss. */
   readonly #bootId: string
+  readonly #bootMonoMs: number
   readonly #mesh: Mesh
   readonly #port: MemberPort
   readonly #grpc: MemberGrpc
@@ -92,6 +93,7 @@ export class RunningMember {
   constructor(parts: Parts) {
     const { budget, config, host, turn } = parts
     this.#parts = parts
+    this.#bootMonoMs = host.clock.monoMs()
     this.recovery = new StepRunner(host.clock)
     this.#folder = new RaftFolder(host.disk, config.values.storePathRootDir)
     this.#bootId = host.bootId ?? host.random.bytes(8).toString('hex')
@@ -440,6 +442,7 @@ export class RunningMember {
       advertised: this.#advertised,
       folder: this.#folder,
       bootId: this.#bootId,
+      bootMonoMs: this.#bootMonoMs,
       port: this.#port,
       grpc: this.#grpc,
       peers: this.#mesh.peers,

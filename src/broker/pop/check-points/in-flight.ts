@@ -51,6 +51,12 @@ export class InFlight {
     return this.#queues.get(offsets)?.get(queueId)?.holders.size ?? 0
   }
 
+  /** Wall clock time of the earliest pop whose messages in a queue are still held. */
+  heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined {
+    const first = this.#queues.get(offsets)?.get(queueId)?.holders.values().next().value
+    return first && first.popTimeMs + first.clockSetByMs
+  }
+
   /** Makes messages invisible. `recorded` or `refused` must follow. */
   take(queue: PopQueue, taken: Taken): PopCheckPoint {
     const point = queue.take(taken)

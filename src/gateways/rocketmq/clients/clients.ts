@@ -1,6 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { readingClientConfigCheck } from '../../../protocol/body/client-config-check.ts'
+import { OWN_LIBRARY } from '../../../protocol/body/client-kind.ts'
 import { encodeConsumerList } from '../../../protocol/body/consumer-list.ts'
 import { readingHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
@@ -16,7 +17,8 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
   // all members of a group ask for the same list after a change
   const encodedLists = new WeakMap<readonly string[], Buffer>()
   return {
-    [RequestCode.HEART_BEAT]: inSteps(broker, function* ({ body, peer, language, version }) {
+    [RequestCode.HEART_BEAT]: inSteps(broker, function* (request) {
+      const { body, peer, language, version } = request
       const data = yield* readingHeartbeatData(body)
       const client = {
         clientId: data.clientID,
@@ -25,6 +27,7 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
         isRelayed: peer.isRelayed ?? false,
         language,
         version,
+        ...(request.optionalText('library') === OWN_LIBRARY && { library: OWN_LIBRARY }),
         channel: clientChannelOf(channels, peer.id, settings),
       }
       yield* starts.takingHeartbeat(peer, data.consumers)

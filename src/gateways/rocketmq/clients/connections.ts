@@ -215,7 +215,7 @@ function connectionOf(client: Client, toolVersion: number): ClientConnection {
 }
 
 function kindOf(
-  { channel: { protocol }, language, version, versionText }: Client,
+  { channel: { protocol }, language, library, version, versionText }: Client,
   toolVersion: number,
 ): ClientKind {
   return {
@@ -223,6 +223,7 @@ function kindOf(
     version,
     ...(protocol !== 'remoting' && { protocol }),
     ...(versionText && { versionText }),
+    ...(library && { library }),
   }
 }
 
