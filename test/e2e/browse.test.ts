@@ -7,6 +7,7 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
+import { FastClock } from './fast-clock.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until, untilTopic } from './test-system.ts'
 
@@ -129,6 +130,13 @@ describe('message browse', () => {
     }
     const silent = await cli.run('message', 'browse', 'orders')
     assert.deepEqual([silent.exitCode, /messages of \S+ are left out/.test(silent.error)], [0, true])
+    const waiting = new FastClock()
+    cli.clock = waiting
+    cli.onRequest = ({ code }) => {
+      if (code !== RequestCode.PULL_MESSAGE) return
+      waiting.aheadMs += 20_000
+      throw new ClientError('timeout', 'no response')
+    }
     assert.equal((await cli.run('message', 'export', 'orders')).exitCode, 1)
   })
 

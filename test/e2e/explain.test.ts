@@ -202,11 +202,14 @@ describe('message explain', () => {
       filterExpression: { type: 1, expression: 'A' },
       invisibleDuration: { seconds: 600 },
     })
-    const [first, second] = messagesIn(await grpc.post('ReceiveMessage', request).ended)
+    const received = messagesIn(await grpc.post('ReceiveMessage', request).ended)
+    const [first, second] = received
     await reaches('simple', 0, 'waiting')
     await reaches('simple', 1, 'filtered')
     await grpc.ask('AckMessage', { group, topic, entries: [{ ...first?.systemProperties }] })
     await reaches('simple', 0, 'consumed')
+    const [summary] = await cli.json<{ inFlight: number }[]>('group', 'summary', '--group', 'simple')
+    assert.equal(summary?.inFlight, received.length - 1)
     await grpc.ask('ForwardMessageToDeadLetterQueue', { group, topic, ...second?.systemProperties })
     await reaches('simple', 2, 'deadLetter')
   })

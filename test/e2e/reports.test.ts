@@ -275,7 +275,7 @@ describe('summaries', () => {
     assertRows([await summary()], [{ state: 'behind', lag: 0, inFlight: 2 }])
     assert.ok(Number((await summary()).inFlightSeconds) >= 20)
     const own = { language: 'NODE_JS', version: 'ternmq/client' }
-    assertRows(await rows('group', 'members', 'billing'), [{ ...own, lag: undefined }])
+    assertRows(await rows('group', 'members', 'billing'), [{ ...own, isPopping: true, lag: undefined }])
     const listed = await rows('client', 'list')
     assertRows(listed, [
       { ...own, kind: 'consumer' },

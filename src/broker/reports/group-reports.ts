@@ -179,6 +179,7 @@ class GroupReading {
     const filters = online.declarationOf(connectionId)?.filters ?? new Map<string, string>()
     const isPopping =
       channel.popper !== undefined ||
+      online.declarationOf(connectionId)?.consumeType === 'CONSUME_POP' ||
       [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP')
     return {
       client: clientId,

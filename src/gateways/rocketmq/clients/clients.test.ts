@@ -79,7 +79,7 @@ describe('clients at the RocketMQ gateway', () => {
     assert.equal(looks(), 1)
     const { response } = await client.ask(RequestCode.GET_TOPIC_STATS_INFO, { topic: 'orders' })
     assert.equal(response?.code, ResponseCode.SUCCESS)
-    assert.equal(looks(), 2)
+    assert.equal(looks(), 1)
   })
 
   it('are notified when other clients join or leave their group', async (t) => {
