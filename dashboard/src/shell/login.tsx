@@ -54,8 +54,8 @@ export function Login({
               <ErrorNotice error={login.error} />
               <ActionButton isRunning={login.isPending}>{t('Log in')}</ActionButton>
               <Text size="xs" c="dimmed">
-                {t('Use a user of the broker. You are logged out after {count} idle minutes.', {
-                  count: String(session.idleMinutes),
+                {t('Use a user of the broker. You are logged out after {time} without activity.', {
+                  time: t('{count} min', { count: String(session.idleMinutes) }),
                 })}
               </Text>
             </>

@@ -389,8 +389,8 @@ export const chinese = {
   'Unread messages': '未消费消息',
   Until: '结束时间',
   Up: '在线',
-  'Use a user of the broker. You are logged out after {count} idle minutes.':
-    '请使用 Broker 的用户登录。闲置 {count} 分钟后会自动退出。',
+  'Use a user of the broker. You are logged out after {time} without activity.':
+    '请使用 Broker 的用户登录。闲置 {time}后会自动退出。',
   'Use dark colours': '切换为深色',
   'Use light colours': '切换为浅色',
   User: '用户',
