@@ -60,7 +60,7 @@ describe('help', () => {
         return [heading, lines.flatMap((line) => /^ {2}([\w-]+)/.exec(line)?.[1] ?? [])]
       }),
     )
-    assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker', 'mqshutdown', 'mcp'])
+    assert.deepEqual(groups.get('Servers:'), ['start', 'namesrv', 'broker', 'mqshutdown', 'dashboard', 'mcp'])
     const listed = [...(groups.get('Cluster commands:') ?? []), ...(groups.get('RocketMQ only:') ?? [])]
     assert.deepEqual(listed, Object.keys(nouns))
     assert(groups.get('Shortcuts:')?.includes('doctor'))
