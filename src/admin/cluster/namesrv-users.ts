@@ -38,13 +38,22 @@ export async function changeUsers(
       return result?.status === 'fulfilled' && result.value
     })
   }
-  const asked = places.withNamesrv && places.broker === undefined ? cluster.client.admin.namesrvAddresses : []
-  // before the change, which can be one of the caller's own secret
-  const owners = await those(asked, async (address) => {
+  const asked = places.broker === undefined ? cluster.client.admin.namesrvAddresses : []
+  const hasOwnUsers = async (address: string): Promise<boolean> => {
     const config = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
     return parseJavaProperties(config.body.toString()).get(OWN_USERS_SETTING) === 'true'
-  })
+  }
+  // before the change, which can be one of the caller's own secret
+  const owners = places.withNamesrv ? await those(asked, hasOwnUsers) : []
+  // only for a hint, so a NameServer that fails is no error
+  const others = places.withNamesrv ? [] : await Promise.allSettled(asked.map(hasOwnUsers))
   for (const { address } of masters) await cluster.broker(address, code, fields, body)
+  for (const [index, other] of others.entries())
+    if (other.status === 'fulfilled' && other.value)
+      warn(
+        `NameServer ${asked[index]} has users of its own, and was not changed. Users need it for routes and logins: ` +
+          `repeat this command with --broker ${asked[index]}. --with-namesrv changes both at once`,
+      )
   const changed = await those(owners, (address) => cluster.broker(address, code, fields, body))
   return [namesOf(masters), ...changed.map((address) => `NameServer ${address}`)].join(', ')
 }
