@@ -161,6 +161,20 @@ export const promises: Checks = {
     await visitor.page.getByRole('button', { name: 'Delete' }).waitFor({ state: 'detached' })
   },
 
+  async 'no-change-by-create'({ visitor }) {
+    for (const [route, button, Name] of [
+      ['groups', 'Create group', 'billing'],
+      ['topics', 'Create topic', 'orders'],
+    ] as const) {
+      await visitor.visit(route)
+      await visitor.click(button)
+      await visitor.fill({ Name })
+      await visitor.sees('Open it to change its settings.')
+      assert.ok(await visitor.dialog.getByRole('button', { name: 'Create' }).isDisabled())
+      await visitor.click('Cancel')
+    }
+  },
+
   async 'long-names'({ visitor, scene }) {
     const [topic, group] = ['T'.repeat(120), 'G'.repeat(120)]
     await scene.ternmq('topic', 'create', topic, '--queues', '1')

@@ -6,7 +6,7 @@ export const SESSION_KEY: readonly string[] = ['session']
 const REFRESH_MS = 5000
 
 /** A slow call is repeated less often, so that it takes at most this share of the server's time. */
-const BUSY_SHARE_MAX = 0.1
+const BUSY_SHARE_MAX = 0.35
 
 export const queries: QueryClient = new QueryClient({
   queryCache: new QueryCache({ onError: checkSession }),

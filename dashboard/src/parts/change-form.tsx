@@ -21,6 +21,8 @@ interface ChangeFormProps<Row, Fields> {
   readonly previewLabel?: string
   /** Default: the sentence of the verb. */
   readonly result?: (job: JobState<Row, Fields>) => ReactNode
+  /** Why the change is not possible with this input. */
+  readonly obstacle?: string | undefined
   /** The name that the user must type, for a change that cannot be undone. */
   readonly confirm?: string
   /** Called when the user closes the dialog after the change. It must be the same function each time. */
@@ -30,7 +32,7 @@ interface ChangeFormProps<Row, Fields> {
 
 /** The way of each change: input, preview, confirmation, progress, result. */
 export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<Row, Fields>): ReactNode {
-  const { verb, input, action, preview, confirm, children } = props
+  const { verb, input, action, preview, confirm, obstacle, children } = props
   const dialog = useDialogs()
   const trial = useJob<Row, Fields>(verb)
   const job = useJob<Row, Fields>(verb)
@@ -75,6 +77,7 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
             )}
           </Stack>
         </Fieldset>
+        {obstacle !== undefined && job.phase === 'new' && <Notice tone="warning">{obstacle}</Notice>}
         {isPreviewed && job.phase === 'new' && preview?.(trial)}
         {isTrialCurrent && <JobNotices job={trial} />}
         <JobProgress job={job} />
@@ -86,7 +89,7 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
           <ActionButton
             ref={button}
             {...(confirm !== undefined && { color: 'red' })}
-            disabled={confirm !== undefined && typed.trim() !== confirm}
+            disabled={obstacle !== undefined || (confirm !== undefined && typed.trim() !== confirm)}
             isRunning={isRunning || trial.phase === 'running'}
           >
             {needsPreview ? (props.previewLabel ?? t('Preview')) : action}

@@ -25,8 +25,11 @@ export const chinese = {
   Any: '不限',
   'API for scripts': '脚本可用的 API',
   'As the system': '跟随系统',
+  'at least {count}': '至少 {count}',
   'At most': '最大条数',
   'Audit log': '审计日志',
+  'Authentication is off, so there are no users. To use them, set authenticationEnabled and authorizationEnabled on the brokers.':
+    '未开启认证，因此没有用户。如需使用，请在 Broker 上设置 authenticationEnabled 和 authorizationEnabled。',
   Behind: '落后',
   'Binary data': '二进制数据',
   Body: '消息体',
@@ -59,8 +62,8 @@ export const chinese = {
   'Connected producers and consumers': '在线的生产者和消费者',
   Consumed: '已消费',
   Consumer: '消费者',
-  'Consumers are connected, but their offsets do not move. Look at the next message of a queue, and at the log of its member.':
-    '消费者在线，但位点没有前进。请查看队列的下一条消息，以及对应成员的日志。',
+  'Consumers are connected, but the offset of at least one queue does not move. Look at its next message, and at the log of its member.':
+    '消费者在线，但至少有一个队列的位点没有前进。请查看该队列的下一条消息，以及对应成员的日志。',
   'Consumes in order': '顺序消费',
   'Continue although consumers are connected': '即使有消费者在线也继续',
   Contradiction: '订阅不一致',
@@ -364,13 +367,14 @@ export const chinese = {
     '此操作会删除主题，且无法撤销。消息数：{messages}。消费组数：{groups}。',
   'This deletes the user and its policies. Its clients are refused from now on.':
     '此操作会删除用户及其权限策略，其客户端随后会被拒绝。',
+  'This group exists. Open it to change its settings.': '此消费组已存在。如需修改设置，请打开它。',
   'This group may not consume. Allow it in its settings.': '此消费组已被禁止消费。可在其设置中开启。',
   'This is the start of the body. Download it to see all.': '这里只显示消息体的开头。完整内容请下载查看。',
   'This page has failed. Load it again. {message}': '此页面出错，请重新加载。{message}',
   'This removes the policy of {user} for {resource}.': '此操作会移除 {user} 对 {resource} 的权限策略。',
   'This restores the offsets that the group had in {topic} before {time}. You can undo that, too.':
     '将消费组在 {topic} 上的位点恢复为 {time} 之前的值。此操作同样可以撤销。',
-  'This topic exists. You would change it.': '此主题已存在，继续操作会修改它。',
+  'This topic exists. Open it to change its settings.': '此主题已存在。如需修改设置，请打开它。',
   Time: '时间',
   'Time zone': '时区',
   'Time zone: {zone}': '时区：{zone}',

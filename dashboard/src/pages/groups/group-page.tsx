@@ -35,7 +35,7 @@ const adviceByState: Readonly<Record<string, Phrase>> = {
   noMembers:
     'No consumer of this group is connected. Start one. If the backlog is too large, rescue it or reset the offsets.',
   stuck:
-    'Consumers are connected, but their offsets do not move. Look at the next message of a queue, and at the log of its member.',
+    'Consumers are connected, but the offset of at least one queue does not move. Look at its next message, and at the log of its member.',
   disabled: 'This group may not consume. Allow it in its settings.',
 }
 

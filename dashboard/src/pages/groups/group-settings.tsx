@@ -4,6 +4,7 @@ import { useVerb } from '../../api/queries.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
+import { useNames } from '../../parts/name-input.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { useFields } from '../../parts/use-fields.ts'
 import { t } from '../../text/language.ts'
@@ -60,9 +61,12 @@ export function GroupForm({
     retryMax: String(config?.retryMaxTimes ?? 16),
   }
   const { values, text, flag } = useFields(first)
+  // the verb would change it
+  const isTaken = useNames('group')?.includes(values.group.trim()) && !config
   return (
     <ChangeForm
       verb="group create"
+      obstacle={isTaken ? t('This group exists. Open it to change its settings.') : undefined}
       input={{ ...values, group: values.group.trim() }}
       action={config ? t('Save') : t('Create')}
     >

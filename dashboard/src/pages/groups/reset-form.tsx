@@ -90,11 +90,11 @@ function Moves({
 }): ReactNode {
   const countOf = ({ messages }: Move, sign: number): number | undefined =>
     isKnown(messages) ? Math.max(sign * messages, 0) : undefined
-  // a sum of some queues would look like that of all
-  const total = (sign: number): string =>
-    moves.every(({ messages }) => isKnown(messages))
-      ? numberText(sumOf(moves.map((move) => countOf(move, sign))))
-      : UNKNOWN
+  const total = (sign: number): string => {
+    const sum = sumOf(moves.map((move) => countOf(move, sign)))
+    if (moves.every(({ messages }) => isKnown(messages))) return numberText(sum)
+    return sum ? t('at least {count}', { count: numberText(sum) }) : UNKNOWN
+  }
   const counts = { again: total(1), skipped: total(-1) }
   return (
     <>

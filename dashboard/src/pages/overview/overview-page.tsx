@@ -36,10 +36,7 @@ export function OverviewPage(): ReactNode {
           [t('In per second'), numberText(now?.inPerSecond)],
           [t('Out per second'), numberText(now?.outPerSecond)],
           [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
-          [
-            t('Open dead letters'),
-            numberText(sumOf(groupRows?.map((row) => row.deadLettersOpen ?? row.deadLetters))),
-          ],
+          lettersFigureOf(groupRows),
           [t('Brokers up'), brokerRows ? `${upCount} / ${brokerRows.length}` : UNKNOWN],
         ]}
       />
@@ -74,6 +71,17 @@ export function OverviewPage(): ReactNode {
       </SimpleGrid>
     </Page>
   )
+}
+
+/** Those that were not redriven, if all brokers know that. */
+function lettersFigureOf(groups: readonly GroupRow[] | undefined): [string, string] {
+  const isOpenKnown = groups?.every(
+    ({ deadLetters, deadLettersOpen }) => !deadLetters || isKnown(deadLettersOpen),
+  )
+  const counts = groups?.map((row) =>
+    isOpenKnown ? (row.deadLettersOpen ?? row.deadLetters) : row.deadLetters,
+  )
+  return [isOpenKnown ? t('Open dead letters') : t('Dead letters'), numberText(sumOf(counts))]
 }
 
 function Backlogs({ query }: { readonly query: VerbQuery<GroupRow> }): ReactNode {

@@ -13,13 +13,7 @@ const TYPES = ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION']
 
 /** Creates a topic, or changes the given one. */
 export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
-  const first = {
-    topic: topic?.topic ?? '',
-    queues: String(topic ? (topic.writeQueues ?? '') : 8),
-    type: topic?.type ?? 'UNSPECIFIED',
-    perm: topic?.perm ?? 'RW',
-    broker: '',
-  }
+  const first = fieldsOf(topic)
   const { values, text } = useFields(first)
   const names = useNames('topic')
   const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: false }).data?.rows ?? []
@@ -31,17 +25,21 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
     perm: values.perm === first.perm ? undefined : values.perm,
     attributes: values.type === first.type ? undefined : `+message.type=${values.type}`,
   }
+  // the verb would change it
+  const isTaken = !topic && names?.includes(values.topic.trim())
   const perms = [
     { value: 'RW', label: t('Read and write') },
     { value: 'R', label: t('Only read') },
     { value: 'W', label: t('Only write') },
   ]
   return (
-    <ChangeForm verb="topic create" input={input} action={topic ? t('Save') : t('Create')}>
+    <ChangeForm
+      obstacle={isTaken ? t('This topic exists. Open it to change its settings.') : undefined}
+      verb="topic create"
+      input={input}
+      action={topic ? t('Save') : t('Create')}
+    >
       {!topic && <TextInput data-autofocus label={t('Name')} required {...text('topic')} />}
-      {!topic && names?.includes(values.topic.trim()) && (
-        <Notice tone="warning">{t('This topic exists. You would change it.')}</Notice>
-      )}
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
         <TextInput label={t('Queues per broker')} type="number" min={1} {...text('queues')} />
         <NativeSelect label={t('Type')} data={[...new Set([...TYPES, first.type])]} {...text('type')} />
@@ -63,4 +61,16 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
       )}
     </ChangeForm>
   )
+}
+
+function fieldsOf(
+  topic: TopicRow | undefined,
+): Record<'topic' | 'queues' | 'type' | 'perm' | 'broker', string> {
+  return {
+    topic: topic?.topic ?? '',
+    queues: String(topic ? (topic.writeQueues ?? '') : 8),
+    type: topic?.type ?? 'UNSPECIFIED',
+    perm: topic?.perm ?? 'RW',
+    broker: '',
+  }
 }

@@ -1,4 +1,6 @@
 import type { ReactNode } from 'react'
+import { useSession } from '../../api/session.ts'
+import { Notice } from '../../parts/notice.tsx'
 import { Page, PageTabs } from '../../parts/page.tsx'
 import { t } from '../../text/language.ts'
 import { PermissionTest } from './permission-test.tsx'
@@ -6,6 +8,16 @@ import { Policies } from './policies.tsx'
 import { Users } from './users.tsx'
 
 export function UsersPage(): ReactNode {
+  if (useSession().data?.needsLogin === false)
+    return (
+      <Page title={t('Users and policies')}>
+        <Notice tone="plain">
+          {t(
+            'Authentication is off, so there are no users. To use them, set authenticationEnabled and authorizationEnabled on the brokers.',
+          )}
+        </Notice>
+      </Page>
+    )
   return (
     <Page title={t('Users and policies')}>
       <PageTabs
