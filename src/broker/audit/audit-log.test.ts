@@ -132,10 +132,10 @@ describe('the audit log', () => {
     await setup.clock.advance(1)
     assert.deepEqual(await setup.subjects(), ['change'])
     const refusals = await setup.entries('refusals')
-    assert.equal(refusals.length, 201)
+    assert.equal(refusals.length, 101)
     assert.deepEqual(
       [refusals[0]?.request, refusals[0]?.count, refusals.at(-1)?.subject],
-      ['*', 3801, 'first'],
+      ['*', 3901, 'first'],
     )
     const numbers = (await setup.entries('messages')).map(({ subject }) => Number.parseInt(subject, 10))
     assert.ok(numbers.length > 500)

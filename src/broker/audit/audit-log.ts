@@ -15,11 +15,11 @@ const PAUSE_MS = 60_000
 /** An entry counts repeats for this long at most. */
 const ENTRY_MS_MAX = 3_600_000
 
-/** Entries of a part that can count repeats at the same time. */
-const OPEN_MAX = 1000
+/** Entries of a part that can count repeats at the same time. Each takes more than 1 KiB of memory. */
+const OPEN_MAX = { changes: 0, messages: 100, refusals: 1000 } as const
 
 /** With so many open entries for refusals, further ones are only counted for their address. */
-const DETAILED_REFUSALS_MAX = 200
+const DETAILED_REFUSALS_MAX = 100
 
 /** Reads of one request, of 64 KiB each. */
 const CHUNKS_MAX = 32
@@ -49,7 +49,8 @@ export class AuditLog {
   constructor(parts: Omit<LineFilesParts, 'name'>) {
     const { clock } = parts.host
     const bytesMax = parts.bytesMax / 3
-    const part = (name: AuditPart): Part => new Part(new LineFiles({ ...parts, name, bytesMax }), clock)
+    const part = (name: AuditPart): Part =>
+      new Part(new LineFiles({ ...parts, name, bytesMax }), clock, OPEN_MAX[name])
     this.#parts = { changes: part('changes'), messages: part('messages'), refusals: part('refusals') }
     this.#clock = clock
   }
@@ -96,7 +97,7 @@ export class AuditLog {
     if (open.size < DETAILED_REFUSALS_MAX || open.has(keyOf(event))) return event
     const summed = { ...event, ...SUMMED }
     // there is room for the two entries without an address
-    return open.size < OPEN_MAX - 2 || open.has(keyOf(summed)) ? summed : { ...summed, address: '' }
+    return open.size < OPEN_MAX.refusals - 2 || open.has(keyOf(summed)) ? summed : { ...summed, address: '' }
   }
 
   #merge(part: Part, event: AuditEvent): void {
@@ -131,10 +132,12 @@ class Part {
   readonly files: LineFiles
   readonly open = new Map<string, Open>()
   readonly #clock: Clock
+  readonly #openMax: number
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(files: LineFiles, clock: Clock) {
+  constructor(files: LineFiles, clock: Clock, openMax: number) {
+    this.#openMax = openMax
     this.files = files
     this.#clock = clock
   }
@@ -156,7 +159,7 @@ class Part {
 
   begin(key: string, first: AuditEntry): void {
     if (this.#isClosed) return
-    const [oldest] = this.open.size >= OPEN_MAX ? this.open : []
+    const [oldest] = this.open.size >= this.#openMax ? this.open : []
     if (oldest) {
       this.#write(oldest[1])
       this.open.delete(oldest[0])
