@@ -2,18 +2,18 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
 import { TestExchange } from '../dashboard/test-exchange.ts'
 import { HttpGate } from './http-gate.ts'
 
 it('HttpGate admits nobody without a login after the servers with users have gone', async () => {
   const clock = new VirtualClock(0)
-  const ignore = (): void => undefined
   let hasUsers = true
   const gate = new HttpGate({
     host: {
       clock,
       random: new SeededRandom(1),
-      log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+      log: SILENT_LOG,
     },
     rules: {
       ...{ addresses: [], hosts: [], proxies: [], isTlsEnforced: false },

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
 import { ClusterUsers } from './cluster-users.ts'
 import type { Visitor } from './visitor.ts'
 
@@ -10,11 +11,9 @@ const REMOTE = { address: '192.0.2.7' } as Visitor
 
 function started(hasUsers: boolean, isInsecureOpen = false) {
   const clock = new VirtualClock(0)
-  const ignore = (): void => undefined
-  const log = { debug: ignore, info: ignore, warn: ignore, error: ignore }
   const cluster = { hasUsers, isDown: false, secret: ANN.secretKey, checkCount: 0 }
   const users = new ClusterUsers(
-    { clock, log },
+    { clock, log: SILENT_LOG },
     { hasUsers, isInsecureOpen },
     {
       hasUsers: async () => (cluster.isDown ? Promise.reject(new Error('down')) : cluster.hasUsers),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
 import { Refusal } from '../refusal.ts'
 import { TestExchange } from '../test-exchange.ts'
 import { basicCredentials, Logins } from './logins.ts'
@@ -9,11 +10,10 @@ import { basicCredentials, Logins } from './logins.ts'
 function door() {
   const clock = new VirtualClock(0)
   const checked: string[] = []
-  const ignore = (): void => undefined
   const logins = new Logins({
     clock,
     random: new SeededRandom(1),
-    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+    log: SILENT_LOG,
     isRight: async ({ secretKey }) => {
       checked.push(secretKey)
       if (secretKey === 'down') throw new Refusal('busy', 'no broker responds')

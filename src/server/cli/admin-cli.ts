@@ -4,12 +4,13 @@ import type { Command } from 'commander'
 import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { terminalWidth } from '../../admin/cli/terminal.ts'
+import { reachWith } from '../../admin/reach.ts'
 import { verbsOf } from '../../admin/verb-files.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
-import type { Logger } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
 import { writtenText } from '../../base/written/text.ts'
 import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
@@ -21,17 +22,6 @@ import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 
 /** Behind npx or timeout, one Ctrl+C arrives twice. Only a later one ends the command at once. */
 const ECHO_MS = 500
-
-/** Time for a port to accept a connection. */
-const REACH_MS = 3000
-
-/** Commands print errors themselves, so the log of the client is off. */
-const SILENT: Logger = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-}
 
 /**
  * Adds the commands of operators, with this process as their environment.
@@ -55,7 +45,8 @@ export async function addAdminCli(
 }
 
 function processEnvironment(): CliEnvironment {
-  const host = realHost(SILENT)
+  // commands print errors themselves, so the log of the client is off
+  const host = realHost(SILENT_LOG)
   const { clock, disk } = host
   const { XDG_CONFIG_HOME } = process.env
   const interrupt = new AbortController()
@@ -68,7 +59,7 @@ function processEnvironment(): CliEnvironment {
     variables: process.env,
     configDir: `${XDG_CONFIG_HOME || `${homeDir()}/.config`}/ternmq`,
     clock,
-    log: SILENT,
+    log: SILENT_LOG,
     isTerminal: process.stdout.isTTY === true,
     isErrorTerminal: process.stderr.isTTY === true,
     width: terminalWidth(process.stdout, process.stderr),
@@ -81,7 +72,7 @@ function processEnvironment(): CliEnvironment {
     ask,
     askSecret,
     listenForQuit: () => listenForQuit(() => interrupt.abort()),
-    reach: async (to) => (await host.net.connect(to, REACH_MS, interrupt.signal)).end(),
+    reach: reachWith(host, interrupt.signal),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {
@@ -103,7 +94,7 @@ function processEnvironment(): CliEnvironment {
     connect: async (namesrv, origin) => {
       const { connectAs } = await import('../../client/connect.ts')
       const instanceName = `ternmq-cli-${process.pid}`
-      return connectAs(origin, { namesrv, instanceName, log: SILENT, ...securityOf(process.env) })
+      return connectAs(origin, { namesrv, instanceName, log: SILENT_LOG, ...securityOf(process.env) })
     },
   }
 }

@@ -1,20 +1,17 @@
 // The program of the thread that runs the verbs of the dashboard. scripts/bundle.mjs makes a bundle of it.
 import { parentPort, workerData } from 'node:worker_threads'
 import { callVerb } from '../../admin/calls/call-verb.ts'
+import { reachWith } from '../../admin/reach.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
-import type { Endpoint } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
 import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
 import { CallerClients } from './caller-clients.ts'
 import type { FromWorker, ToWorker } from './worker-messages.ts'
 
-/** Time for a port to accept a connection. */
-const REACH_MS = 3000
-
-/** The response of a call has its errors, so the log of the clients is off. */
-const ignore = (): void => undefined
-const host = realHost({ debug: ignore, info: ignore, warn: ignore, error: ignore })
+// the response of a call has its errors, so the log of the clients is off
+const host = realHost(SILENT_LOG)
 const clients = new CallerClients(host)
 
 interface OpenCall {
@@ -40,8 +37,8 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
   const open: OpenCall = { stop: new AbortController(), unsent: [] }
   const { signal } = open.stop
   const { caller } = request
-  const { clock, net } = host
-  const reach = async (to: Endpoint): Promise<void> => (await net.connect(to, REACH_MS, signal)).end()
+  const { clock } = host
+  const reach = reachWith(host, signal)
   const run: AnswerParts['run'] = (call, listener) => {
     if (call.isChange) post({ id, type: 'change' })
     return clients.use({ caller, access, isOwn: call.isChange }, (client) =>

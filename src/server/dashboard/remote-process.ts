@@ -1,5 +1,6 @@
 import { realHost } from '../../base/host/real/real-host.ts'
 import type { Host, Logger } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
 import { addressesOf } from '../../base/written/address.ts'
 import { terminalMessage } from '../../base/written/terminal-text.ts'
 import { clientTlsOf } from '../../client/connect.ts'
@@ -30,15 +31,13 @@ interface RemoteOptions {
   readonly interrupt: AbortSignal
 }
 
-function ignore(): void {}
-
 function print(fields: object, text: string): void {
   const details = Object.keys(fields).length === 0 ? '' : ` ${JSON.stringify(fields)}`
   process.stderr.write(`ternmq: ${terminalMessage(text + details)}\n`)
 }
 
 /** Standard output belongs to the protocol of MCP, or has the address. */
-const log: Logger = { debug: ignore, info: print, warn: print, error: print }
+const log: Logger = { ...SILENT_LOG, info: print, warn: print, error: print }
 
 /** Runs `serve`, and closes its clients afterwards. */
 export async function runRemote(
@@ -48,7 +47,7 @@ export async function runRemote(
   const ending = new AbortController()
   process.once('SIGTERM', () => ending.abort())
   // the result of a call has its errors, so the log of the clients is off
-  const clients = new CallerClients(realHost({ debug: ignore, info: ignore, warn: ignore, error: ignore }))
+  const clients = new CallerClients(realHost(SILENT_LOG))
   const access: ClusterAccess = {
     namesrv: addressesOf(namesrv),
     security: { client: security.tls ? clientTlsOf(security.tls) : undefined },

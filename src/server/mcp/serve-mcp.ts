@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import type { Endpoint } from '../../base/host.ts'
+import { reachWith } from '../../admin/reach.ts'
 import { ToolServer } from '../../mcp/tool-server.ts'
 import { runRemote } from '../dashboard/remote-process.ts'
 import { packageVersion } from '../version.ts'
@@ -7,9 +7,6 @@ import type { McpSettings } from './mcp-settings.ts'
 import { serveHttp } from './serve-http.ts'
 import type { Serving } from './serving.ts'
 import { serveStandardStreams } from './standard-streams.ts'
-
-/** Time for a port to accept a connection. */
-const REACH_MS = 3000
 
 /**
  * Serves the tools until SIGTERM or `interrupt`, or until the client closes standard input.
@@ -20,7 +17,7 @@ export function serveMcp(settings: McpSettings, interrupt: AbortSignal): Promise
   return runRemote({ ...settings, via: 'mcp', interrupt }, ({ host, signal, use }) => {
     // each connection of each running `doctor` listens
     setMaxListeners(0, signal)
-    const reach = async (to: Endpoint): Promise<void> => (await host.net.connect(to, REACH_MS, signal)).end()
+    const reach = reachWith(host, signal)
     const tools = new ToolServer({ host, reach, allowsChanges, version: packageVersion() })
     const serving: Serving = { host, signal, tools, use }
     return http ? serveHttp(serving, http, settings) : serveStandardStreams(serving, settings)
