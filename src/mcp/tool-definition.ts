@@ -1,5 +1,5 @@
 import type { StandardSchemaWithJSON, ToolAnnotations } from '@modelcontextprotocol/server'
-import { schemaOf } from '../admin/calls/option-schema.ts'
+import { objectSchemaOf } from '../admin/calls/option-schema.ts'
 import type { OptionTable } from '../admin/option.ts'
 import type { Tool } from './tools.ts'
 
@@ -53,15 +53,5 @@ function inputSchemaOf(options: OptionTable): StandardSchemaWithJSON<Values> {
       validate: (value) => ({ value: value as Values }),
       jsonSchema: { input: schema, output: schema },
     },
-  }
-}
-
-function objectSchemaOf(options: OptionTable): Values {
-  const entries = Object.entries(options)
-  return {
-    type: 'object',
-    properties: Object.fromEntries(entries.map(([name, option]) => [name, schemaOf(option)])),
-    required: entries.filter(([, { isRequired }]) => isRequired).map(([name]) => name),
-    additionalProperties: false,
   }
 }

@@ -1,6 +1,5 @@
 import { offers } from '#ternmq/admin/calls/offers.ts'
-import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
-import { API_PREFIX } from '#ternmq/dashboard/routes.ts'
+import { openApiDocument, pathOf } from '#ternmq/dashboard/api/openapi.ts'
 import { brokerMetrics } from '#ternmq/server/http/broker-metrics.ts'
 import { processMetrics } from '#ternmq/server/http/process-metrics.ts'
 import type { Entry } from './entry.ts'
@@ -35,13 +34,9 @@ function apiRoutes(): Entry[] {
     uses.set(name, [...(uses.get(name) ?? []), ...methods])
   }
   const routes = [...uses].map(([name, methods]) => given(name, [...methods, '{}']))
-  const options = offers.flatMap(({ options, words }) =>
-    Object.entries(options).map(([name, { form, isRequired }]) =>
-      given(
-        `${API_PREFIX}${words.replace(' ', '/')} ${name}`,
-        [form === '' ? 'switch' : 'value'],
-        !isRequired,
-      ),
+  const options = offers.flatMap((offer) =>
+    Object.entries(offer.options).map(([name, { form, isRequired }]) =>
+      given(`${pathOf(offer)} ${name}`, [form === '' ? 'switch' : 'value'], !isRequired),
     ),
   )
   return [given('/', ['GET']), ...routes, ...options]

@@ -1,5 +1,5 @@
 import { type Offer, offers } from '../../admin/calls/offers.ts'
-import { schemaOf } from '../../admin/calls/option-schema.ts'
+import { objectSchemaOf, schemaOf } from '../../admin/calls/option-schema.ts'
 import { readings } from '../../admin/calls/present-state.ts'
 import { API_PREFIX } from '../routes.ts'
 import { NDJSON_TYPE, OPENAPI_ROUTE } from './api-request.ts'
@@ -9,6 +9,11 @@ import { schemas } from './schemas.ts'
 import { shapes } from './shapes.ts'
 
 const JSON_MEDIA = 'application/json'
+
+/** `/api/v1/topic/create` */
+export function pathOf({ words }: Offer): string {
+  return `${API_PREFIX}${words.replace(' ', '/')}`
+}
 
 /** The methods of the route of a verb. */
 export function methodsOf({ changes, changesWith }: Offer): readonly string[] {
@@ -110,18 +115,15 @@ function sessionOperations(): Operations {
 }
 
 function pathsOf(offer: Offer): [string, Operations][] {
-  const { changes, changesWith, options, verb, words } = offer
-  const path = `${API_PREFIX}${words.replace(' ', '/')}`
+  const { changes, changesWith, options, verb } = offer
+  const path = pathOf(offer)
   const id = idOf(offer)
   const tags = [verb.noun || verb.name]
-  const entries = Object.entries(options)
-  const required = entries.filter(([, { isRequired }]) => isRequired).map(([name]) => name)
-  const parameters = entries
+  const parameters = Object.entries(options)
     .filter(([name]) => !changes || (name !== changesWith && name !== 'preview'))
     .map(([name, option]) => ({ name, in: 'query', required: option.isRequired, schema: schemaOf(option) }))
-  const properties = Object.fromEntries(entries.map(([name, option]) => [name, schemaOf(option)]))
-  const schema = { type: 'object', properties, required, additionalProperties: false }
-  const requestBody = { required: required.length > 0, content: { [JSON_MEDIA]: { schema } } }
+  const schema = objectSchemaOf(options)
+  const requestBody = { required: schema.required.length > 0, content: { [JSON_MEDIA]: { schema } } }
   const result = { [JSON_MEDIA]: named(nameOf(offer, 'Result')), [NDJSON_TYPE]: named(nameOf(offer, 'Line')) }
   const hasGet = methodsOf(offer).includes('GET')
   const own = {
