@@ -1,14 +1,11 @@
 import type { Command } from 'commander'
-import { namesrvOf } from '../../admin/cli/contexts.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
-import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
-import { addClusterFlags, addHttpFlags } from './remote-flags.ts'
+import type { Security } from '../dashboard/remote-settings.ts'
+import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
 
 const PORT = '8082'
 
-interface Flags extends Partial<HttpFlags> {
-  readonly namesrv?: string
-  readonly context?: string
+interface Flags extends RemoteFlags {
   readonly readOnly?: boolean
 }
 
@@ -31,10 +28,9 @@ export function addDashboardCommand(
   addClusterFlags(command, program)
   addHttpFlags(command)
   command.action(async (own: Flags) => {
-    const { namesrv, context } = { ...program.opts<Flags>(), ...own }
     const settings = {
       http: { port: PORT, ...own },
-      namesrv: await namesrvOf(environment, { namesrv, context }),
+      namesrv: await chosenNamesrv(environment, program, own),
       security: security(),
       isReadOnly: own.readOnly === true,
     }

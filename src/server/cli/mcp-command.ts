@@ -1,14 +1,11 @@
 import type { Command } from 'commander'
-import { namesrvOf } from '../../admin/cli/contexts.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { flagOf } from '../../admin/option.ts'
 import { MqError } from '../../base/errors.ts'
 import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
-import { addClusterFlags, addHttpFlags } from './remote-flags.ts'
+import { addClusterFlags, addHttpFlags, chosenNamesrv, type RemoteFlags } from './remote-flags.ts'
 
-interface Flags extends Partial<HttpFlags> {
-  readonly namesrv?: string
-  readonly context?: string
+interface Flags extends RemoteFlags {
   readonly allowChanges?: boolean
 }
 
@@ -28,10 +25,9 @@ export function addMcpCommand(program: Command, environment: CliEnvironment, sec
     .option('--port <port>', 'serve Streamable HTTP at this port, path /mcp. 0: any free port')
   addHttpFlags(command)
   command.action(async (own: Flags) => {
-    const { namesrv, context } = { ...program.opts<Flags>(), ...own }
     const settings = {
       http: httpFlagsOf(own),
-      namesrv: await namesrvOf(environment, { namesrv, context }),
+      namesrv: await chosenNamesrv(environment, program, own),
       security: security(),
       allowsChanges: own.allowChanges === true,
     }

@@ -1,10 +1,28 @@
 // Flags that `ternmq dashboard` and `ternmq mcp` have in common.
 import type { Command } from 'commander'
+import { namesrvOf } from '../../admin/cli/contexts.ts'
+import type { CliEnvironment } from '../../admin/cli/environment.ts'
+import type { HttpFlags } from '../dashboard/remote-settings.ts'
+
+export interface RemoteFlags extends Partial<HttpFlags> {
+  readonly namesrv?: string
+  readonly context?: string
+}
 
 /** Lets the flags that choose the cluster also follow the name of the command. */
 export function addClusterFlags(command: Command, program: Command): void {
   for (const option of program.options)
     if (/^--(namesrv|context)$/.test(option.long ?? '')) command.addOption(option)
+}
+
+/** The NameServers that the flags choose. A flag after the name of the command overrides one before it. */
+export function chosenNamesrv(
+  environment: CliEnvironment,
+  program: Command,
+  own: RemoteFlags,
+): Promise<string> {
+  const { namesrv, context } = { ...program.opts<RemoteFlags>(), ...own }
+  return namesrvOf(environment, { namesrv, context })
 }
 
 /** Adds `HttpFlags`, apart from the port. */

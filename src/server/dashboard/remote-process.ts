@@ -6,7 +6,7 @@ import { terminalMessage } from '../../base/written/terminal-text.ts'
 import { clientTlsOf } from '../../client/connect.ts'
 import type { Client } from '../../client/index.ts'
 import { CallerClients, type ClientUser } from './caller-clients.ts'
-import type { Security } from './remote-settings.ts'
+import type { ClusterSettings } from './remote-settings.ts'
 import type { ClusterAccess } from './worker-messages.ts'
 
 /** A process that serves a cluster without being a part of it. */
@@ -22,9 +22,7 @@ export interface RemoteProcess {
   use<Result>(user: ClientUser, isOwn: boolean, work: (client: Client) => Promise<Result>): Promise<Result>
 }
 
-interface RemoteOptions {
-  readonly namesrv: string
-  readonly security: Security
+interface RemoteOptions extends ClusterSettings {
   /** The name for audit logs. */
   readonly via: string
   /** Ends the process, as SIGTERM does. */

@@ -4,6 +4,12 @@ import type { ConnectOptions } from '../../client/index.ts'
 /** How this process connects to the cluster, from its environment. */
 export type Security = Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'>
 
+/** The cluster that a command serves. */
+export interface ClusterSettings {
+  readonly namesrv: string
+  readonly security: Security
+}
+
 /** The flags for HTTP, as they were typed. */
 export interface HttpFlags {
   readonly port: string
@@ -18,9 +24,7 @@ export interface HttpFlags {
 }
 
 /** The command line of `ternmq dashboard`. */
-export interface DashboardSettings {
-  readonly namesrv: string
-  readonly security: Security
+export interface DashboardSettings extends ClusterSettings {
   readonly isReadOnly: boolean
   readonly http: HttpFlags
 }

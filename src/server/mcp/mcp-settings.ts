@@ -1,9 +1,7 @@
-import type { HttpFlags, Security } from '../dashboard/remote-settings.ts'
+import type { ClusterSettings, HttpFlags } from '../dashboard/remote-settings.ts'
 
 /** The command line of `ternmq mcp`. */
-export interface McpSettings {
-  readonly namesrv: string
-  readonly security: Security
+export interface McpSettings extends ClusterSettings {
   readonly allowsChanges: boolean
   /** Undefined for standard input and output. */
   readonly http: HttpFlags | undefined
