@@ -1,14 +1,11 @@
 import { Cluster } from '../../admin/cluster/cluster.ts'
 import type { Clock } from '../../base/host.ts'
-import { isLoopback } from '../../base/written/address.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { LOGIN_CHECK } from '../../protocol/frame/signature.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { Refusal } from '../refusal.ts'
-import type { Visitor } from './visitor.ts'
 
 /** After this time, the servers are asked again whether they have users. */
 const KNOWN_MS = 5000
@@ -60,18 +57,6 @@ export class ClusterLogins {
     this.#known = known
     return known.guarded
   }
-}
-
-/**
- * Decides about a visitor of a cluster without users.
- * @throws Refusal noPermission
- */
-export function admitWithoutLogin({ address }: Visitor, isInsecureOpen: boolean): void {
-  if (isLoopback(address) || isInsecureOpen) return
-  throw new Refusal(
-    'noPermission',
-    'The cluster has no users, so only this machine may use it. Turn on authentication, or add --insecure-open.',
-  )
 }
 
 /** A NameServer of RocketMQ never has users, and a separate one of TernMQ may have none. */

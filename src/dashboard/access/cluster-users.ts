@@ -1,10 +1,10 @@
 import { callErrorOf } from '../../admin/calls/call-error.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
 import type { Credentials } from '../../protocol/frame/signature.ts'
 import { Refusal } from '../refusal.ts'
 import type { Users } from './accounts.ts'
-import { admitWithoutLogin } from './cluster-logins.ts'
 import type { Visitor } from './visitor.ts'
 
 /** After this time, the cluster is asked again about a login. */
@@ -40,12 +40,15 @@ export class ClusterUsers implements Users {
     this.#hasUsers = start.hasUsers
   }
 
-  async needsLogin(visitor: Visitor): Promise<boolean> {
+  async needsLogin({ address }: Visitor): Promise<boolean> {
     // without a response the page still opens, and its calls show the reason
     if (!this.#hasUsers && (await this.#cluster.hasUsers().catch((error) => this.#note(error))))
       this.#hasUsers = true
-    if (!this.#hasUsers) admitWithoutLogin(visitor, this.#isInsecureOpen)
-    return this.#hasUsers
+    if (this.#hasUsers || isLoopback(address) || this.#isInsecureOpen) return this.#hasUsers
+    throw new Refusal(
+      'noPermission',
+      'The cluster has no users, so only this machine may use it. Turn on authentication, or add --insecure-open.',
+    )
   }
 
   async isRight(credentials: Credentials, address: string): Promise<boolean> {
