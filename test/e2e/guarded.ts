@@ -9,3 +9,11 @@ export const GUARDED = {
   initAuthenticationUser: '{"username":"root","password":"root-secret"}',
   innerClientAuthenticationCredentials: `{"accessKey":"inner","secretKey":"${INNER_SECRET}"}`,
 }
+
+/** The environment of a command that runs as the super user. */
+export const AS_ROOT = { TERNMQ_ACCESS_KEY: ROOT.accessKey, TERNMQ_SECRET_KEY: ROOT.secretKey }
+
+/** The header of HTTP Basic. */
+export function basic(user: string, secret: string): Readonly<Record<string, string>> {
+  return { authorization: `Basic ${btoa(`${user}:${secret}`)}` }
+}

@@ -7,15 +7,14 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { it, type TestContext } from 'node:test'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
+import { environmentName } from '#ternmq/server/config/config.ts'
+import { basic, GUARDED } from './guarded.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { until } from './test-system.ts'
 
-const USERS = {
-  TERNMQ_AUTHENTICATION_ENABLED: 'true',
-  TERNMQ_AUTHORIZATION_ENABLED: 'true',
-  TERNMQ_INIT_AUTHENTICATION_USER: '{"username":"root","password":"root-secret"}',
-  TERNMQ_INNER_CLIENT_AUTHENTICATION_CREDENTIALS: '{"accessKey":"inner","secretKey":"inner-secret"}',
-}
+const USERS = Object.fromEntries(
+  Object.entries(GUARDED).map(([name, value]) => [environmentName(name), value]),
+)
 
 type Headers = Readonly<Record<string, string>>
 
@@ -29,11 +28,7 @@ interface Answer {
   readonly rows?: readonly Record<string, unknown>[]
 }
 
-function basic(pair: string): Headers {
-  return { authorization: `Basic ${Buffer.from(pair).toString('base64')}` }
-}
-
-const ROOT = basic('root:root-secret')
+const ROOT = basic('root', 'root-secret')
 
 /** With node:http, as `fetch` sets neither `Host` nor an authority. */
 async function open(
@@ -170,7 +165,7 @@ it('a server that enforces TLS serves the API with TLS only, and probes without'
   assert.equal(urlOf('').protocol, 'https:')
   assert.equal((await call('broker/list', undefined, ROOT)).rows?.length, 1)
   assert.equal((await call('topic/create', { topic: 't' }, ROOT)).kind, 'readOnly')
-  assert.equal((await call('broker/list', undefined, basic('inner:inner-secret'))).status, 401)
+  assert.equal((await call('broker/list', undefined, basic('inner', 'inner-secret'))).status, 401)
   assert.equal((await call(`${plain}/api/v1/broker/list`, undefined, ROOT)).kind, 'tlsRequired')
   assert.deepEqual([(await call(`${plain}/readyz`)).status, (await call('/readyz')).status], [200, 200])
 })
@@ -217,7 +212,7 @@ it('users with few rights see no messages of other topics, and learn why a call 
     TERNMQ_AUTHORIZATION_ENABLED: 'true',
     TERNMQ_INIT_AUTHENTICATION_USER: '{"username":"root","password":"root-secret"}',
   })
-  const [support, shop] = [basic('support:of-support'), basic('shop:of-shop')]
+  const [support, shop] = [basic('support', 'of-support'), basic('shop', 'of-shop')]
   for (const [username, resources] of [
     ['support', 'Cluster:*'],
     ['shop', 'Topic:orders'],

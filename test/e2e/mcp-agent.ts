@@ -6,15 +6,6 @@ import type { TestEnd } from './server-process.ts'
 
 const main = fileURLToPath(new URL('dist/program/main.js', import.meta.resolve('ternmq/package.json')))
 
-export const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
-export const AS_ROOT = { TERNMQ_ACCESS_KEY: 'root', TERNMQ_SECRET_KEY: 'root-secret' }
-export const guarded = {
-  authenticationEnabled: 'true',
-  authorizationEnabled: 'true',
-  initAuthenticationUser: '{"username":"root","password":"root-secret"}',
-  innerClientAuthenticationCredentials: '{"accessKey":"inner","secretKey":"inner-secret"}',
-}
-
 export type Fields = Readonly<Record<string, unknown>>
 
 /** The result of a tool. */

@@ -5,7 +5,8 @@ import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { type ClientOptions, StreamableHTTPClientTransport } from '@modelcontextprotocol/client'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
-import { Agent, AS_ROOT, guarded, ROOT } from './mcp-agent.ts'
+import { AS_ROOT, basic, GUARDED, ROOT } from './guarded.ts'
+import { Agent } from './mcp-agent.ts'
 import { ServerProcess } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem } from './test-system.ts'
@@ -21,9 +22,6 @@ const TLS = [
   testPemPath('server.key'),
 ]
 
-const basic = (user: string, secret: string): Headers => ({
-  authorization: `Basic ${btoa(`${user}:${secret}`)}`,
-})
 const asRoot = basic(ROOT.accessKey, ROOT.secretKey)
 
 async function serve(
@@ -68,7 +66,7 @@ const outcomeOf = async (...args: Parameters<typeof post>): Promise<string> => (
 
 describe('ternmq mcp --port', () => {
   it('with users', async (t) => {
-    const system = await TestSystem.start(t, { settings: guarded })
+    const system = await TestSystem.start(t, { settings: GUARDED })
     const cli = new TestCli(system)
     cli.credentials = ROOT
     for (const topic of ['orders', 'salaries']) await cli.json('topic', 'create', topic, '--queues', '1')
@@ -140,7 +138,7 @@ describe('ternmq mcp --port', () => {
 
   it('asks the brokers about logins if the NameServer has no users, and needs TLS beyond loopback', async (t) => {
     const system = await TestSystem.start(t)
-    await system.startSlave({ ...guarded, brokerName: 'guarded', brokerRole: 'ASYNC_MASTER', brokerId: '0' })
+    await system.startSlave({ ...GUARDED, brokerName: 'guarded', brokerRole: 'ASYNC_MASTER', brokerId: '0' })
     const [place] = await serve(t, system, ...TLS)
     assert.equal(await outcomeOf(`http://${place}`, {}), '401 loginRequired')
     assert.equal(await outcomeOf(`http://${place}`, basic('root', 'wrong')), '401 loginRequired')

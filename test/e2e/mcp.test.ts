@@ -5,7 +5,8 @@ import { describe, it } from 'node:test'
 import { type Client, Reject } from '#ternmq/client/index.ts'
 import { RESULT_CHARACTERS_MAX } from '#ternmq/mcp/tool-result.ts'
 import { freePorts } from '../free-ports.ts'
-import { Agent, AS_ROOT, type Fields, guarded, ROOT, type ToolResult } from './mcp-agent.ts'
+import { AS_ROOT, GUARDED, ROOT } from './guarded.ts'
+import { Agent, type Fields, type ToolResult } from './mcp-agent.ts'
 import { ServerProcess, testFolder } from './server-process.ts'
 import { TestSystem, until } from './test-system.ts'
 
@@ -41,7 +42,7 @@ const bodiesOf = ({ rows }: ToolResult): unknown[] => rows.map((row) => userData
 
 describe('ternmq mcp on standard input and output', () => {
   it('only reads by default', async (t) => {
-    const system = await TestSystem.start(t, { settings: guarded })
+    const system = await TestSystem.start(t, { settings: GUARDED })
     const client = await system.client(ROOT)
     await fill(client)
     const configDir = testFolder(t)

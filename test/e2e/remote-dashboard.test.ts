@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { freePorts } from '../free-ports.ts'
-import { AS_ROOT, guarded, ROOT } from './mcp-agent.ts'
+import { AS_ROOT, GUARDED, ROOT } from './guarded.ts'
 import { ServerProcess } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem } from './test-system.ts'
@@ -35,7 +35,7 @@ async function serve(t: TestContext, namesrv: string, ...words: string[]) {
 
 describe('ternmq dashboard', () => {
   it('lets the users of the cluster log in, each with its rights', async (t) => {
-    const system = await TestSystem.start(t, { settings: guarded })
+    const system = await TestSystem.start(t, { settings: GUARDED })
     const cli = new TestCli(system)
     cli.credentials = ROOT
     for (const topic of ['orders', 'salaries']) await cli.json('topic', 'create', topic, '--queues', '1')
