@@ -122,7 +122,7 @@ describe('a session', () => {
       )
     })
 
-  it('gives way to the 33rd of its user', async () => {
+  it('ends when its user opens the 33rd', async () => {
     const { logIn, status } = served()
     const [first, second] = [await logIn(), await logIn()]
     for (let count = 2; count < 33; count++) await logIn()
@@ -131,7 +131,7 @@ describe('a session', () => {
 })
 
 describe('a call', () => {
-  it('asks scripts for HTTP Basic, and neither asks the page nor takes it from there', async () => {
+  it('uses HTTP Basic for scripts, but neither requests nor accepts it for the page', async () => {
     const { ask, status } = served()
     assert.match((await ask('topic/list')).headers['www-authenticate'] ?? '', /^Basic /)
     const page = await ask('topic/list', { headers: { ...BASIC, 'x-ternmq-page': '1' } })
@@ -171,7 +171,7 @@ describe('a call', () => {
     assert.equal((await ask('message/send', { json })).statusCode, 200)
   })
 
-  it('is refused while its caller has 24 in progress, and a closed connection makes room', async () => {
+  it('is refused while its caller has 24 in progress, until one of their connections closes', async () => {
     const { ask, clock, status } = served({ users: NO_USERS })
     const first = await ask('tail')
     for (let count = 1; count < 24; count++) await ask('tail')

@@ -206,7 +206,7 @@ export class Dashboard {
       const request = { ...target, method, body, isStream, isReadOnly, caller }
       await runner.run(request, exchange, { signal: stop.signal, onChange })
     } finally {
-      // a response that nobody reads takes memory too
+      // an unread response takes memory too
       void exchange.closed.then(() => this.#calls.end(call))
     }
   }

@@ -1,6 +1,6 @@
 import type { Exchange, Headers } from './exchange.ts'
 
-/** What a test says of a request. Default: a GET from this machine. */
+/** The parts of a request that a test sets. Default: a GET from this machine. */
 export interface TestRequest {
   readonly method?: string
   readonly headers?: Headers

@@ -58,7 +58,7 @@ function shown({ result, rows, total }: Outcome, fields: Fields): Fields {
 /** Replaces times such as `now-1h` by those that they mean at `nowMs`. */
 function withFixedTimes(offer: Offer, given: ToolCall['given'], nowMs: number): ToolCall['given'] {
   const entries = Object.entries(given).map(([name, text]) => {
-    // -1 is mqadmin's word for the end of a topic
+    // as in mqadmin, -1 means the end of a topic
     const isRelative = offer.options[name]?.form === '<time>' && /^(now|-(?!1$))/.test(text)
     const ms = isRelative ? timeMs(text, nowMs) : Number.NaN
     return [name, ms > 0 ? String(ms) : text]

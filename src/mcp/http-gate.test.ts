@@ -6,7 +6,7 @@ import { SILENT_LOG } from '../base/silent-log.ts'
 import { TestExchange } from '../dashboard/test-exchange.ts'
 import { HttpGate } from './http-gate.ts'
 
-it('HttpGate admits nobody without a login after the servers with users have gone', async () => {
+it('HttpGate still requires a login when no server with users responds', async () => {
   const clock = new VirtualClock(0)
   let hasUsers = true
   const gate = new HttpGate({
@@ -20,7 +20,7 @@ it('HttpGate admits nobody without a login after the servers with users have gon
       settingNames: { hosts: '', proxies: '', certificate: '' },
     },
     isInsecureOpen: false,
-    // stands for the search for servers with users
+    // replaces the search for servers with users
     use: async <Result>() => (hasUsers ? ['192.0.2.1:10911'] : []) as Result,
   })
   const statusOf = async (headers = {}): Promise<number> => {

@@ -28,7 +28,7 @@ export interface HttpGateParts {
   ) => Promise<Result>
 }
 
-/** A request that may go on to the SDK. */
+/** A request that may be passed to the SDK. */
 export interface Admitted {
   readonly caller: Caller
   /** One message of JSON-RPC. A list of them would pass the limit of calls as one. */

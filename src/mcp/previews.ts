@@ -8,7 +8,7 @@ export const PREVIEW_MINUTES = 10
 const PREVIEWS_MAX = 1000
 
 /** Who asks for which change. */
-export interface WantedChange {
+export interface RequestedChange {
   readonly user: string | undefined
   readonly tool: string
   readonly given: Readonly<Record<string, string>>
@@ -38,7 +38,7 @@ export class Previews {
   }
 
   /** @returns the token */
-  add(change: WantedChange, previewed: Previewed): string {
+  add(change: RequestedChange, previewed: Previewed): string {
     const { clock, random } = this.#host
     const token = random.bytes(12).toString('hex')
     const untilMonoMs = clock.monoMs() + PREVIEW_MINUTES * 60_000
@@ -54,7 +54,7 @@ export class Previews {
    * Uses up a token.
    * @throws MqError invalidParameter if it is not that of this change
    */
-  take(token: string, change: WantedChange): Previewed {
+  take(token: string, change: RequestedChange): Previewed {
     const entry = this.#entries.get(token)
     if (!entry || this.#host.clock.monoMs() > entry.untilMonoMs)
       throw refusal(`is unknown, was used, or is older than ${PREVIEW_MINUTES} minutes`)
@@ -65,7 +65,7 @@ export class Previews {
   }
 }
 
-function digestOf({ given, tool, user }: WantedChange): string {
+function digestOf({ given, tool, user }: RequestedChange): string {
   const sorted = Object.keys(given)
     .sort()
     .map((name) => [name, given[name]])

@@ -23,7 +23,7 @@ describe('the result of a tool', () => {
     assert.match(String(shown.moreOfBody), /message_at/)
   })
 
-  it('keeps its limit whatever a message has, and tells its hint how many rows fit', () => {
+  it('keeps its limit for any message, and passes the number of rows that fit to its hint', () => {
     const propertyMap = Object.fromEntries(many(100, (index) => [`${index}${LONG}`, LONG]))
     const message = { body: LONG, tag: LONG, keys: LONG, propertyMap }
     const head = (rowCount: number): Fields => ({ rowCount })

@@ -89,7 +89,7 @@ function withoutRepeats(properties: unknown): Fields {
 /** `next` is where the rest begins, if there is one. */
 function partOf(whole: string, from: number, charactersMax: number): { text: string; next?: number } {
   if (whole.length <= from + charactersMax) return { text: whole.slice(from) }
-  // half of a surrogate pair is no text
+  // half of a surrogate pair is not valid text
   const text = whole.slice(from, from + charactersMax).replace(/[\ud800-\udbff]$/, '')
   return { text, next: from + text.length }
 }

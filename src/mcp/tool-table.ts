@@ -4,7 +4,7 @@ export interface ToolTerms {
   readonly about: string
   /**
    * How a caller gets more rows. `skip`: by the number of rows that it has. `cursor`: by the verb's own cursor.
-   * Default: the result is no list, or that of a change.
+   * Default: the result is not a list, or is that of a change.
    */
   readonly paging?: 'skip' | 'cursor'
   /** The verb's own `max` has a small limit, so it keeps its default. */
@@ -42,7 +42,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     byLag,
   ),
   'group members': list(
-    'The connected members of one group with their lag and filters. Shows who is slow, and whose subscriptions contradict each other.',
+    'The connected members of one group with their lag and filters. Shows which are slow, and whose subscriptions contradict each other.',
     byLag,
   ),
   'group config': list(
@@ -66,7 +66,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   'message get': { about: 'One message with all its fields, by its id.', isMessage: true },
   'message at': { about: 'One message with all its fields, by broker, queue and offset.', isMessage: true },
   'message explain': list(
-    'Says for each group whether it has consumed a message, and if not, why. Take broker, queue and offset from message_find or message_browse.',
+    'Shows for each group whether it has consumed a message, and if not, why. Take broker, queue and offset from message_find or message_browse.',
   ),
   'trace show': list(
     'What clients with message trace have reported about one message: its send and its deliveries.',
@@ -91,7 +91,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
   ),
   'acl users': list('The users of each broker, without their secrets.'),
   'acl list': list('The permissions of users on each broker.'),
-  'acl test': list('Says whether a user may do an action on a resource, and which policy decides that.'),
+  'acl test': list('Shows whether a user may do an action on a resource, and which policy decides that.'),
 
   'offset reset': {
     about:

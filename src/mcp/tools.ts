@@ -53,7 +53,7 @@ function toolOf(offer: Offer, terms: ToolTerms): Tool {
   const ownOptions = ownOptionsOf(offer, terms)
   const passed = Object.entries(offer.options)
     .filter(([name]) => !PREVIEW_OPTIONS.includes(name))
-    // without it, the call would be no change
+    // without it, the call would not be a change
     .map(([name, option]) => [name, name === offer.changesWith ? { ...option, isRequired: true } : option])
   const options = { ...Object.fromEntries(passed), ...ownOptions }
   return { ...terms, name: offer.words.replace(/[ -]/g, '_'), offer, ownOptions, options }

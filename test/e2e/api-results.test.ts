@@ -151,7 +151,7 @@ it('the OpenAPI document describes the result of each offered verb', async (t) =
     await consumer.close()
   })
 
-  await t.test('of previews, which say what is there and what would be lost', async () => {
+  await t.test('of previews, which show what is there and what would be lost', async () => {
     await change('offset reset', { group, topic, to: 'earliest' })
     await call('group progress', { group, clients: true })
     await call('group queues', { group })

@@ -145,7 +145,7 @@ describe('ternmq mcp on standard input and output', () => {
       assert.equal(whole, body)
     })
 
-    await t.test('says what is wrong with a call', async () => {
+    await t.test('reports what is wrong with a call', async () => {
       assert.match(await agent.refusal('topic_status'), /Missing topic/)
       assert.match(await agent.refusal('topic_status', { topic: ['a'] }), /must be a string/)
       assert.match(await agent.refusal('topic_status', { topic: 'none' }), /does not exist/)
@@ -236,7 +236,7 @@ describe('ternmq mcp on standard input and output', () => {
     assert.deepEqual(agent.errors, [])
   })
 
-  it('starts without a cluster, and says so at each call', async (t) => {
+  it('starts without a cluster, and reports the missing NameServer at a call', async (t) => {
     const { namesrv } = await freePorts()
     const agent = await new Agent().start(t, ['mcp'], {
       NAMESRV_ADDR: `127.0.0.1:${namesrv}`,

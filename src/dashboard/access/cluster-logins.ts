@@ -10,7 +10,7 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 /** After this time, the servers are asked again whether they have users. */
 const KNOWN_MS = 5000
 
-/** Stands for the NameServer in a list of addresses. */
+/** Represents the NameServer in a list of addresses. */
 const NAMESRV = ''
 
 /** Lends a client that signs nothing. */
@@ -18,7 +18,7 @@ type UseUnsigned = <Result>(work: (client: Client) => Promise<Result>) => Promis
 
 /**
  * Lets the cluster decide about logins, as this process has no users of its own. It sends requests that need a
- * signature, but no permission. A wrong result gives nobody more rights: servers check each later request too.
+ * signature, but no permission. A wrong result grants no rights: servers check each later request too.
  */
 export class ClusterLogins {
   readonly #clock: Clock

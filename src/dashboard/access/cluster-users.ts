@@ -23,7 +23,7 @@ interface Start {
   readonly isInsecureOpen: boolean
 }
 
-/** The users of a cluster that this process is no part of. */
+/** The users of a cluster that this process is not a part of. */
 export class ClusterUsers implements Users {
   readonly #host: Pick<Host, 'clock' | 'log'>
   readonly #cluster: UserQuestions

@@ -16,14 +16,14 @@ const SLOTS = 4096
 
 const FAMILIAR_MAX = 1024
 
-/** The failures of an address or user, as the time at which all are forgiven. */
+/** The failures of an address or user, as the time at which the last one expires. */
 interface Debt {
   untilMs: number
   /** The ends of the attempts in progress, which are part of `untilMs`. */
   readonly running: Set<Promise<void>>
 }
 
-/** An attempt that may go on. It counts as failed until its end, so parallel ones gain nothing. */
+/** An attempt that is allowed. It counts as failed until its end, so parallel ones gain nothing. */
 export interface Attempt {
   end(outcome: 'right' | 'wrong' | 'unchecked'): void
 }

@@ -7,7 +7,7 @@ import { Refusal } from '../refusal.ts'
 import { TestExchange } from '../test-exchange.ts'
 import { basicCredentials, Logins } from './logins.ts'
 
-function door() {
+function started() {
   const clock = new VirtualClock(0)
   const checked: string[] = []
   const logins = new Logins({
@@ -36,7 +36,7 @@ function times<Result>(count: number, make: (index: number) => Promise<Result>):
 
 describe('Logins', () => {
   it('checks five guesses of an address, also if they are parallel, and then one in ten seconds', async () => {
-    const { attempt, checked, clock } = door()
+    const { attempt, checked, clock } = started()
     await times(100, (index) => attempt(`user${index}`, `guess${index}`))
     assert.equal(checked.length, 5)
     assert.equal(await attempt('root', 'right'), 'tooManyLogins 10')
@@ -47,7 +47,7 @@ describe('Logins', () => {
   })
 
   it('lets in any number of users that come from one address at once', async () => {
-    const { attempt } = door()
+    const { attempt } = started()
     const outcomes = await times(30, (index) => attempt(`user${index}`, index === 2 ? 'typo' : 'right'))
     assert.deepEqual(
       outcomes.filter((outcome) => outcome !== 'ok'),
@@ -56,14 +56,14 @@ describe('Logins', () => {
   })
 
   it('counts the addresses of one IPv6 network together', async () => {
-    const { attempt, checked } = door()
+    const { attempt, checked } = started()
     await times(20, (index) => attempt(`user${index}`, 'guess', `2001:db8::${index}:1`))
     assert.equal(checked.length, 5)
     assert.equal(await attempt('root', 'right', '2001:db8:0:1::1'), 'ok')
   })
 
   it('limits guesses for a user from many addresses, but lets it in where it was before', async () => {
-    const { attempt, checked } = door()
+    const { attempt, checked } = started()
     await attempt('root', 'right')
     await times(100, (index) => attempt('root', 'guess', `198.51.100.${index}`))
     assert.equal(checked.length, 1 + 10)
@@ -72,7 +72,7 @@ describe('Logins', () => {
   })
 
   it('does not let one address lock a user out', async () => {
-    const { attempt, clock } = door()
+    const { attempt, clock } = started()
     for (let second = 0; second < 100; second++) {
       await times(10, (index) => attempt('root', `guess${index}`))
       assert.equal(await attempt('root', 'right', `198.51.100.${second}`), 'ok')
@@ -81,7 +81,7 @@ describe('Logins', () => {
   })
 
   it('gives no guesses back for a login with another account', async () => {
-    const { attempt, checked } = door()
+    const { attempt, checked } = started()
     for (let round = 0; round < 20; round++) {
       await attempt('mine', 'right')
       await attempt('root', 'guess')
@@ -90,7 +90,7 @@ describe('Logins', () => {
   })
 
   it('slows neither parallel requests of a script, nor attempts that could not be checked', async () => {
-    const { attempt } = door()
+    const { attempt } = started()
     for (let round = 0; round < 10; round++) assert.equal(await attempt('root', 'down'), 'busy')
     assert.deepEqual(new Set(await times(100, () => attempt('root', 'right'))), new Set(['ok']))
   })

@@ -61,7 +61,7 @@ describe('answer', () => {
     }
   })
 
-  it('does not repeat a body that is no JSON', async () => {
+  it('does not repeat a body that is not JSON', async () => {
     const { reply } = await asked('acl/create-user', {
       method: 'POST',
       body: Buffer.from('{"password":s3cret}'),
@@ -135,7 +135,7 @@ describe('a download', () => {
   })
 })
 
-it('the OpenAPI document has no operation twice, and no reference to nothing', () => {
+it('the OpenAPI document has no operation twice, and no broken reference', () => {
   const document = openApiDocument('1')
   const text = JSON.stringify(document)
   const ids = text.match(/"operationId":"\w+"/g) ?? []

@@ -133,7 +133,7 @@ const groupShapes = {
     retryMaxTimes: count('retries before a message becomes a dead letter'),
     brokerId: count('the replica that it reads from'),
     slowBrokerId: count('the replica that it reads from when it is far behind'),
-    notify: yesOrNo('whether members are told when others join or leave'),
+    notify: yesOrNo('whether members are notified when others join or leave'),
   }),
   GroupReadable: objectOf({ ...plain(text, 'group', 'topic'), readable: yesOrNo() }),
   GroupLag: objectOf({ group: text(), lag, ...groupRates }),
@@ -272,7 +272,7 @@ const brokerShapes = {
   Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
   Problem: objectOf({
     ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'finding'), command },
-    queue: count('for stuck: the queue that has stood still for the longest time'),
+    queue: count('for stuck: the queue that has made no progress for the longest time'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),
     count: decimal('messages; for replicaBehind bytes, for disk percent'),

@@ -29,7 +29,7 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
   const line = (content: object): void => out.add(`${JSON.stringify(content)}\n`)
   let [dropped, progressMs] = [0, Number.NEGATIVE_INFINITY]
   let timer: Timer | undefined
-  const tellDropped = (): void => {
+  const reportDropped = (): void => {
     if (dropped > 0) line({ type: 'dropped', count: dropped })
     dropped = 0
   }
@@ -44,14 +44,14 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
     }
     if (offer.isEndless && out.isBehind) dropped += Number(event.type === 'row')
     else {
-      tellDropped()
+      reportDropped()
       line(event)
     }
   }
   // a tail stays at the newest messages instead of waiting for its reader
   const whenRead = async (): Promise<void> => {
     if (!offer.isEndless) await out.whenRead()
-    else if (!out.isBehind) tellDropped()
+    else if (!out.isBehind) reportDropped()
   }
   // nginx would collect the lines
   reply.head(200, { 'content-type': NDJSON_TYPE, 'x-accel-buffering': 'no' })
@@ -61,7 +61,7 @@ export async function sendStream({ offer }: Call, { reply, run, clock, signal }:
     (refusal: Refusal) => ({ type: 'error', ...refusal.body }),
   )
   timer?.cancel()
-  tellDropped()
+  reportDropped()
   line(last)
   out.end()
 }
@@ -98,7 +98,7 @@ export async function sendDownload(
   }
   try {
     const { columns, failure, record, rows, text } = await run({ onEvent, whenRead: () => out.whenRead() })
-    // the failure of a table, such as that of `doctor`, is about what its rows say
+    // the failure of a table, such as that of `doctor`, only sums up its rows
     if (failure !== undefined && !rows) throw new Refusal('refused', failure)
     begin(columns?.length ? columns : undefined)
     for (const row of rows ?? (record && text === undefined ? [record] : [])) add(row)

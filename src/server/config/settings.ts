@@ -504,7 +504,7 @@ export const settings = {
   dashboardMode: word(
     'enabled',
     ['disabled', 'readOnly', 'enabled'],
-    'whether httpPort serves the dashboard and its API. readOnly: they change nothing, whatever the user may do',
+    'whether httpPort serves the dashboard and its API. readOnly: they refuse the changes of all users',
   ),
   dashboardHosts: text(
     '',

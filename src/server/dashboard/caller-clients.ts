@@ -36,7 +36,7 @@ export class CallerClients {
 
   /**
    * @param isOwn whether the work gets a client of its own. The producers of a change end with it
-   * @throws MqError badSetting without a NameServer; ClientError
+   * @throws MqError notFound without a NameServer; ClientError
    */
   async use<Result>(
     {

@@ -8,8 +8,8 @@ import { UserTable } from '../../auth/user-table.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { needsAddress } from './cluster-access.ts'
 
-describe('brokers must learn the address of a caller', () => {
-  it('who is on another machine, and has a policy with addresses', () => {
+describe('needsAddress', () => {
+  it('is true for a caller on another machine whose policy has addresses', () => {
     const random = new SeededRandom(1)
     const users = new UserTable(new SecretBox(random.bytes(32), random))
     const acls = new AclTable()

@@ -81,7 +81,7 @@ async function respond(
   else if (path === '/readyz')
     await logins.needsLogin().then(
       () => sendJson(exchange, 200, { status: 'ready' }),
-      // everybody can read this, so it has no addresses
+      // this needs no login, so it has no addresses
       () => sendJson(exchange, 503, { status: 'not ready', reason: 'no NameServer responds' }),
     )
   else

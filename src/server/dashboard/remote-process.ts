@@ -34,7 +34,7 @@ function print(fields: object, text: string): void {
   process.stderr.write(`ternmq: ${terminalMessage(text + details)}\n`)
 }
 
-/** Standard output belongs to the protocol of MCP, or has the address. */
+/** Writes to standard error. Standard output has the messages of MCP, or the address of the server. */
 const log: Logger = { ...SILENT_LOG, info: print, warn: print, error: print }
 
 /** Runs `serve`, and closes its clients afterwards. */

@@ -8,7 +8,7 @@ import type { RefusalKind } from '../../dashboard/refusal.ts'
 export interface ClusterAccess {
   readonly namesrv: readonly string[]
   readonly security: Pick<NetSecurity, 'client' | 'siblings'>
-  /** How it tells servers the address of the caller. */
+  /** How it reports the address of the caller to servers. */
   readonly origin: Omit<ToolOrigin, 'address'>
 }
 

@@ -4,7 +4,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { TestExchange } from '../../dashboard/test-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
 
-/** A worker that does what the route says. */
+/** A worker whose behaviour depends on the route. */
 const PROGRAM = `
   import { parentPort, resourceLimits } from 'node:worker_threads'
   parentPort.on('message', ({ id, request: { route } }) => {

@@ -16,7 +16,7 @@ import type { McpSettings } from './mcp-settings.ts'
 import type { Serving } from './serving.ts'
 
 /**
- * Serves Streamable HTTP until the signal. Each request stands alone, and has the user of its own header.
+ * Serves Streamable HTTP until the signal. There are no sessions: each request has the user of its own header.
  * @throws MqError invalidParameter, portTaken, badSetting
  */
 export async function serveHttp(serving: Serving, flags: HttpFlags, settings: McpSettings): Promise<void> {

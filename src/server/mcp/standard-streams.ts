@@ -21,7 +21,7 @@ export async function serveStandardStreams(serving: Serving, settings: McpSettin
       ),
   })
   await new Promise((resolve) => {
-    // the SDK pauses the input when it gives up, as after a message that is too large
+    // the SDK pauses the input when it stops reading, as after a message that is too large
     for (const event of ['end', 'close', 'pause']) process.stdin.once(event, resolve)
     signal.addEventListener('abort', resolve)
   })

@@ -5,8 +5,8 @@ import { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Config } from '../config/settings.ts'
 
 /**
- * What a process notes about its past. It lasts while the broker starts again in another role. A file exists
- * only after its first entry.
+ * The audit logs and the leader history of a process. They stay open while the broker starts again in another
+ * role. A file exists only after its first entry.
  */
 export class Histories {
   readonly brokerAudit: AuditLog
