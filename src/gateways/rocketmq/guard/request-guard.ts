@@ -10,7 +10,7 @@ import { ACCESS_KEY, isSigned, LOGIN_CHECK } from '../../../protocol/frame/signa
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../remoting/request-dispatcher.ts'
 import { rightOf } from './rights.ts'
-import type { SourcePeer, Sources } from './sources.ts'
+import type { Source, SourcePeer, Sources } from './sources.ts'
 
 /** Maximum length of an access key. */
 const ACCESS_KEY_LENGTH_MAX = 256
@@ -22,6 +22,7 @@ interface Asker {
   readonly connection: GuardedConnection
   readonly code: number
   readonly principal: Principal
+  readonly source: Source
 }
 
 /** Dependencies of the guard. */
@@ -64,9 +65,11 @@ export class RequestGuard implements Guard {
   ): BodyCheck | undefined {
     const { code } = header
     const principal = this.#authenticate(connection, header, bodyAt, bodyEnd)
+    const asker = { connection, code, principal, source: this.#parts.sources.of(connection) }
+    this.#checkAddress(asker)
     const right = rightOf(code)
     if (typeof right === 'object') {
-      const check: BodyCheck = (body) => this.#checkBody({ connection, code, principal }, right.ofBody(body))
+      const check: BodyCheck = (body) => this.#checkBody(asker, right.ofBody(body))
       if (bodyEnd - bodyAt > SMALL_BODY_BYTES) return check
       runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       return undefined
@@ -75,7 +78,6 @@ export class RequestGuard implements Guard {
     const accesses = right?.({ field: (name) => header.optionalText(name), topicOfRecord, clusterName })
     if (!accesses)
       throw this.#refusal(connection, header, `${principal.name} has no right to request ${code}`)
-    const asker = { connection, code, principal }
     for (const access of accesses) this.#require(asker, access)
     return undefined
   }
@@ -85,11 +87,22 @@ export class RequestGuard implements Guard {
     yield* forEachInSteps(accesses, (access) => this.#require(asker, access))
   }
 
-  #require(asker: Asker, access: Access): void {
+  #checkAddress(asker: Asker): void {
     const { connection, principal } = asker
-    const { claimed, ip } = this.#parts.sources.of(connection)
-    const host = principal.mayDo(access, ip) ? claimed : ip
-    if (host === undefined || (host === claimed && principal.mayDo(access, host))) return
+    const { claimed, ip } = asker.source
+    const refusal = principal.refusal(ip) ?? (claimed === undefined ? undefined : principal.refusal(claimed))
+    if (refusal !== undefined) throw this.#refusal(connection, asker, refusal)
+  }
+
+  #require(asker: Asker, access: Access): void {
+    const { claimed, ip } = asker.source
+    this.#requireFrom(ip, asker, access)
+    if (claimed !== undefined) this.#requireFrom(claimed, asker, access)
+  }
+
+  #requireFrom(host: string, asker: Asker, access: Access): void {
+    const { connection, principal } = asker
+    if (principal.mayDo(access, host)) return
     const { type, name } = access.resource
     const text = `User:${principal.name} has no permission to access ${type}:${name} from ${host}`
     throw this.#refusal(connection, asker, text)
@@ -112,9 +125,6 @@ export class RequestGuard implements Guard {
     if (!principal || !isRight) throw this.#refusal(connection, header, 'check signature failed')
     if (principal.isInner && header.optionalText(LOGIN_CHECK) !== undefined)
       throw this.#refusal(connection, header, 'the inner credentials cannot log in')
-    const { claimed, ip } = this.#parts.sources.of(connection)
-    const refusal = principal.refusal(ip) ?? (claimed === undefined ? undefined : principal.refusal(claimed))
-    if (refusal !== undefined) throw this.#refusal(connection, header, refusal)
     return principal
   }
 
