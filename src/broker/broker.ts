@@ -138,8 +138,9 @@ export class Broker {
   readonly #settling: StepRunner
   readonly #expiry: ClientExpiry
   readonly #bootMonoMs: number | undefined
-  #bootMs = 0
   #startedMs = 0
+  /** Wall clock time of the opening of the store, or of the last election that this broker has won. */
+  #roleBeganMs = 0
 
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
   constructor(parts: BrokerParts) {
@@ -300,8 +301,8 @@ export class Broker {
    */
   #clockSet(byMs: number): void {
     this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
-    this.#bootMs += byMs
     this.#startedMs += byMs
+    this.#roleBeganMs += byMs
     this.clients.clockSet(byMs)
     this.locks.clockSet(byMs)
     this.previousHolders.clockSet(byMs)
@@ -356,7 +357,7 @@ export class Broker {
 
   /** Wall clock time of the start, in ms since 1970. Elections do not change it. */
   get startedMs(): number {
-    return this.#bootMs
+    return this.#startedMs
   }
 
   /** Reason why messages are refused now; undefined if the broker is writable. */
@@ -381,8 +382,8 @@ export class Broker {
   *openingStore(): Steps<RecoveryReport> {
     const { clock } = this.host
     const runningMs = this.#bootMonoMs === undefined ? 0 : Math.round(clock.monoMs() - this.#bootMonoMs)
-    this.#bootMs = clock.nowMs() - runningMs
-    this.#startedMs = clock.nowMs()
+    this.#startedMs = clock.nowMs() - runningMs
+    this.#roleBeganMs = clock.nowMs()
     const { settings } = this.store
     if (!settings.acceptsLostLog) refuseForeignLog(this.host.disk, settings, () => this.#metadata.isThere)
     return yield* this.store.opening(this.#metadata.opening())
@@ -406,7 +407,7 @@ export class Broker {
         { topics: adopted.slice(0, 10), count: adopted.length },
         'the store has messages but no topic settings: recreated the topics with their queues; groups and offsets are lost',
       )
-    this.previousHolders.start(this.#startedMs)
+    this.previousHolders.start(this.#roleBeganMs)
     this.topics.addSystemTopics()
     this.groups.addSystemGroups()
     this.closingQueues.start()
@@ -446,12 +447,12 @@ export class Broker {
     this.topics.isCopy = false
     this.consumerFilters.isCopy = false
     this.#ownCommits.isIncomplete = false
-    this.#startedMs = this.host.clock.nowMs()
+    this.#roleBeganMs = this.host.clock.nowMs()
     this.stats.stop()
     const { holdings } = this.previousHolders
     this.begin()
     for (const { clientId, group, ...queue } of holdings)
-      this.locks.lock(group, clientId, [queue], this.#startedMs)
+      this.locks.lock(group, clientId, [queue], this.#roleBeganMs)
     this.deletions.finishAnnounced()
   }
 

@@ -30,18 +30,20 @@ export async function listDelays(
   const isWanted = (delay: PendingDelay): boolean => isShown(delay.topic)
   const levels = await firstOfLevels(broker, isWanted, countMax)
   const counted = broker.timers.counts().waiting.filter(({ topic }) => isShown(topic))
-  const wanted = Math.min(
+  const timerCount = Math.min(
     countMax,
     counted.reduce((sum, { count }) => sum + count, 0),
   )
   let count = 0
   const records = new PendingRecords(broker, LIST_READS_MAX)
   const timers =
-    wanted > 0 ? await firstTimers(broker, records, (each) => isWanted(each) && ++count >= wanted) : []
+    timerCount > 0
+      ? await firstTimers(broker, records, (each) => isWanted(each) && ++count >= timerCount)
+      : []
   const ofTimers = timers.filter(isWanted)
   return {
     entries: [...levels.entries, ...ofTimers].sort(byDueTime).slice(0, countMax),
-    isPartial: levels.isPartial || (records.isSpent && count < wanted),
+    isPartial: levels.isPartial || (records.isSpent && count < timerCount),
     isSlave: broker.settings.isSlave === true,
   }
 }

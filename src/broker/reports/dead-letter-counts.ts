@@ -1,10 +1,9 @@
 import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING } from '../../base/work-slices.ts'
-import { int64At } from '../../protocol/bytes/big-endian.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
@@ -157,7 +156,7 @@ export class DeadLetterCounts {
   /** The result is valid until the next call. */
   #propertiesOf(bytes: Buffer): PropertyScan | undefined {
     const record = this.#record
-    if (record.read(bytes, 0, bytes.length, int64At(bytes, 28)) !== 'message') return undefined
+    if (record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
     this.#properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return this.#properties
   }

@@ -176,10 +176,11 @@ class GroupReading {
   #memberOf(online: ConsumerGroup, client: Client): MemberReport {
     const { address, channel, clientId, connectionId, language } = client
     const { requestModes } = this.#parts.broker
-    const filters = online.declarationOf(connectionId)?.filters ?? new Map<string, string>()
+    const declaration = online.declarationOf(connectionId)
+    const filters = declaration?.filters ?? new Map<string, string>()
     const isPopping =
       channel.popper !== undefined ||
-      online.declarationOf(connectionId)?.consumeType === 'CONSUME_POP' ||
+      declaration?.consumeType === 'CONSUME_POP' ||
       [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP')
     return {
       client: clientId,

@@ -77,10 +77,10 @@ export class TransactionTable {
 
   /** Returns the newest copies of all open transactions, in the order of the queue. */
   halves(): HalfMessage[] {
-    return [...this.#prepared.values()].map(({ half }) => half)
+    return [...this.eachHalf()]
   }
 
-  /** The same one by one. Changes in between are included. */
+  /** Yields those of `halves` one by one, including changes during the iteration. */
   *eachHalf(): Generator<HalfMessage> {
     for (const { half } of this.#prepared.values()) yield half
   }

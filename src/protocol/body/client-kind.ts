@@ -38,7 +38,7 @@ export function languageFor(toolVersion: number, language: LanguageName): Langua
 }
 
 /** Returns the release of a client for people, such as `5.3.3`. Undefined if it has not told it. */
-export function releaseOf({
+function releaseOf({
   version,
   versionText,
 }: Pick<ClientKind, 'version' | 'versionText'>): string | undefined {

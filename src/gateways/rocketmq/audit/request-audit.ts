@@ -57,7 +57,7 @@ export class RequestAudit implements Watcher {
     bodyAt: number,
     bodyEnd: number,
   ): Watch | undefined {
-    if (connection.origin === undefined && !this.#mayBeOfTool(connection, header)) return undefined
+    if (connection.origin === undefined && !this.#mayGetEntry(connection, header)) return undefined
     const { code } = header
     const rule = auditRuleOf(code)
     if (rule === 'none') return undefined
@@ -72,8 +72,8 @@ export class RequestAudit implements Watcher {
     return new WatchedRequest(this.#parts, connection, { code, fields, body, rule, isLarge })
   }
 
-  /** For a connection that has not said that it is one of a tool. */
-  #mayBeOfTool(connection: RemotingConnection, header: HeaderScan): boolean {
+  /** Whether a request can get an entry although its connection has stated no origin. */
+  #mayGetEntry(connection: RemotingConnection, header: HeaderScan): boolean {
     switch (header.code) {
       case RequestCode.SEND_MESSAGE_V2:
       case RequestCode.SEND_BATCH_MESSAGE:
