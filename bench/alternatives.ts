@@ -14,10 +14,10 @@ import {
 import { publishLoad } from './alternatives/publish-load.ts'
 import { type Publisher, publishOne } from './alternatives/publisher.ts'
 import { toolLoad } from './alternatives/tool-load.ts'
-import { isMachine } from './measure/machine.ts'
 import { cpuS, memoryMiB } from './measure/process-stats.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { pause } from './peer/interruption.ts'
 import { heapOf } from './peer/rocketmq.ts'
@@ -66,9 +66,12 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'alternatives')
-  const files = options.from ?? [await measure()]
-  target.write(alternativesReport(readRecords(files, isMachine), readRecords(files, isAlternativeResult)))
+  await measureAndReport(options, {
+    section: 'alternatives',
+    measure,
+    isResult: isAlternativeResult,
+    report: alternativesReport,
+  })
 }
 
 async function measure(): Promise<string> {

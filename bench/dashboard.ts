@@ -5,9 +5,9 @@ import { parseArgs } from 'node:util'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { dashboardReport, isDashboardResult, meetsGoals } from './dashboard/dashboard-result.ts'
 import { measureRun } from './dashboard/dashboard-run.ts'
-import { isMachine } from './measure/machine.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { runProgram } from './peer/server-processes.ts'
 
@@ -22,9 +22,7 @@ const { values: options } = parseArgs({
   options: {
     runs: { type: 'string', default: '3' },
     quick: { type: 'boolean', default: false },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 
@@ -32,10 +30,12 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'dashboard')
-  const files = options.from ?? [await measure()]
-  const results = readRecords(files, isDashboardResult)
-  target.write(dashboardReport(readRecords(files, isMachine), results))
+  const results = await measureAndReport(options, {
+    section: 'dashboard',
+    measure,
+    isResult: isDashboardResult,
+    report: dashboardReport,
+  })
   if (!meetsGoals(results)) process.exitCode = 1
 }
 

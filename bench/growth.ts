@@ -6,9 +6,9 @@ import { parseArgs } from 'node:util'
 import { cases } from './growth/cases.ts'
 import { GrownServer } from './growth/grown-server.ts'
 import { growthReport, isGrowthResult, isMet } from './growth/growth-result.ts'
-import { isMachine } from './measure/machine.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { runProgram } from './peer/server-processes.ts'
 
@@ -27,9 +27,7 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: names.join(',') },
     quick: { type: 'boolean', default: false },
     'store-dir': { type: 'string', default: tmpdir() },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 
@@ -37,10 +35,12 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'growth')
-  const files = options.from ?? [await measure()]
-  const results = readRecords(files, isGrowthResult)
-  target.write(growthReport(readRecords(files, isMachine), results))
+  const results = await measureAndReport(options, {
+    section: 'growth',
+    measure,
+    isResult: isGrowthResult,
+    report: growthReport,
+  })
   if (!results.every(isMet)) process.exitCode = 1
 }
 

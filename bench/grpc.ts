@@ -5,10 +5,10 @@ import { parseArgs } from 'node:util'
 import { buildLoad } from './grpc/grpc-load.ts'
 import { type GrpcResult, grpcProgress, grpcReport, isGrpcResult } from './grpc/grpc-result.ts'
 import { BARE, GrpcServer } from './grpc/grpc-server.ts'
-import { isMachine } from './measure/machine.ts'
 import { processTree, startTicks } from './measure/process-stats.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { chosenPlans, serverOptions } from './peer/server-choice.ts'
 import { runProgram } from './peer/server-processes.ts'
@@ -51,9 +51,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'grpc')
-  const files = options.from ?? [await measure()]
-  target.write(grpcReport(readRecords(files, isMachine), readRecords(files, isGrpcResult)))
+  await measureAndReport(options, { section: 'grpc', measure, isResult: isGrpcResult, report: grpcReport })
 }
 
 /** @returns path of the result file */

@@ -4,10 +4,10 @@
 // minutes.
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
-import { isMachine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { nodeOf, versionOf } from './nodes/node-package.ts'
 import { isNodesResult, type NodesResult, nodesReport } from './nodes/nodes-result.ts'
@@ -33,9 +33,7 @@ const { values: options } = parseArgs({
     secs: { type: 'string' },
     quick: { type: 'boolean', default: false },
     'store-dir': { type: 'string', default: tmpdir() },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 
@@ -47,9 +45,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'nodes')
-  const files = options.from ?? [await measure()]
-  target.write(nodesReport(readRecords(files, isMachine), readRecords(files, isNodesResult)))
+  await measureAndReport(options, { section: 'nodes', measure, isResult: isNodesResult, report: nodesReport })
 }
 
 async function measure(): Promise<string> {

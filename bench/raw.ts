@@ -6,9 +6,9 @@
 // also writes each frame to a file before it sends it back, which is the least that a server in
 // Node.js must do for a stored message. 6 loads x 2 x 3 runs x 6.5 s take about 4 minutes.
 import { parseArgs } from 'node:util'
-import { isMachine } from './measure/machine.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { chosenPlans, serverOptions } from './peer/server-choice.ts'
@@ -59,9 +59,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'raw')
-  const files = options.from ?? [await measure()]
-  target.write(rawReport(readRecords(files, isMachine), readRecords(files, isRawResult)))
+  await measureAndReport(options, { section: 'raw', measure, isResult: isRawResult, report: rawReport })
 }
 
 async function measure(): Promise<string> {

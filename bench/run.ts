@@ -12,6 +12,7 @@ import { isLoadRecord, type LoadRecord } from './load/load-result.ts'
 import { defaultScenarios, flushDiskTypeOf, scenarioNames } from './load/scenarios.ts'
 import { describeMachine, isMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
+import { reportOptions } from './measure/recorded-report.ts'
 import { appendRecord, readRecords } from './measure/records.ts'
 import { logProgress, ReportTarget } from './measure/report.ts'
 import { pause } from './peer/interruption.ts'
@@ -51,9 +52,7 @@ const { values: options } = parseArgs({
     'store-dir': { type: 'string', default: tmpdir() },
     backlog: { type: 'string' },
     topics: { type: 'string', default: '1000' },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 

@@ -8,10 +8,11 @@
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { buildLoadDriver } from './load/load-driver.ts'
-import { describeMachine, isMachine, machineLine } from './measure/machine.ts'
+import { describeMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { heapOf } from './peer/rocketmq.ts'
 import { plansOf } from './peer/server-plans.ts'
@@ -43,9 +44,7 @@ const { values: options } = parseArgs({
     server: { type: 'string', default: 'ternmq' },
     'cpu-prof': { type: 'boolean', default: false },
     'store-dir': { type: 'string', default: tmpdir() },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 
@@ -60,9 +59,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'sdk')
-  const files = options.from ?? [await measure()]
-  target.write(sdkReport(readRecords(files, isMachine), readRecords(files, isSdkResult)))
+  await measureAndReport(options, { section: 'sdk', measure, isResult: isSdkResult, report: sdkReport })
 }
 
 async function measure(): Promise<string> {

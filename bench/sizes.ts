@@ -5,10 +5,10 @@
 // jump in cost is visible as a bar that does not fit its neighbours.
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
-import { isMachine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { runProgram } from './peer/server-processes.ts'
@@ -31,9 +31,7 @@ const { values: options } = parseArgs({
     only: { type: 'string', default: dimensions.map(({ name }) => name).join(',') },
     secs: { type: 'string', default: '3' },
     'store-dir': { type: 'string', default: tmpdir() },
-    write: { type: 'string' },
-    from: { type: 'string', multiple: true },
-    help: { type: 'boolean', default: false },
+    ...reportOptions,
   },
 })
 
@@ -41,9 +39,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'sizes')
-  const files = options.from ?? [await measure()]
-  target.write(sizesReport(readRecords(files, isMachine), readRecords(files, isSizeResult)))
+  await measureAndReport(options, { section: 'sizes', measure, isResult: isSizeResult, report: sizesReport })
 }
 
 async function measure(): Promise<string> {

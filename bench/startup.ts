@@ -5,10 +5,10 @@
 // do. Memory is measured 30 s later; idle CPU is that of the last 10 s. 2 servers x 3 runs take 4
 // minutes.
 import { parseArgs } from 'node:util'
-import { isMachine } from './measure/machine.ts'
 import { cpuS, memoryMiB } from './measure/process-stats.ts'
-import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { measureAndReport } from './measure/recorded-report.ts'
+import { appendRecord } from './measure/records.ts'
+import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { pause } from './peer/interruption.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
@@ -47,9 +47,12 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'startup')
-  const files = options.from ?? [await measure()]
-  target.write(startupReport(readRecords(files, isMachine), readRecords(files, isStartupResult)))
+  await measureAndReport(options, {
+    section: 'startup',
+    measure,
+    isResult: isStartupResult,
+    report: startupReport,
+  })
 }
 
 async function measure(): Promise<string> {

@@ -1,4 +1,5 @@
 import { tmpdir } from 'node:os'
+import { reportOptions } from '../measure/recorded-report.ts'
 import { heapOf } from './rocketmq.ts'
 import type { MasterRole, ServerPlan } from './server-plan.ts'
 import { plansOf } from './server-plans.ts'
@@ -11,9 +12,7 @@ export const serverOptions = {
   heap: { type: 'string', default: 'normal' },
   'ternmq-command': { type: 'string' },
   'store-dir': { type: 'string', default: tmpdir() },
-  write: { type: 'string' },
-  from: { type: 'string', multiple: true },
-  help: { type: 'boolean', default: false },
+  ...reportOptions,
 } as const
 
 /** The chosen servers and how to run them. */

@@ -1,0 +1,34 @@
+import { isMachine, type Machine } from './machine.ts'
+import { type Recorded, readRecords } from './records.ts'
+import { ReportTarget } from './report.ts'
+
+/** Options of each bench that keeps its results in files. */
+export const reportOptions = {
+  write: { type: 'string' },
+  from: { type: 'string', multiple: true },
+  help: { type: 'boolean', default: false },
+} as const
+
+interface RecordedBench<Result extends Recorded> {
+  /** Name of the markers in the document. */
+  readonly section: string
+  /** @returns path of the result file */
+  readonly measure: () => Promise<string>
+  readonly isResult: (record: Recorded) => record is Result
+  readonly report: (machines: readonly Machine[], results: readonly Result[]) => string
+}
+
+/**
+ * Measures, or reads the files of `--from`, and writes the report.
+ * @returns the results in the report
+ */
+export async function measureAndReport<Result extends Recorded>(
+  options: { readonly write?: string | undefined; readonly from?: readonly string[] | undefined },
+  { section, measure, isResult, report }: RecordedBench<Result>,
+): Promise<Result[]> {
+  const target = new ReportTarget(options.write, section)
+  const files = options.from ?? [await measure()]
+  const results = readRecords(files, isResult)
+  target.write(report(readRecords(files, isMachine), results))
+  return results
+}
