@@ -23,7 +23,7 @@ export interface Principal {
   readonly dependsOnAddress?: boolean
   /** Whether the access is allowed from this address. */
   mayDo(access: Access, sourceIp: string): boolean
-  /** The result of `mayDo`, for people. */
+  /** Returns the result of `mayDo` with its reason. */
   verdict(access: Access, sourceIp: string): Verdict
   /** Reason why no request from this address is accepted; undefined if they are. */
   refusal(sourceIp: string): string | undefined

@@ -134,7 +134,7 @@ class PlainPrincipal implements Principal {
     if (this.isSuper) return { isAllowed, reason: `account ${this.name} is an admin`, policy: 'admin: true' }
     const isForAll = access.anyOf.some((action) => ['Pub', 'Sub', 'Get'].includes(action))
     if ((type !== 'Topic' && type !== 'Group') || !isForAll)
-      return { isAllowed, reason: `only admins may do this, and account ${this.name} is none` }
+      return { isAllowed, reason: `only admins may do this, and account ${this.name} is not an admin` }
     const own = this.#perms[type].get(name)
     const perm = (own ?? this.#defaults[type]).join('|').toUpperCase() || 'DENY'
     return {

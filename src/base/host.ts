@@ -338,7 +338,7 @@ export interface NetSecurity {
   readonly isProxy?: ((host: string) => boolean) | undefined
   readonly server?: ServerTls | undefined
   readonly client?: ClientTls | undefined
-  /** Plain connections to them begin with a pass. Default: those of `server`. */
+  /** Processes to which plain connections begin with a pass. Default: those of `server`. */
   readonly siblings?: Siblings | undefined
 }
 

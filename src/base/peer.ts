@@ -8,13 +8,13 @@ export interface Peer {
   readonly isLocal?: boolean
   /** Whether another member of a Raft group passes the requests on. Default: false. */
   readonly isRelayed?: boolean
-  /** Set if the client is a tool that has introduced itself. */
+  /** Set if the client is a tool that has sent its origin. */
   readonly origin?: StatedOrigin | undefined
   /** For a request that takes several turns: later requests of the client wait until the work has ended. */
   exclusive?<T>(work: Promise<T>): Promise<T>
 }
 
-/** What a tool has said about itself. Nothing of it is checked yet. */
+/** The origin that a tool has sent. It is not verified yet. */
 export interface StatedOrigin {
   /** Name of the tool. */
   readonly via: string
@@ -67,7 +67,7 @@ export function keep(peer: WaitingPeer, bytes: number): () => void {
   return () => peer.countKept?.(-bytes)
 }
 
-/** Returns the address of a client for a text, or that of the user for whom it acts. */
+/** Returns the address to show in messages: that of the user for whom a tool acts, or else the client's. */
 export function shownAddressOf({ address, origin }: Peer): string {
   return origin?.address ?? address
 }

@@ -53,7 +53,7 @@ export interface Throttle {
   holds(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean
 }
 
-/** Learns the outcome of one request. One of its methods is called, before the response is sent. */
+/** Receives the outcome of one request. One of its methods is called, before the response is sent. */
 export interface Watch {
   /** Reads a large body, before the checks of the guard that depend on it. */
   readonly reading: BodyCheck | undefined
@@ -62,9 +62,9 @@ export interface Watch {
   failed(error: unknown): void
 }
 
-/** Sees each request first. */
+/** Is called for each request, before the guard. */
 export interface Watcher {
-  /** @returns undefined if the outcome is of no interest */
+  /** @returns undefined if the outcome is not needed */
   watch(
     connection: RemotingConnection,
     header: HeaderScan,

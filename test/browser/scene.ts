@@ -1,4 +1,4 @@
-// A cluster with the troubles of a web shop, for the browser tests and their screenshots.
+// A cluster with the problems of a web shop, for the browser tests and their screenshots.
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { TestCli } from '../e2e/test-cli.ts'
 import { Brokers, ROOT } from './scene/brokers.ts'

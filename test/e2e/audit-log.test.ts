@@ -69,7 +69,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     assert.match((await cli.run('broker', 'audit', '--max', '1')).out, /There are more entries/)
   })
 
-  it('tells mqadmin from applications by what it sends, and names the topics of a long list', async (t) => {
+  it('distinguishes mqadmin from applications by its requests, and names the topics of a long list', async (t) => {
     const system = await TestSystem.start(t)
     const client = await system.client()
     const { host, port } = system.brokerAddress
@@ -119,7 +119,7 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
   })
 })
 
-describe('a user whom only the NameServer lets in', () => {
+describe('a user whom only the NameServer accepts', () => {
   it('gets a refusal, and no empty audit log or broker that seems to be down', async (t) => {
     const system = await TestSystem.start(t)
     await system.startSlave({ ...GUARDED, brokerName: 'guarded', brokerRole: 'ASYNC_MASTER', brokerId: '0' })
@@ -139,7 +139,7 @@ describe('a user whom only the NameServer lets in', () => {
 })
 
 describe('acl test (TERN_TEST_PERMISSION)', () => {
-  it('says what a broker decides, and by which policy', async (t) => {
+  it('returns the decision of a broker with its policy', async (t) => {
     const cli = new TestCli(await TestSystem.start(t, { settings: GUARDED }))
     cli.credentials = ROOT
     const test = async (...words: string[]) => {

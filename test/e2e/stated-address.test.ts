@@ -78,7 +78,7 @@ describe('the address that a tool states (TERN_STATE_ORIGIN)', () => {
     ])
   })
 
-  it('keeps a user on another machine from the settings of a broker without users', async (t) => {
+  it('prevents changes of settings from another machine at a broker without users', async (t) => {
     const system = await TestSystem.start(t)
     const broker = `127.0.0.1:${system.brokerAddress.port}`
     const change = async (address: string) => (await toolOf(t, system.namesrv, { address }))(broker)

@@ -5,7 +5,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { Broker } from '../broker.ts'
 
-/** A search ends after so many bytes of records. */
+/** Maximum size of the records that a search reads. */
 const READ_BYTES_MAX = 64 * 1024 * 1024
 
 /** Longer tags and keys are cut, so that the response stays small. */

@@ -4,7 +4,7 @@ import type { Broker } from '../broker.ts'
 import type { HalfMessage } from '../transaction/half-message.ts'
 import { PendingRecords } from './pending-records.ts'
 
-/** Open transactions that a request looks at. */
+/** Maximum number of open transactions that a request searches. */
 const SEARCHED_MAX = 200_000
 
 /** Records that a request reads at most. */
@@ -22,7 +22,7 @@ export async function listTransactions(
   countMax: number,
 ): Promise<PendingList<PendingTransaction>> {
   const { host, settings, store } = broker
-  // only the record has the topic, so more are taken in case that some are left out
+  // only the record has the topic, so more than `countMax` are taken: some may be hidden
   const { halves, isPartial } = await search(broker, group, READS_MAX)
   const records = new PendingRecords(broker, READS_MAX)
   const entries: PendingTransaction[] = []

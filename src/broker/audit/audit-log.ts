@@ -9,7 +9,7 @@ import {
 } from '../../protocol/body/audit-entries.ts'
 import { LineFiles, type LineFilesParts } from './line-files.ts'
 
-/** An entry ends after so long without a repeat. Counts are written at this interval. */
+/** An entry ends after this time without a repeat. Counts are written at this interval. */
 const PAUSE_MS = 60_000
 
 /** An entry counts repeats for this long at most. */
@@ -18,10 +18,10 @@ const ENTRY_MS_MAX = 3_600_000
 /** Entries of a part that can count repeats at the same time. Each takes more than 1 KiB of memory. */
 const OPEN_MAX = { changes: 0, messages: 100, refusals: 1000 } as const
 
-/** With so many open entries for refusals, further ones are only counted for their address. */
+/** From this number of open entries for refusals on, further ones are only counted for their address. */
 const DETAILED_REFUSALS_MAX = 100
 
-/** Reads of one request, of 64 KiB each. */
+/** Maximum number of reads per request. Each has 64 KiB. */
 const CHUNKS_MAX = 32
 
 const SUBJECT_LENGTH_MAX = 4000
@@ -30,17 +30,17 @@ const NAME_LENGTH_MAX = 256
 
 const SUMMED = { user: '', via: '', request: '*', subject: '', details: 'too many to list each one' } as const
 
-/** Which entries a reader wants. */
+/** Selects a page of entries. */
 export interface AuditQuery extends AuditFilter {
   readonly part: AuditPart
-  /** The search ends when it has so many. It may return more. */
+  /** The search ends at this number of entries. The page can have more. */
   readonly countMax: number
   readonly cursor?: string | undefined
-  /** What the reader may see of an entry. The filter applies to that, so that it reveals no more. */
+  /** Removes what the reader may not see. The filter applies to the result, so that it reveals nothing else. */
   readonly shownOf?: (entry: AuditEntry) => AuditEntry
 }
 
-/** Who has done what at a server (docs/audit-log.md). */
+/** Records the changes, reads and refusals of a server with their users (docs/audit-log.md). */
 export class AuditLog {
   readonly #parts: Readonly<Record<AuditPart, Part>>
   readonly #clock: Clock

@@ -3,16 +3,16 @@ import type { File, Host, Timer } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 
-/** The oldest of so many files is deleted when another one begins. */
+/** Number of files that are kept. The oldest is deleted when another one begins. */
 const FILES_MAX = 4
 
 /** Time until written lines are synced, and until a failed write is tried again. */
 const SETTLE_MS = 1000
 
-/** Lines that wait for a disk that fails. Further ones are dropped. */
+/** Size of the lines that are kept in memory while the disk fails. Further ones are dropped. */
 const WAITING_BYTES_MAX = 1024 * 1024
 
-/** One read. No line is longer. */
+/** Size of one read. No line is longer. */
 const CHUNK_BYTES = 64 * 1024
 
 const NEWLINE = 10
@@ -36,7 +36,7 @@ export interface Chunk<Value> {
 
 /**
  * JSON objects, one per line, in the files `NAME-000001.ndjson`, ... A line is written before the responses
- * of its turn are sent, so it survives the end of the process. No error of the disk leaves `add`.
+ * of its turn are sent, so it survives the end of the process. `add` does not throw the disk's errors.
  */
 export class LineFiles {
   readonly #parts: LineFilesParts
@@ -90,7 +90,7 @@ export class LineFiles {
     const from = Math.max(end - CHUNK_BYTES, 0)
     const bytes = await this.#read(number, from, end)
     const firstEnd = from === 0 ? 0 : bytes.indexOf(NEWLINE) + 1
-    // without a whole line, this is damage that must be passed
+    // without a whole line, the chunk is damaged and is skipped
     const at = firstEnd < bytes.length ? firstEnd : 0
     return {
       values: valuesOf(bytes.subarray(at), decode),
@@ -187,7 +187,7 @@ export class LineFiles {
       if (numbers.length > 0) await host.disk.syncDir(dir)
     } catch (error) {
       if (!this.#isFailing)
-        this.#warn(error, 'cannot sync the audit log: a power loss may take its last entries')
+        this.#warn(error, 'cannot sync the audit log: its last entries may be lost in a power failure')
     }
   }
 
@@ -210,7 +210,7 @@ export class LineFiles {
     return `${number}:${this.#parts.host.disk.statSync(this.#pathOf(number))?.sizeBytes ?? 0}`
   }
 
-  /** Of the files that exist, the oldest first. */
+  /** Returns the numbers of the existing files, the oldest first. */
   #numbers(): number[] {
     const { dir, host, name } = this.#parts
     const pattern = new RegExp(`^${name}-(\\d{6,15})\\.ndjson$`)

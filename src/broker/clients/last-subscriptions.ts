@@ -1,10 +1,10 @@
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
-/** Memory for all groups, in characters. Those that left first are forgotten. */
+/** Memory for all groups, in characters. Above it, the oldest entries are removed. */
 const LENGTH_MAX = 2 * 1024 * 1024
 
-/** What an entry costs beside its texts. */
+/** Size of an entry without its texts. */
 const ENTRY_LENGTH = 128
 
 /** A group with more topics is not kept. */

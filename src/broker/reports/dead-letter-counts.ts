@@ -13,7 +13,7 @@ import { ReportSlices } from './report-page.ts'
 /** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
 const OPEN_MAX = 500_000
 
-/** How long a report waits for the search of copies. The search goes on without it. */
+/** How long a report waits for the search of copies. After that, the search continues in the background. */
 const WAIT_MS = 200
 
 /** The dead letters of one group. */
@@ -30,7 +30,7 @@ interface Letters {
 
 /**
  * Counts dead letters, and those that `dlq redrive` has not sent again. It looks for the copy of each letter
- * once, in the key index. The sender tells it of later copies.
+ * once, in the key index. The sender reports later copies.
  */
 export class DeadLetterCounts {
   readonly #broker: Broker

@@ -5,7 +5,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
 const TIMEOUT_MS = 3000
 
-/** What a tool tells each server about itself (docs/audit-log.md#addresses). */
+/** The origin that a tool sends to each server (docs/audit-log.md#addresses). */
 export interface ToolOrigin {
   /** `ternmq`, `dashboard`, `mcp` */
   readonly via: string
@@ -13,7 +13,7 @@ export interface ToolOrigin {
   readonly address?: string | undefined
   /** Proves the address to servers with the same inner credentials: see `originKeyOf`. */
   readonly key?: string | undefined
-  /** Whether the rights of the user depend on the address. Brokers that would ignore it are not used then. */
+  /** Whether the rights of the user depend on the address. If so, brokers that ignore it are not used. */
   readonly isRequired?: boolean | undefined
 }
 
@@ -29,7 +29,7 @@ export async function stateOrigin(
   const { address, isRequired, key, via } = origin
   const proof = address && key ? originProof(key, address, connection.local) : undefined
   const request = originRequest({ via, address, proof })
-  // those of RocketMQ have no policies
+  // the NameServers of RocketMQ have no policies
   if (!isRequired || isNamesrv) return connection.sendOneway(request)
   const { code } = await connection.invoke(request, TIMEOUT_MS)
   if (code === ResponseCode.SUCCESS) return

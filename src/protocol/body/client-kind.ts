@@ -12,14 +12,14 @@ export interface ClientKind {
   readonly protocol?: string
   /** An extension of TernMQ: the release of a client that has no ordinal, such as `5.0.8`. */
   readonly versionText?: string
-  /** An extension of TernMQ: `OWN_LIBRARY`, if the client has said so. */
+  /** An extension of TernMQ: `OWN_LIBRARY`, if the client has sent it in its heartbeat. */
   readonly library?: string
 }
 
 /** What the client of TernMQ sends in the header field `library` of its heartbeats. */
 export const OWN_LIBRARY = 'ternmq/client'
 
-/** Language and release for people. The client of TernMQ sends others, which all brokers understand. */
+/** Returns the language and release to show. The client of TernMQ sends other values, which all brokers accept. */
 export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'versionText' | 'library'>): {
   language: LanguageName
   version: string | undefined
@@ -37,7 +37,7 @@ export function languageFor(toolVersion: number, language: LanguageName): Langua
   return language === 'NODE_JS' && toolVersion < ClientVersion.V5_3_3 ? 'OTHER' : language
 }
 
-/** Returns the release of a client for people, such as `5.3.3`. Undefined if it has not told it. */
+/** Returns the release of a client, such as `5.3.3`. Undefined if the client has sent none. */
 function releaseOf({
   version,
   versionText,

@@ -4,7 +4,7 @@ import { JsonFields, readText } from '../json/json-fields.ts'
 import { type Contradiction, readContradiction } from './consumer-connection.ts'
 
 /**
- * How much TERN_REPORT_GROUPS tells about each group. Each level includes those before it: the members, the
+ * How much TERN_REPORT_GROUPS returns for each group. Each level includes those before it: the members, the
  * lags, the ages of unread messages with dead letters, and all queues with the subscriptions of each member.
  */
 export const reportDetails = ['members', 'lags', 'ages', 'queues'] as const
@@ -95,12 +95,12 @@ export interface GroupReport {
   readonly contradictions: readonly Contradiction[] | undefined
 }
 
-/** Returns the backlog of no queue. */
+/** Returns an unknown backlog, as the start of a sum. */
 export function noBacklog(): Backlog {
   return { lag: undefined, ageMs: undefined, stalledMs: undefined }
 }
 
-/** Returns the backlog of none of the queues of a topic. */
+/** Like `noBacklog`, for a topic. */
 export function noBacklogIn(topic: string): TopicBacklog {
   return { topic, lag: undefined, ageMs: undefined, stalledMs: undefined }
 }
@@ -196,7 +196,7 @@ function pageOf(body: Buffer, what: string): JsonFields {
   try {
     return new JsonFields(JSON.parse(body.toString()), what)
   } catch (cause) {
-    throw new MqError('badBody', `the ${what} are no JSON object`, { cause })
+    throw new MqError('badBody', `the ${what} are not a JSON object`, { cause })
   }
 }
 

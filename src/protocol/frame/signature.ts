@@ -3,11 +3,11 @@ import type { HeaderScan } from './header-scan.ts'
 
 /** Fields of a signed request (RocketMQ SessionCredentials). */
 export const ACCESS_KEY = 'AccessKey'
+export const SIGNATURE = 'Signature'
+const SECURITY_TOKEN = 'SecurityToken'
 
 /** Marks a request that checks the login of a person or an agent. Only TernMQ reads this field. */
 export const LOGIN_CHECK = 'isLoginCheck'
-export const SIGNATURE = 'Signature'
-const SECURITY_TOKEN = 'SecurityToken'
 
 /** Size of an HMAC-SHA1, and length of its Base64 text. */
 const DIGEST_BYTES = 20

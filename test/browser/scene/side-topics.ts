@@ -1,4 +1,4 @@
-// The topics of the shop besides the orders. Each has one trouble.
+// The topics of the shop besides the orders. Each has one problem.
 import { Reject } from '#ternmq/client/index.ts'
 import { type Shop, sendRange } from './shop.ts'
 import { auditEntry, click, email, payment } from './shop-messages.ts'

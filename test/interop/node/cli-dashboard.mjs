@@ -178,7 +178,7 @@ async function watchLive({ producer, visitor }) {
   await visitor.screenshot('live')
 }
 
-/** A page says what RocketMQ does not have. It shows no error. */
+/** No page shows an error for a feature that RocketMQ lacks. */
 async function openOtherPages({ visitor }) {
   const alerts = []
   for (const [name, route] of Object.entries(OTHER_PAGES)) {
@@ -189,7 +189,7 @@ async function openOtherPages({ visitor }) {
   assert.deepEqual(alerts, [])
 }
 
-/** Goes by an empty page, so that nothing of the previous one is found. */
+/** Opens an empty page first, so that nothing of the previous one is found. */
 async function open(visitor, route) {
   await visitor.visit('no-such-page')
   await visitor.page.getByRole('heading', { name: 'Unknown page' }).waitFor()

@@ -18,11 +18,11 @@ interface Handshake {
   readonly onSecured: (socket: TLSSocket) => void
 }
 
-/** Makes the server's side of TLS handshakes on accepted sockets. */
+/** Performs the server's side of TLS handshakes on accepted sockets. */
 export class TlsHandshakes {
   readonly #tls: ServerTls
   readonly #log: Logger
-  /** Those in progress, by address. */
+  /** Handshakes in progress, by address. */
   readonly #handshakes = new Map<string, Handshake>()
   #server: Server | undefined
   #used: TlsCredentials | undefined

@@ -14,7 +14,7 @@ import { changeResponse, DYNAMIC_SETTINGS } from '../../../protocol/model/unused
 export interface BrokerConfigPort {
   /** Changes with every change of a setting. */
   readonly version: DataVersion
-  /** Settings that can change while the broker runs. Default: tools are not told. */
+  /** Settings that can change while the broker runs. Default: the response does not list them. */
   readonly dynamicNames?: readonly string[]
   /** Returns all settings by name, without secrets. */
   properties(): Record<string, string>

@@ -23,7 +23,7 @@ export function permissionTestHandlers(authority: Authority | undefined, sources
 }
 
 function verdictOf(authority: Authority | undefined, name: string, access: Access, ip: string): Verdict {
-  if (!authority) return { isAllowed: true, reason: 'authentication is off, so everybody may do everything' }
+  if (!authority) return { isAllowed: true, reason: 'authentication is off, so all requests are allowed' }
   const principal = authority.principal(name)
   if (!principal) return { isAllowed: false, reason: `there is no user ${name.slice(0, 100)}` }
   const refusal = principal.refusal(ip)

@@ -27,7 +27,7 @@ export const audited = {
   secrets: ['AUTH_GET_USER'],
   /** Read bodies without consuming them. Repeats are counted. */
   reads: ['VIEW_MESSAGE_BY_ID', 'QUERY_MESSAGE', 'PEEK_MESSAGE'],
-  /** The work of applications and brokers. As `reads` if a tool sends it. */
+  /** The work of applications and brokers. Treated like `reads` if a tool sends it. */
   ofTools: [
     ...['SEND_MESSAGE', 'SEND_MESSAGE_V2', 'SEND_BATCH_MESSAGE', 'SEND_REPLY_MESSAGE'],
     ...['SEND_REPLY_MESSAGE_V2', 'RECALL_MESSAGE', 'END_TRANSACTION', 'CONSUMER_SEND_MSG_BACK'],
@@ -35,7 +35,7 @@ export const audited = {
     ...['BATCH_ACK_MESSAGE', 'CHANGE_MESSAGE_INVISIBLETIME', 'POP_LITE_MESSAGE', 'ACK_LITE_MESSAGE'],
     ...['REGISTER_BROKER', 'UNREGISTER_BROKER', 'REGISTER_TOPIC_IN_NAMESRV', 'TERN_FORWARD_GRPC_CALL'],
   ],
-  /** Tools send these before a change or a read, and stop if one is refused. Only that gets an entry. */
+  /** Tools send these before a change or a read, and stop if one is refused. Only a refusal gets an entry. */
   lookups: [
     ...['GET_ROUTEINFO_BY_TOPIC', 'GET_BROKER_CLUSTER_INFO', 'GET_TOPIC_CONFIG', 'GET_TOPIC_STATS_INFO'],
     ...['GET_MAX_OFFSET', 'GET_MIN_OFFSET', 'SEARCH_OFFSET_BY_TIMESTAMP'],

@@ -88,7 +88,7 @@ export class RequestAudit implements Watcher {
         return false
       case RequestCode.PUT_KV_CONFIG:
       case RequestCode.DELETE_KV_CONFIG:
-        // brokers write there
+        // brokers write to this namespace
         return header.optionalText('namespace') !== KEPT_OUT_NAMESPACE
       default:
         return auditRuleOf(header.code) !== 'ofTools'
@@ -182,12 +182,12 @@ class WatchedRequest implements Watch {
     const right = rightOf(code)
     if (typeof right === 'object')
       return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
-    // strangers must not cause reads of the log
+    // an unknown user must not cause reads of the log
     const topicOfRecord = authority && this.#user === undefined ? () => undefined : this.#parts.topicOfRecord
     return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []
   }
 
-  /** A request that is not valid gets an entry too. Its handler has told the client what is wrong. */
+  /** A request that is not valid gets an entry too. Its handler has reported the error to the client. */
   #orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
     try {
       return read()

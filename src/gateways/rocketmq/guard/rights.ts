@@ -323,7 +323,7 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   TERN_TEST_PERMISSION: cluster('Get'),
   TERN_GET_AUDIT_LOG: cluster('Get'),
   TERN_GET_LEADER_CHANGES: cluster('Get'),
-  // its connection handles it, so it does not get here
+  // the connection handles it before the guard runs
   TERN_STATE_ORIGIN: forbidden,
 
   UPDATE_BROKER_CONFIG: cluster('Update'),

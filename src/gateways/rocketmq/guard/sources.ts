@@ -38,11 +38,11 @@ export class Sources {
 
   #sourceOf({ isLocal, remote }: SourcePeer, origin: StatedOrigin, stated: string): Source {
     const isHere = isLocal === true || isLoopback(remote.host)
-    // that is the loopback of the other machine
+    // a stated loopback address means the machine that has connected
     if (isLoopback(stated) && !isHere) return { ip: remote.host }
-    // without authentication there are no policies, and programs of this machine are believed
-    const isBelieved = this.#key === undefined ? isHere : isProven(origin, this.#key, remote)
-    if (isBelieved || stated === remote.host) return { ip: stated }
+    // without authentication there are no policies, and programs on this machine are trusted
+    const isTrusted = this.#key === undefined ? isHere : isProven(origin, this.#key, remote)
+    if (isTrusted || stated === remote.host) return { ip: stated }
     return { ip: remote.host, claimed: stated }
   }
 }
