@@ -116,10 +116,6 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/acl-verbs.ts')).aclVerbs,
   },
   {
-    words: ['acl'],
-    load: async () => (await import('./verbs/acl-test-verb.ts')).aclTestVerbs,
-  },
-  {
     words: ['check'],
     load: async () => (await import('./verbs/check-verbs.ts')).checkVerbs,
   },

@@ -3,7 +3,6 @@ import { liteVerbs } from './rocketmq-only/lite-verbs.ts'
 import { rocksdbVerbs } from './rocketmq-only/rocksdb-verbs.ts'
 import { unsupportedVerbs } from './rocketmq-only/unsupported-verbs.ts'
 import type { Verb } from './verb.ts'
-import { aclTestVerbs } from './verbs/acl-test-verb.ts'
 import { aclVerbs } from './verbs/acl-verbs.ts'
 import { auditVerbs } from './verbs/audit-verbs.ts'
 import { benchVerbs } from './verbs/bench-verb.ts'
@@ -53,7 +52,6 @@ export const verbs: readonly Verb[] = [
   ...namesrvVerbs,
   ...traceVerbs,
   ...aclVerbs,
-  ...aclTestVerbs,
   ...checkVerbs,
   ...doctorVerbs,
   ...rescueVerbs,

@@ -7,7 +7,8 @@ import { choice } from './topic-verbs.ts'
 
 const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as const
 
-const test = verb('acl', 'test', {
+/** `ternmq acl test` */
+export const aclTestVerb: Verb = verb('acl', 'test', {
   about: 'ask the brokers whether a user may do something, and which policy decides',
   needs: 'Only brokers of TernMQ have this. For those of RocketMQ, read the policies: ternmq acl list',
   options: {
@@ -35,5 +36,3 @@ const test = verb('acl', 'test', {
     return { ...table(rows), isProse: true, spare: ['sourceIp'] }
   },
 })
-
-export const aclTestVerbs: readonly Verb[] = [test]

@@ -1,0 +1,150 @@
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
+import type { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
+import { required, text } from '../option.ts'
+import { done, type Output, type Row, table, type Verb, verb } from '../verb.ts'
+import { partsOf } from './acl-common.ts'
+
+const usersOf = text('names', 'only these users, joined by commas')
+const copied = {
+  from: required('broker', 'broker to copy from, by name or host:port'),
+  to: required('broker', 'broker to copy to, by name or host:port'),
+}
+
+const copyUsers = verb('acl', 'copy-users', {
+  about: 'copy users with their secret keys from one broker to another',
+  empty: 'No users match. Nothing was copied.',
+  options: { ...copied, users: usersOf },
+  positional: ['from', 'to'],
+  mqadmin: {
+    name: 'copyUser',
+    flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 'u,usernames': 'users' },
+  },
+  run: ({ cluster }, { users: names, ...way }) => copy(cluster, { ...way, names }, userCopy),
+})
+
+const copyRights = verb('acl', 'copy-rights', {
+  about: 'copy permissions of users from one broker to another',
+  empty: 'No permissions match. Nothing was copied.',
+  options: {
+    ...copied,
+    subjects: text('subjects', 'only these users, such as User:shop, joined by commas'),
+  },
+  positional: ['from', 'to'],
+  mqadmin: {
+    name: 'copyAcl',
+    flags: { 'f,fromBroker': 'from', 't,toBroker': 'to', 's,subjects': 'subjects' },
+  },
+  run: ({ cluster }, { subjects: names, ...way }) => copy(cluster, { ...way, names }, rightsCopy),
+})
+
+const copyAccounts = verb('acl', 'copy-accounts', {
+  about:
+    "add the accounts in RocketMQ's folder conf/acl to plain_acl.yml (ACL 1.0); run it as the broker's user",
+  options: {
+    dir: required('folder', 'folder with .yml files of accounts'),
+    file: required('path', 'plainAclFile of the broker, which may be running'),
+  },
+  positional: ['dir', 'file'],
+  isLocal: true,
+  async run({ store }, { dir, file }) {
+    const accounts = await store.copyAccounts(dir, file)
+    const text =
+      accounts.length > 0 ? `Added ${accounts.join(', ')} to ${file}.` : `${file} already has all accounts.`
+    return done(text, { accounts: accounts.length })
+  },
+})
+
+/** Verbs that copy users, permissions and accounts. */
+export const aclCopyVerbs: readonly Verb[] = [copyUsers, copyRights, copyAccounts]
+
+/** Request codes for copying users, or permissions. */
+interface CopyCodes {
+  readonly what: string
+  /** Field with the name. */
+  readonly key: 'username' | 'subject'
+  readonly list: number
+  readonly get: number
+  readonly create: number
+  readonly update: number
+  /** Returns what to copy for an entry of the list. */
+  readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<Copied>
+}
+
+interface Copied {
+  readonly fields: JsonFields
+  readonly lacksSecret: boolean
+}
+
+const userCopy: CopyCodes = {
+  what: 'users',
+  key: 'username',
+  list: RequestCode.AUTH_LIST_USER,
+  get: RequestCode.AUTH_GET_USER,
+  create: RequestCode.AUTH_CREATE_USER,
+  update: RequestCode.AUTH_UPDATE_USER,
+  complete: withSecret,
+}
+
+const rightsCopy: CopyCodes = {
+  what: 'subjects',
+  key: 'subject',
+  list: RequestCode.AUTH_LIST_ACL,
+  get: RequestCode.AUTH_GET_ACL,
+  create: RequestCode.AUTH_CREATE_ACL,
+  update: RequestCode.AUTH_UPDATE_ACL,
+  complete: async (_cluster, _address, fields) => ({ fields, lacksSecret: false }),
+}
+
+async function copy(
+  cluster: Cluster,
+  { from, to, names }: { from: string; to: string; names: string | undefined },
+  { what, key, list: listing, get, create, update, complete }: CopyCodes,
+): Promise<Output> {
+  const source = (await cluster.firstMaster({ broker: from })).address
+  const target = (await cluster.firstMaster({ broker: to })).address
+  const there = objectsOf((await cluster.broker(source, listing)).body, what)
+  const wanted = names === undefined ? undefined : partsOf(names)
+  const rows: Row[] = []
+  for (const listed of there) {
+    const name = listed.text(key, '')
+    if (wanted && !wanted.includes(name)) continue
+    const isThere = (await cluster.broker(target, get, { [key]: name })).body.length > 0
+    const { fields, lacksSecret } = await complete(cluster, source, listed)
+    if (lacksSecret && !isThere)
+      throw new ClientError(
+        'notFound',
+        `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,
+      )
+    const body = fastJsonBytes(fields.whole)
+    await cluster.broker(target, isThere ? update : create, { [key]: name }, body)
+    rows.push({
+      [key]: name,
+      from,
+      to,
+      change: isThere ? 'changed' : 'created',
+      ...(lacksSecret && { secret: NOT_COPIED }),
+    })
+  }
+  return table(rows, [
+    key,
+    'from',
+    'to',
+    'change',
+    ...(rows.some((row) => 'secret' in row) ? ['secret'] : []),
+  ])
+}
+
+const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
+
+/** TernMQ has no secrets in its list of users. It may return one with a single user. */
+async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
+  if (listed.has('password')) return { fields: listed, lacksSecret: false }
+  const username = listed.text('username', '')
+  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })
+  const [fields = listed] = objectsOf(body, 'users')
+  return { fields, lacksSecret: !fields.has('password') }
+}

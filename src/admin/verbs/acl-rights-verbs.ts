@@ -1,0 +1,195 @@
+import { parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
+import { pushAll } from '../../base/lists.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
+import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
+import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { changeUsers } from '../cluster/namesrv-users.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
+import { joined, oneOf, required, text } from '../option.ts'
+import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
+import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
+import { choice } from './topic-verbs.ts'
+
+const subject = required('subject', 'user, as User:name')
+
+const rights = {
+  subject,
+  resources: required('resources', 'resources such as Topic:orders,Group:billing,Topic:* joined by commas'),
+  actions: required('actions', 'Pub, Sub, All, Create, Update, Delete, Get, List joined by commas'),
+  decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
+  sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
+  ...places,
+}
+
+const aclFlags = {
+  ...brokerFlags,
+  's,subject': 'subject',
+  'r,resources': 'resources',
+  'a,actions': 'actions',
+  'd,decision': 'decision',
+  'i,sourceIp': 'sourceIps',
+} as const
+
+/** A verb that sets permissions of a user for some resources. */
+function rightsVerb(name: string, about: string, { code, mqadmin }: { code: number; mqadmin: string }): Verb {
+  return verb('acl', name, {
+    about,
+    options: rights,
+    positional: ['subject', 'resources', 'actions'],
+    mqadmin: { name: mqadmin, flags: aclFlags },
+    async run(context, input) {
+      const added = code === RequestCode.AUTH_UPDATE_ACL ? await newResources(context.cluster, input) : []
+      const addition = `new permissions for ${added.join(', ')}`
+      const changed = `Changed the permissions of ${input.subject}`
+      const isAllNew = added.length === partsOf(input.resources).length
+      const both = isAllNew
+        ? `Found nothing to change, and gave ${input.subject} ${addition}`
+        : `${changed}, and added ${addition}`
+      return onAll(context, input, code, {
+        fields: { subject: input.subject },
+        body: aclOf(input),
+        text: added.length === 0 ? changed : both,
+      })
+    },
+  })
+}
+
+/** The resources for which the subject has no permissions on any of the brokers. */
+async function newResources(
+  cluster: Cluster,
+  input: BrokerChoice & { readonly subject: string; readonly resources: string },
+): Promise<string[]> {
+  const held: Row[] = []
+  for (const master of await cluster.masters(input))
+    pushAll(held, await heldRights(cluster, master, input.subject))
+  return partsOf(input.resources).filter((resource) => !held.some((right) => isAbout(right, resource)))
+}
+
+async function heldRights(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  subject: string,
+): Promise<Row[]> {
+  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject })
+  return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
+}
+
+const grant = rightsVerb('grant', 'allow or deny a user actions on resources', {
+  code: RequestCode.AUTH_CREATE_ACL,
+  mqadmin: 'createAcl',
+})
+
+const change = rightsVerb('change', 'change the permissions of a user for these resources', {
+  code: RequestCode.AUTH_UPDATE_ACL,
+  mqadmin: 'updateAcl',
+})
+
+const revoke = verb('acl', 'revoke', {
+  about: "remove a user's permissions for one resource, or all of them",
+  options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...places },
+  positional: ['subject'],
+  destroys: (input) => input.subject,
+  effect: ({ subject, resource }) =>
+    `This removes ${resource === undefined ? 'all permissions' : `the permissions for ${resource}`} of ${subject}.`,
+  mqadmin: {
+    name: 'deleteAcl',
+    flags: { ...brokerFlags, 's,subject': 'subject', 'r,resources': 'resource' },
+  },
+  async run(context, input) {
+    const { cluster } = context
+    const fields = { subject: input.subject, resource: input.resource }
+    const masters: BrokerAddress[] = []
+    for (const master of await cluster.masters(input)) {
+      const held = await heldRights(cluster, master, input.subject)
+      if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
+    }
+    const which = input.resource === undefined ? '' : ` for ${input.resource}`
+    if (masters.length === 0)
+      throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
+    const names = await changeUsers(context, { masters, places: input }, [
+      RequestCode.AUTH_DELETE_ACL,
+      fields,
+    ])
+    return done(`Removed permissions of ${input.subject} on ${names}.`, {
+      brokers: masters.length,
+    })
+  },
+})
+
+const list = verb('acl', 'list', {
+  about: 'list the permissions on each broker',
+  empty: 'No permissions match.',
+  options: {
+    subject: text('subject', 'only this user, as User:name'),
+    subjectFilter: text('text', 'only users whose name contains this'),
+    resourceFilter: text('text', 'only resources whose name contains this'),
+    ...choice,
+  },
+  mqadmin: [
+    {
+      name: 'listAcl',
+      flags: { ...brokerFlags, 's,subject': 'subjectFilter', 'r,resource': 'resourceFilter' },
+    },
+    { name: 'getAcl', flags: { ...brokerFlags, 's,subject': 'subject' } },
+  ],
+  async run({ cluster }, input) {
+    const rows: Row[] = []
+    for (const { address, brokerName } of await cluster.masters(input)) {
+      const { subjectFilter, resourceFilter } = input
+      const { body } =
+        input.subject === undefined
+          ? await cluster.broker(address, RequestCode.AUTH_LIST_ACL, { subjectFilter, resourceFilter })
+          : await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject: input.subject })
+      for (const acl of objectsOf(body, 'rights')) pushAll(rows, rightsOf(acl, brokerName))
+    }
+    return table(rows, ['broker', 'subject', 'policy', 'resource', 'actions', 'decision', 'from'])
+  },
+})
+
+/** Verbs for the permissions of users. */
+export const aclRightsVerbs: readonly Verb[] = [grant, change, revoke, list]
+
+function aclOf(input: {
+  readonly subject: string
+  readonly resources: string
+  readonly actions: string
+  readonly decision: string
+  readonly sourceIps: string | undefined
+}): FastJsonObject {
+  const { decision } = input
+  const [actions, sourceIps] = [input.actions, input.sourceIps ?? ''].map(partsOf)
+  const entries = partsOf(input.resources).map((resource) => {
+    return { actions: actions ?? [], decision, resource, sourceIps: sourceIps ?? [] }
+  })
+  return { policies: [{ entries, policyType: 'Custom' }], subject: input.subject }
+}
+
+/** Brokers accept the type of a resource in any letter case. */
+function isAbout({ policy, resource }: Row, wanted: string | undefined): boolean {
+  if (wanted === undefined) return true
+  return (
+    policy === 'Custom' &&
+    (resource === wanted || resource === resourcePatternText(parseResourcePattern(wanted)))
+  )
+}
+
+function rightsOf(acl: JsonFields, broker: string): Row[] {
+  return acl
+    .objects('policies', (policy) => ({
+      type: policy.text('policyType', ''),
+      entries: policy.objects('entries', entryOf),
+    }))
+    .flatMap(({ type, entries }) =>
+      entries.map((entry) => ({ broker, subject: acl.text('subject', ''), policy: type, ...entry })),
+    )
+}
+
+function entryOf(entry: JsonFields): Row {
+  return {
+    resource: entry.text('resource', ''),
+    actions: entry.list('actions', readText).join(','),
+    decision: entry.text('decision', ''),
+    from: entry.list('sourceIps', readText).join(','),
+  }
+}
