@@ -124,7 +124,11 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/doctor-verb.ts')).doctorVerbs,
   },
   {
-    words: ['dlq', 'group'],
+    words: ['dlq'],
+    load: async () => (await import('./verbs/dlq-verbs.ts')).dlqVerbs,
+  },
+  {
+    words: ['group'],
     load: async () => (await import('./verbs/rescue-verbs.ts')).rescueVerbs,
   },
   {

@@ -12,6 +12,7 @@ import { checkVerbs } from './verbs/check-verbs.ts'
 import { clusterFileVerbs } from './verbs/cluster-file-verbs.ts'
 import { clusterVerbs } from './verbs/cluster-verbs.ts'
 import { coldReadVerbs } from './verbs/cold-read-verbs.ts'
+import { dlqVerbs } from './verbs/dlq-verbs.ts'
 import { doctorVerbs } from './verbs/doctor-verb.ts'
 import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
@@ -54,6 +55,7 @@ export const verbs: readonly Verb[] = [
   ...aclVerbs,
   ...checkVerbs,
   ...doctorVerbs,
+  ...dlqVerbs,
   ...rescueVerbs,
   ...pendingVerbs,
   ...transactionVerbs,

@@ -1,119 +1,10 @@
-import { ClientError } from '../../client/client-error.ts'
-import type { MessageExt } from '../../protocol/message/message-codec.ts'
-import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
-import { Failover } from '../cluster/failover.ts'
 import { mustExist } from '../cluster/group-progress.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import {
-  isRedriven,
-  isSelected,
-  type LetterChoice,
-  lettersOf,
-  originTopicOf,
-  redrive,
-  redriveTargets,
-  targetTopicOf,
-} from '../cluster/redrive.ts'
-import { windowOf } from '../messages/message-filter.ts'
-import { type FoundMessage, TopicScan } from '../messages/topic-scan.ts'
-import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { lineOf, listedRows, messageRecord } from '../output/message-text.ts'
+import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
-
-const COUNT = { min: 1, max: 1_000_000_000 }
-
-/** Dead letters of a list whose copies are searched together. */
-const LOOKUPS_TOGETHER = 8
+import { type Row, table, type Verb, verb } from '../verb.ts'
 
 const RATE = { min: 1, max: 1_000_000 }
-
-const letters = {
-  group: required('group', 'name of the group'),
-  from: moment('only messages that became dead letters at or after this time'),
-  to: moment('only messages that became dead letters before this time'),
-  key: text('key', 'only messages with this key'),
-  id: text('id', 'only this message, by its unique id or by its offset id here or in its first topic'),
-}
-
-function letterRow(message: MessageExt, row: Row): Row {
-  return { origin: originTopicOf(message) ?? '(unknown)', ...row }
-}
-
-const list = verb('dlq', 'list', {
-  about: 'list the dead letters of a group',
-  empty: ({ group }) => `Group ${group} has no dead letters that match.`,
-  options: {
-    ...letters,
-    max: integer(100, COUNT, 'maximum number of dead letters'),
-    newestFirst: flag('begin with the newest dead letters'),
-  },
-  positional: ['group'],
-  async run(context, input) {
-    const rows: Row[] = []
-    const rowOf = listedRows(context)
-    const wasSent = redrivenCheck(context, input.group)
-    for await (const part of listedLetters(context, choiceOf(context, input), input.newestFirst)) {
-      const areSent = await mapTogether(part, wasSent)
-      for (const [at, found] of part.entries())
-        rows.push({ ...letterRow(found.message, rowOf(found)), isRedriven: areSent[at] })
-    }
-    if (rows.length === 0) await mustExist(context.cluster, input.group, {})
-    const columns = [
-      'origin',
-      'queue',
-      'offset',
-      'id',
-      'tag',
-      'keys',
-      'stored',
-      'retries',
-      'isRedriven',
-      'body',
-    ]
-    return {
-      ...table(rows, columns),
-      spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
-      shown: { isRedriven: { heading: 'redriven' } },
-    }
-  },
-})
-
-const send = verb('dlq', 'redrive', {
-  about: 'send dead letters again. Those that were already sent are skipped',
-  options: {
-    ...letters,
-    target: oneOf(
-      'retry',
-      redriveTargets,
-      'retry: only to the group. origin: to the first topic, and so to all its groups',
-    ),
-    max: integer(1_000_000_000, COUNT, 'maximum number of dead letters'),
-    rate: optionalInteger(RATE, 'dead letters per second'),
-    again: flag('also send those that were already sent'),
-    dryRun: flag('only list them, and count those that would be sent'),
-  },
-  positional: ['group'],
-  async run(context, input) {
-    const choice = choiceOf(context, input)
-    if (input.dryRun) return dryRun(context, choice, input)
-    const { target, rate, again } = input
-    const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again })
-    if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
-    const advice = [
-      `${counted(counts.failed, 'dead letter')} could not be sent.`,
-      hopeless > 0 &&
-        `Another run cannot help ${hopeless} of them: see the reasons above. Your program can read them from the topic ${dlqTopicOf(input.group)}.`,
-      hopeless < counts.failed && `Run the command again${hopeless > 0 ? ' for the others' : ''}.`,
-      hopeless < counts.failed && `The last reason: ${reason}`,
-    ]
-    if (context.signal.aborted && counts.failed === 0)
-      context.warn('The redrive was interrupted. Run it again to send the rest.')
-    const failure = counts.failed > 0 ? advice.filter(Boolean).join(' ') : undefined
-    return { ...record({ ...counts }), failure }
-  },
-})
 
 const move = verb('group', 'rescue', {
   about: 'move the unread messages of a group to a topic with more queues',
@@ -155,93 +46,8 @@ const move = verb('group', 'rescue', {
   },
 })
 
-/** Verbs for dead letters and backlogs. */
-export const rescueVerbs: readonly Verb[] = [list, send, move]
-
-/** The selected dead letters, a few at a time. */
-async function* listedLetters(
-  context: VerbContext,
-  choice: LetterChoice,
-  isNewestFirst: boolean,
-): AsyncGenerator<FoundMessage[]> {
-  const { group, fromMs, toMs, max } = choice
-  const order = {
-    topic: dlqTopicOf(group),
-    order: isNewestFirst ? 'newest' : 'queues',
-    fromMs,
-    toMs,
-  } as const
-  const scan = await TopicScan.open(context, order).catch((error: unknown) => {
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  })
-  const part: FoundMessage[] = []
-  for (let count = 0; count < max; ) {
-    const found = await scan?.next()
-    if (!found) break
-    if (!isSelected(found.message, choice)) continue
-    count++
-    if (part.push(found) === LOOKUPS_TOGETHER) yield part.splice(0)
-  }
-  yield part
-}
-
-/** Returns whether a dead letter was sent again to any target. Undefined if the user may not search there. */
-function redrivenCheck(
-  { cluster }: VerbContext,
-  group: string,
-): (found: FoundMessage) => Promise<boolean | undefined> {
-  let isRefused = false
-  const refused = (error: unknown): undefined => {
-    if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
-    isRefused = true
-  }
-  const check = async (found: FoundMessage): Promise<boolean> =>
-    (await isRedriven(cluster, found, { group, target: 'retry' })) ||
-    isRedriven(cluster, found, { group, target: 'origin' })
-  return async (found) => (isRefused ? undefined : check(found).catch(refused))
-}
-
-/** The selected dead letters in parts, each with whether it was sent to the target before. */
-async function* checkedLetters(
-  context: VerbContext,
-  choice: LetterChoice,
-  target: (typeof redriveTargets)[number],
-): AsyncGenerator<{ found: FoundMessage; isSent: boolean }[]> {
-  const failover = new Failover(context)
-  for await (const { messages, place } of lettersOf(context, choice, failover)) {
-    const checked = await failover.run(place, () =>
-      mapTogether(messages, async (message) => {
-        const found = { message, broker: place.queue.brokerName, address: place.address }
-        return { found, isSent: await isRedriven(context.cluster, found, { group: choice.group, target }) }
-      }),
-    )
-    yield checked ?? []
-  }
-}
-
-/** Lists the dead letters, and counts what a redrive would do with them. */
-async function dryRun(
-  context: VerbContext,
-  choice: LetterChoice,
-  { target, again }: { readonly target: (typeof redriveTargets)[number]; readonly again: boolean },
-): Promise<Output> {
-  const { cluster, clock } = context
-  const { group } = choice
-  const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
-  for await (const part of checkedLetters(context, choice, target)) {
-    for (const { found, isSent } of part) {
-      counts.matched++
-      if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
-      else counts[isSent && !again ? 'skipped' : 'wouldSend']++
-      const row: Row = { ...letterRow(found.message, messageRecord(found, clock)), isRedriven: isSent }
-      context.print(row, `${row.origin} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`)
-      await context.whenRead?.()
-    }
-  }
-  if (counts.matched === 0) await mustExist(cluster, group, {})
-  return record(counts)
-}
+/** Verbs for backlogs. */
+export const rescueVerbs: readonly Verb[] = [move]
 
 function movedText(rows: readonly Row[], { group, into }: { group: string; into: string }): string {
   const sumOf = (column: string): number => rows.reduce((sum, row) => sum + Number(row[column]), 0)
@@ -250,19 +56,4 @@ function movedText(rows: readonly Row[], { group, into }: { group: string; into:
   const text =
     moved === 0 ? `All messages are already in ${into}.` : `Moved ${counted(moved, 'message')} to ${into}.`
   return `${text} Subscribe ${group} to that topic as well.`
-}
-
-function choiceOf(
-  { clock }: VerbContext,
-  input: {
-    readonly group: string
-    readonly from: string | undefined
-    readonly to: string | undefined
-    readonly key: string | undefined
-    readonly id: string | undefined
-    readonly max: number
-  },
-): LetterChoice {
-  const { group, key, id, max } = input
-  return { group, key, id, max, ...windowOf(input, clock.nowMs()) }
 }
