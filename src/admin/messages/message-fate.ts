@@ -5,7 +5,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ExpressionType } from '../../protocol/model/subscription-data.ts'
 import { counted } from '../output/rows.ts'
-import { shellWord } from '../output/shell-words.ts'
+import { ternmq } from '../output/shell-words.ts'
 import type { GroupFacts } from './group-facts.ts'
 import { filterOf } from './message-filter.ts'
 
@@ -278,10 +278,6 @@ function heldText(untilMs: number, timeText: (ms: number) => string): string {
 function explainCommand({ found, group }: GroupFacts, { topic, queueId, queueOffset }: MessageExt): string {
   const place = ['--broker', found.broker, '--queue', String(queueId), '--offset', String(queueOffset)]
   return ternmq('message', 'explain', topic, ...place, '--group', group)
-}
-
-function ternmq(...words: readonly string[]): string {
-  return ['ternmq', ...words].map(shellWord).join(' ')
 }
 
 function shown(text: string): string {

@@ -9,7 +9,7 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { readersOf } from '../cluster/queue-reader.ts'
 import { logicalPositions } from '../cluster/static-mappings.ts'
 import { TIME_MAX } from './message-filter.ts'
-import type { FoundMessage } from './topic-scan.ts'
+import { type FoundMessage, foundAt } from './topic-scan.ts'
 
 /** Messages with a key, or a unique id, on all brokers of the topic. */
 export async function queryMessages(
@@ -65,7 +65,7 @@ export async function byPosition(
   const message = (await reader?.next(1))?.[0]
   if (!reader || message?.queueOffset !== offset)
     throw new ClientError('notFound', `queue ${queue} of ${topic} has no message at ${offset}`)
-  return { message, broker: reader.queue.brokerName, address: reader.address }
+  return foundAt(reader, message)
 }
 
 /**

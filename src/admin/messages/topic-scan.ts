@@ -1,7 +1,7 @@
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import type { Failover } from '../cluster/failover.ts'
+import type { Failover, QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf, type SilentBrokers } from '../cluster/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
@@ -39,6 +39,11 @@ export interface FoundMessage {
   readonly message: MessageExt
   readonly broker: string
   readonly address: string
+}
+
+/** A message that was read from a queue, with the broker that has the queue now. */
+export function foundAt({ address, queue }: QueuePlace, message: MessageExt): FoundMessage {
+  return { message, broker: queue.brokerName, address }
 }
 
 /** Reads the messages that the queues of a topic have at its start, with bounded memory. */
@@ -115,7 +120,7 @@ export class TopicScan {
     if (lane.isLoaded) this.#place(lane)
     else this.#open.push(lane)
     this.count++
-    return { message, broker: lane.reader.queue.brokerName, address: lane.reader.address }
+    return foundAt(lane.reader, message)
   }
 
   async #sort(): Promise<void> {

@@ -38,9 +38,14 @@ export function timeCells(name: string, ms: number, clock: Clock): Row {
   const time = ms > 0 ? clock.localTime(ms) : undefined
   return {
     [name]: time ? localText(time) : '',
-    [`${name}Iso`]: new JsonOnly(time ? localText(time).replace(' ', 'T') + zoneText(time, ms) : null),
+    [`${name}Iso`]: new JsonOnly(time ? isoText(time, ms) : null),
     [`${name}Ms`]: new JsonOnly(time ? ms : null),
   }
+}
+
+/** A local time in ISO 8601, with its zone. `ms` is the same time since 1970. */
+export function isoText(time: LocalTime, ms: number): string {
+  return localText(time).replace(' ', 'T') + zoneText(time, ms)
 }
 
 /** The difference of a local time to UTC: `+01:00`, or `Z`. */

@@ -13,6 +13,11 @@ export function shellWord(text: string): string {
   return PLAIN.test(text) ? text : `'${text.replace(/['\\]/g, "'\\$&'")}'`
 }
 
+/** A call of `ternmq`, quoted for a shell. */
+export function ternmq(...words: readonly string[]): string {
+  return ['ternmq', ...words].map(shellWord).join(' ')
+}
+
 function escaped(character: string): string {
   if (!UNSEEN.test(character) && !"'\\!".includes(character)) return character
   const octal = (byte: number): string => `\\${byte.toString(8).padStart(3, '0')}`

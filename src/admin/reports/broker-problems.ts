@@ -5,8 +5,9 @@ import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
 import { counted } from '../output/rows.ts'
+import { ternmq } from '../output/shell-words.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
-import { commandOf, type Problem } from './problem.ts'
+import type { Problem } from './problem.ts'
 import { messagesIn, statsOf } from './rocketmq-topics.ts'
 import { isLacking, type Survey } from './survey.ts'
 
@@ -52,7 +53,7 @@ function copyProblems(summary: BrokerSummary): Problem[] {
 function storeProblems(summary: BrokerSummary): Problem[] {
   const { address, group, info } = summary
   if (!info || address === undefined) return []
-  const about = { broker: group.brokerName, address, command: commandOf('doctor') }
+  const about = { broker: group.brokerName, address, command: ternmq('doctor') }
   const [refusal, percent = 0] = [info.get('messagesRefused'), diskPercentOf(info)]
   const problems: Problem[] = []
   if (refusal !== undefined) {
@@ -72,7 +73,7 @@ export async function parkedProblems(survey: Survey, broker: BrokerAddress): Pro
   const count = await parkedAt(survey, broker.address)
   if (count === 0) return []
   const finding = `${broker.brokerName} has parked ${counted(count, 'transaction')} that no producer has decided.`
-  const command = commandOf('transaction', 'parked')
+  const command = ternmq('transaction', 'parked')
   return [
     { severity: 'warning', kind: 'parkedTransactions', broker: broker.brokerName, count, finding, command },
   ]
@@ -98,5 +99,5 @@ function nameOf({ address, group, id, isMaster, member }: BrokerSummary): string
 }
 
 function replicationOf(broker: string): string {
-  return commandOf('broker', 'replication', '--broker', broker)
+  return ternmq('broker', 'replication', '--broker', broker)
 }

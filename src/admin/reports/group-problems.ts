@@ -2,9 +2,10 @@ import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
 import { counted, spanText } from '../output/rows.ts'
+import { ternmq } from '../output/shell-words.ts'
 import { isSlow, stateOf } from './group-health.ts'
 import { type GroupSummary, queuesOf } from './group-summaries.ts'
-import { commandOf, type Problem } from './problem.ts'
+import type { Problem } from './problem.ts'
 
 /** The problems of a group. That of a stuck group names the queue if the summary has the queues. */
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
@@ -21,10 +22,10 @@ function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
   const unread = unreadText(summary)
   if (state === 'disabled') {
     const finding = `Consuming is disabled for group ${group}, which has ${unread}.`
-    const command = commandOf('group', 'create', group, '--enable', 'true')
+    const command = ternmq('group', 'create', group, '--enable', 'true')
     return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
   }
-  const command = commandOf('group', 'queues', group)
+  const command = ternmq('group', 'queues', group)
   if (state === 'noMembers') {
     const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
     return [{ severity: 'critical', kind: 'noMembers', ...about, finding, command }]
@@ -53,7 +54,7 @@ function standstillOf(
 }
 
 function memberProblems({ contradictions = [], group, members = [] }: GroupSummary): Problem[] {
-  const command = commandOf('group', 'members', group)
+  const command = ternmq('group', 'members', group)
   const problems = members
     .filter((member) => isSlow(member, members))
     .map((member): Problem => {
@@ -72,7 +73,7 @@ function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummar
   if (count === 0) return []
   const which = deadLettersOpen === undefined ? '' : ` that ${count === 1 ? 'was' : 'were'} not sent again`
   const finding = `Group ${group} has ${counted(count, 'dead letter')}${which}.`
-  const command = commandOf('dlq', 'redrive', group, '--dry-run')
+  const command = ternmq('dlq', 'redrive', group, '--dry-run')
   return [{ severity: 'warning', kind: 'deadLetters', group, count, finding, command }]
 }
 

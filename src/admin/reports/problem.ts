@@ -1,5 +1,3 @@
-import { shellWord } from '../output/shell-words.ts'
-
 /** Kinds of problems, the worst first. */
 export const problemKinds = [
   'noMaster',
@@ -32,9 +30,4 @@ export type Problem = {
   readonly finding: string
   /** The command that fixes or explains it. */
   readonly command: string
-}
-
-/** A call of `ternmq`, quoted for a shell. */
-export function commandOf(...words: readonly string[]): string {
-  return ['ternmq', ...words].map(shellWord).join(' ')
 }

@@ -15,7 +15,7 @@ import {
   targetTopicOf,
 } from '../cluster/redrive.ts'
 import { windowOf } from '../messages/message-filter.ts'
-import { type FoundMessage, TopicScan } from '../messages/topic-scan.ts'
+import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
 import { lineOf, listedRows, messageRecord } from '../output/message-text.ts'
 import { counted } from '../output/rows.ts'
@@ -171,7 +171,7 @@ async function* checkedLetters(
   for await (const { messages, place } of lettersOf(context, choice, failover)) {
     const checked = await failover.run(place, () =>
       mapTogether(messages, async (message) => {
-        const found = { message, broker: place.queue.brokerName, address: place.address }
+        const found = foundAt(place, message)
         return { found, isSent: await isRedriven(context.cluster, found, { group: choice.group, target }) }
       }),
     )

@@ -10,7 +10,7 @@ import { fateOf, type MessageFate } from '../messages/message-fate.ts'
 import { byPosition } from '../messages/message-lookup.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
 import { required, requiredInteger, text } from '../option.ts'
-import { timeCells } from '../output/rows.ts'
+import { isoText } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 
 /** Each group can have several copies of the message in memory. */
@@ -33,8 +33,7 @@ export const explainVerb: Verb = verb('message', 'explain', {
     if (input.group !== undefined) await mustExist(cluster, input.group, {})
     const groups = input.group === undefined ? await groupsOf(cluster, found) : [input.group]
     // the reader may be in another time zone
-    const timeText = (ms: number): string =>
-      String((timeCells('at', ms, clock).atIso as JsonOnly).toJSON()).replace(/\.\d{3}/, '')
+    const timeText = (ms: number): string => isoText(clock.localTime(ms), ms).replace(/\.\d{3}/, '')
     const fateIn = async (group: string): Promise<MessageFate> => {
       signal.throwIfAborted()
       try {

@@ -5,7 +5,8 @@ import type { BrokerChoice } from '../cluster/cluster.ts'
 import { leaderChangesAt, mergedChanges } from '../cluster/leader-changes.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { integer, moment, optionalOneOf, text, timeMs } from '../option.ts'
+import { windowOf } from '../messages/message-filter.ts'
+import { integer, moment, optionalOneOf, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -31,9 +32,7 @@ const audit = verb('broker', 'audit', {
   },
   async run(context, { broker, cluster, from, grep, kind, max, request, to, user }) {
     const { clock } = context
-    const msOf = (time: string | undefined): number | undefined =>
-      time === undefined ? undefined : timeMs(time, clock.nowMs())
-    const filter = { user, kind, request, grep, fromMs: msOf(from), toMs: msOf(to) }
+    const filter = { user, kind, request, grep, ...windowOf({ from, to }, clock.nowMs()) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
     // one more shows whether there are more
     const found = await askAll(

@@ -1,12 +1,12 @@
 import { decodeTraceRecords, type TraceRecord } from '../../protocol/message/trace-record.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { TIME_MAX, windowOf } from '../messages/message-filter.ts'
 import { queryMessages } from '../messages/message-lookup.ts'
-import { moment, required, textOr, timeMs } from '../option.ts'
+import { moment, required, textOr } from '../option.ts'
 import { bodyText } from '../output/message-text.ts'
 import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
-const TIME_MAX = 8_640_000_000_000_000
 const MESSAGES_MAX = 64
 
 const show = verb('trace', 'show', {
@@ -33,13 +33,13 @@ const show = verb('trace', 'show', {
     },
   },
   async run({ cluster, clock }, { id, topic, from, to }) {
-    const nowMs = clock.nowMs()
+    const { fromMs = 0, toMs = TIME_MAX } = windowOf({ from, to }, clock.nowMs())
     const messages = await queryMessages(cluster, {
       topic,
       key: id,
       max: MESSAGES_MAX,
-      from: from === undefined ? 0 : timeMs(from, nowMs),
-      to: to === undefined ? TIME_MAX : timeMs(to, nowMs),
+      from: fromMs,
+      to: toMs,
     })
     const records = messages
       .flatMap(({ message }) =>

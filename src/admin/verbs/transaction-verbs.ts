@@ -11,7 +11,7 @@ import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { readersIfThere } from '../cluster/queue-reader.ts'
 import { byPlace } from '../messages/message-lookup.ts'
-import type { FoundMessage } from '../messages/topic-scan.ts'
+import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
 import { listedRows } from '../output/message-text.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -90,11 +90,7 @@ async function* parkedMessages({ cluster, signal }: VerbContext): AsyncGenerator
   for (const reader of await readersIfThere(cluster, PARKED, { from: 'begin' })) {
     for (let messages = await reader.next(); messages.length > 0; messages = await reader.next()) {
       signal.throwIfAborted()
-      yield* messages.map((message) => ({
-        message,
-        broker: reader.queue.brokerName,
-        address: reader.address,
-      }))
+      yield* messages.map((message) => foundAt(reader, message))
     }
   }
 }

@@ -7,7 +7,7 @@ import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
 import { topicEndsAt } from '../cluster/topic-ends.ts'
 import { filterOf, filterOptions } from '../messages/message-filter.ts'
-import type { FoundMessage } from '../messages/topic-scan.ts'
+import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, moment, optionalInteger, required, text, timeMs } from '../option.ts'
 import { lineOf, messageRecord } from '../output/message-text.ts'
 import { done, JsonOnly, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -101,11 +101,7 @@ async function* newMessages(
 ): AsyncGenerator<FoundMessage> {
   for (let at = 0; at < readers.length; at += READERS_TOGETHER) {
     const pages = await mapTogether(readers.slice(at, at + READERS_TOGETHER), async (reader) =>
-      ((await failover.run(reader, () => reader.next())) ?? []).map((message) => ({
-        message,
-        broker: reader.queue.brokerName,
-        address: reader.address,
-      })),
+      ((await failover.run(reader, () => reader.next())) ?? []).map((message) => foundAt(reader, message)),
     )
     yield* pages.flat()
   }
