@@ -1,4 +1,3 @@
-import { ClientError } from '../../client/client-error.ts'
 import {
   decodeDelayCounts,
   decodePendingDelays,
@@ -7,8 +6,8 @@ import {
   type PendingList,
 } from '../../protocol/body/pending-messages.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { table, type Verb, type VerbContext, verb } from '../verb.ts'
@@ -87,28 +86,17 @@ export const pendingVerbs: readonly Verb[] = [list, summary, pending]
  * @throws ClientError if no broker lists any
  */
 async function entriesOf<Entry>(
-  { cluster, warn }: VerbContext,
+  context: VerbContext,
   { code, fields, what }: { readonly code: number; readonly fields: Fields; readonly what: string },
   decode: (body: Buffer) => PendingList<Entry>,
 ): Promise<(Entry & { readonly broker: string })[]> {
-  const brokers = await cluster.readable()
-  const failures = new Map<string, ClientError>()
-  const lists = await mapTogether(brokers, async ({ address, brokerName: broker }) => {
-    try {
-      const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
-      if (isSlave) warn(`the ${what} of ${broker} are left out: only its master knows them`)
-      if (isPartial)
-        warn(`${broker} has searched only a part of its pending messages, so some may be missing`)
-      return entries.map((entry) => ({ broker, ...entry }))
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error
-      failures.set(broker, error)
-      return []
-    }
+  const { cluster, warn } = context
+  const found = await askAll(context, await cluster.readable(), async ({ address, brokerName }) => {
+    const { entries, isPartial, isSlave } = decode((await cluster.broker(address, code, fields)).body)
+    if (isSlave) warn(`the ${what} of ${brokerName} are left out: only its master knows them`)
+    if (isPartial)
+      warn(`${brokerName} has searched only a part of its pending messages, so some may be missing`)
+    return entries
   })
-  for (const [broker, error] of failures) {
-    if (failures.size === brokers.length) throw error
-    warn(`${broker} is left out: ${error.message}`)
-  }
-  return lists.flat()
+  return found.map(({ item, server }) => ({ broker: server.brokerName, ...item }))
 }
