@@ -317,3 +317,8 @@ function compareBrokers(one: BrokerAddress, other: BrokerAddress): number {
   if (left === right) return one.brokerId - other.brokerId
   return left < right ? -1 : 1
 }
+
+/** Whether the server knows the request, and does not allow it to this user. */
+export function isForbidden(error: unknown): error is ClientError & { readonly code: 'noPermission' } {
+  return error instanceof ClientError && error.code === 'noPermission'
+}

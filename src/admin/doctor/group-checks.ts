@@ -1,11 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
-import type { BrokerAddress } from '../cluster/cluster.ts'
+import { type BrokerAddress, isForbidden } from '../cluster/cluster.ts'
 import { counted } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
 import { checkBacklogs } from './backlog-checks.ts'
 import { groupsAt } from './broker-groups.ts'
 import { checkMembers } from './member-checks.ts'
-import { isForbidden, type Report, SKIPPED } from './report.ts'
+import { type Report, SKIPPED } from './report.ts'
 
 /** Checks the consumer groups of these masters. */
 export async function checkGroups(

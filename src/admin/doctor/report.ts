@@ -1,12 +1,5 @@
-import { ClientError } from '../../client/client-error.ts'
-
 /** In place of a remedy: the check has neither passed nor failed, because it was not allowed. */
 export const SKIPPED = 'nothing, or use an account with more permissions'
 
 /** Adds a row. Without `todo`, the check has passed. */
 export type Report = (what: string, finding: string, todo?: string) => void
-
-/** Whether the server knows the request, and does not allow it to this user. */
-export function isForbidden(error: unknown): error is ClientError & { readonly code: 'noPermission' } {
-  return error instanceof ClientError && error.code === 'noPermission'
-}

@@ -2,10 +2,10 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
+import { type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
 import { QueueReader } from '../cluster/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
-import { isForbidden, type Report, SKIPPED } from './report.ts'
+import { type Report, SKIPPED } from './report.ts'
 
 /** The topic of test messages. It is kept if it existed before. */
 export const DOCTOR_TOPIC = 'TERNMQ_DOCTOR'

@@ -1,9 +1,9 @@
 import { MqError } from '../../base/errors.ts'
-import type { BrokerAddress } from '../cluster/cluster.ts'
+import { type BrokerAddress, isForbidden } from '../cluster/cluster.ts'
 import { StaticChange } from '../cluster/static-change.ts'
 import { staticTopicsAt } from '../cluster/static-mappings.ts'
 import type { VerbContext } from '../verb.ts'
-import { isForbidden, type Report, SKIPPED } from './report.ts'
+import { type Report, SKIPPED } from './report.ts'
 
 /** Checks that the static topics of these masters have all their brokers, and no interrupted move. */
 export async function checkStaticTopics(

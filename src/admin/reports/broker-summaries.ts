@@ -6,13 +6,12 @@ import {
   GRPC_OFF_INFO,
   TERNMQ_VERSION_INFO,
 } from '../../protocol/body/cluster-info.ts'
-import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import { type BrokerAddress, type BrokerChoice, isForbidden } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
 import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
-import { isForbidden } from '../doctor/report.ts'
 import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
 import { sumOf } from './merge.ts'

@@ -4,8 +4,14 @@ import { ClientError } from '../../client/client-error.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { retryTopicOf, SystemTopic } from '../../protocol/model/names.ts'
-import { type BrokerAddress, type BrokerChoice, Cluster, type Fields, isSilence } from '../cluster/cluster.ts'
-import { isForbidden } from '../doctor/report.ts'
+import {
+  type BrokerAddress,
+  type BrokerChoice,
+  Cluster,
+  type Fields,
+  isForbidden,
+  isSilence,
+} from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
 
 /** How long a broker may take for its first response. */

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
-import { type BrokerAddress, isMaster } from '../cluster/cluster.ts'
+import { type BrokerAddress, isForbidden, isMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { reportOf } from '../cluster/replication-report.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
@@ -15,7 +15,7 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
-import { isForbidden, type Report, SKIPPED } from '../doctor/report.ts'
+import { type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
 import { flag, text } from '../option.ts'
