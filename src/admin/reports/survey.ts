@@ -89,20 +89,15 @@ export class Survey extends Cluster {
 
   /** Returns the result of a request, or undefined if it takes longer. */
   async within<Result>(ms: number, request: Promise<Result>): Promise<Result | undefined> {
-    const { promise, timer } = this.#after(ms)
-    try {
-      return await Promise.race([request, promise])
-    } finally {
-      timer.cancel()
-    }
-  }
-
-  #after(ms: number): { promise: Promise<undefined>; timer: Timer } {
-    let end: (value: undefined) => void = () => undefined
-    const promise = new Promise<undefined>((resolve) => {
-      end = resolve
+    let timer: Timer | undefined
+    const timeout = new Promise<undefined>((resolve) => {
+      timer = this.clock.after(ms, () => resolve(undefined))
     })
-    return { promise, timer: this.clock.after(ms, () => end(undefined)) }
+    try {
+      return await Promise.race([request, timeout])
+    } finally {
+      timer?.cancel()
+    }
   }
 
   /** Gives each warning once. */
