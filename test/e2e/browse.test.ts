@@ -100,7 +100,7 @@ describe('message browse', () => {
     await stopOther()
   })
 
-  it('goes on when messages expire between two pages, and warns of a broker that does not respond', async (t) => {
+  it('continues when messages expire between two pages, and warns of a broker that does not respond', async (t) => {
     const settings = { mappedFileSizeCommitLog: '65536', maxMessageSize: '32768', fileReservedTime: '0' }
     const system = await TestSystem.start(t, { settings })
     const [client, cli] = [await system.client(), cliOf(system)]

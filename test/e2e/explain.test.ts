@@ -69,7 +69,7 @@ async function follow(cli: TestCli, { command = '' }: Fate): Promise<string> {
 }
 
 describe('message explain', () => {
-  it('tells filtered messages from consumed ones, also after the members have left', async (t) => {
+  it('distinguishes filtered messages from consumed ones, also after the members have left', async (t) => {
     const { client, cli, reaches } = await scene(t)
     for (const [group, filter] of [
       ['by-tag', 'A'],

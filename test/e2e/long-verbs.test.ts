@@ -84,7 +84,7 @@ describe('long commands', () => {
     assert.equal(stored('%RETRY%billing'), 4)
   })
 
-  it('continue over a restart', async (t) => {
+  it('continue after a restart', async (t) => {
     const { cli, system } = await setUp(t)
     let pulls = 0
     cli.onRequest = ({ code }) => {
@@ -102,7 +102,7 @@ describe('long commands', () => {
     assert.deepEqual((await tail).out.match(/\bm\d\b/g), [...BODIES, 'm4'])
   })
 
-  it('give up with the reason when a broker stays away', async (t) => {
+  it('fail with the reason when a broker remains unavailable', async (t) => {
     const { cli } = await setUp(t)
     const clock = new FastClock()
     cli.clock = clock
@@ -120,7 +120,7 @@ describe('long commands', () => {
   })
 })
 
-it('a reset and a search by id do not guess', async (t) => {
+it('a reset shows no count without an earlier offset, and a search by id names pending messages', async (t) => {
   const { cli } = await setUp(t)
   await cli.json('group', 'create', 'audit')
   const reset = ['offset', 'reset', 'audit', 'orders', '--to', 'latest']

@@ -203,7 +203,7 @@ describe('summaries', () => {
     }
   })
 
-  it('show who contradicts whom', async (t) => {
+  it('show the members that contradict each other', async (t) => {
     const { cli, join, other, problems, summary } = await setUp(t)
     await join('one', { filter: 'B || A' })
     await join('two', { filter: 'C' })
@@ -220,7 +220,7 @@ describe('summaries', () => {
     assertRows(await problems(), [{ kind: 'contradiction', command: 'ternmq group members billing' }])
   })
 
-  it('know no lag of a group that broadcasts, and count no message that a filter has rejected', async (t) => {
+  it('show no lag for a group that broadcasts, and count no message that a filter has rejected', async (t) => {
     const { join, rows, send, summary, system } = await setUp(t)
     await join('all', { group: 'news', mode: 'broadcast' })
     const filtering = await join('some', { filter: 'B' })
@@ -386,7 +386,7 @@ describe('summaries', () => {
     assertRows(await problems(), [{ kind: 'parkedTransactions', broker: 'broker-a' }])
   })
 
-  it('go on without a broker that does not respond', async (t) => {
+  it('leave out a broker that does not respond', async (t) => {
     const { cli, client, problems, rows } = await setUp(t)
     const silent = createServer((socket) => socket.on('error', () => undefined).resume())
     await once(silent.listen(0, '127.0.0.1'), 'listening')

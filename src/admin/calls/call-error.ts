@@ -8,7 +8,7 @@ export interface CallError {
   readonly message: string
 }
 
-/** Servers respond to these with NO_PERMISSION, as RocketMQ does, although no right is missing. */
+/** Servers respond to these with NO_PERMISSION, as RocketMQ does, although no permission is missing. */
 const NO_MATTER_OF_RIGHTS: readonly (readonly [RegExp, ErrorKind])[] = [
   [/the user is existed|can only be set at the start|cannot be changed at run time/i, 'refused'],
   [/the (user|acl|subject of \S+) is not exist/i, 'notFound'],

@@ -192,7 +192,7 @@ function verbContextOf(
   const { client, clock, user, reach, onEvent } = context
   const whenRead = async (): Promise<void> => {
     await context.whenRead?.()
-    // a change stops only where its verb looks at the signal, so that it is not left half done
+    // a change stops only where its verb checks the signal, so that it is not left half done
     if (!isChange && context.signal.aborted) throw new MqError('closed', 'The call was aborted.')
   }
   const notify = (text: string): void => collected.note(text)
@@ -204,7 +204,7 @@ function verbContextOf(
     clock,
     user,
     reach,
-    // a preview goes on after the last row that is taken, so that its counts are complete
+    // a change or a preview continues when the row limit is reached, so that its counts are complete
     signal: isChange || isPreview ? context.signal : AbortSignal.any([context.signal, collected.fullSignal]),
     isJson: true,
     get store() {

@@ -47,7 +47,7 @@ describe('callOf', () => {
       assert.throws(() => call(words, options), { kind: 'invalidParameter', message })
   })
 
-  it('tells changes from previews and reads', () => {
+  it('distinguishes changes from previews and reads', () => {
     const reset = { group: 'g', topic: 't', to: 'now' }
     for (const [words, options, isChange, isPreview] of [
       ['offset reset', reset, true, false],
@@ -96,8 +96,8 @@ describe('commandOf', () => {
   })
 })
 
-describe('what differs from a terminal', () => {
-  it('is required, without a word about files', () => {
+describe('a call, unlike a command in a terminal,', () => {
+  it('requires some options, and its errors do not mention files', () => {
     assert.throws(() => call('message send', { topic: 't' }), /Missing body: body of the message\.$/)
     assert.throws(
       () => call('acl create-user', { username: 'u' }),
@@ -106,7 +106,7 @@ describe('what differs from a terminal', () => {
     assert.equal(offerNamed('message get')?.options.id?.isRequired, true)
   })
 
-  it('is that no secret setting is repeated', () => {
+  it('does not repeat the value of a secret setting', () => {
     const commandFor = (name: string): string =>
       commandOf(call('broker set', { name, value: 'confidential' }))
     const secrets = ['haSecret', 'initAuthenticationUser', 'innerClientAuthenticationCredentials']

@@ -9,7 +9,7 @@ interface Reading {
   readonly words: string
   /** Names of its options, with those of the change, where they differ. */
   readonly renamed?: Readonly<Record<string, string>>
-  /** Only rows count that have the value of this option. */
+  /** Keeps only the rows that have the value of this option. */
   readonly by?: string
 }
 
@@ -17,7 +17,7 @@ const TOPIC: Reading = { words: 'topic summary' }
 const USER: Reading = { words: 'acl users' }
 const RIGHTS: Reading = { words: 'acl list' }
 
-/** For changes whose verbs can only say in words what they would do. */
+/** The readings of changes whose previews are only a text. */
 export const readings: Readonly<Record<string, Reading>> = {
   'offset undo': { words: 'offset changes', by: 'id' },
   'offset clone': { words: 'offset show', renamed: { group: 'to' } },
@@ -40,7 +40,7 @@ export const readings: Readonly<Record<string, Reading>> = {
 /** What is there before a change. */
 export interface PresentState {
   readonly rows: readonly Row[]
-  /** Says what the rows are, or why there are none. */
+  /** Describes the rows, or why there are none. */
   readonly about: string
 }
 

@@ -24,7 +24,7 @@ export function errorText(error: unknown, command: FailedCommand): string {
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
 }
 
-/** The text of an error without hints for a terminal. It still says what the verb requires of the server. */
+/** The text of an error without hints for a terminal. It includes what the verb requires of the server. */
 export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
   if (!failed || !(error instanceof ClientError)) return wholeMessageOf(error)
   const { needs, needsCodes } = failed.verb

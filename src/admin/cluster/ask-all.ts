@@ -7,8 +7,8 @@ export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
 
 /**
  * Collects the lists of several servers. Warns of each server that is down or refuses.
- * @param namesrvs are asked too. Their lists do not make up for brokers that all refuse
- * @throws ClientError if all do
+ * @param namesrvs are asked too
+ * @throws ClientError if all servers fail, or if all brokers refuse the user
  */
 export async function askAll<Item>(
   context: VerbContext,

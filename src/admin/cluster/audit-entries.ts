@@ -10,7 +10,7 @@ import type { VerbContext } from '../verb.ts'
 
 /**
  * Reads the audit log of a server, the newest entry first.
- * @param countMax each of its parts is read until it has given so many entries
+ * @param countMax number of entries to read from each part of the log
  * @throws ClientError
  */
 export async function auditEntriesAt(

@@ -170,7 +170,7 @@ class BacklogMover {
   readonly #backlog: Backlog
   readonly #reader: QueueReader
   readonly #failover: Failover
-  /** Offsets of the present batch that were sent, and those that are done with. */
+  /** Offsets of the current batch that were sent, and those that are completed. */
   readonly #sent = new Set<number>()
   readonly #handled = new Set<number>()
   #committed: number | undefined

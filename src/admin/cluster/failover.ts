@@ -19,7 +19,7 @@ export function isOutage(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.retriable || error.code === 'notMaster')
 }
 
-/** Carries a long command over restarts of brokers and changes of leaders. */
+/** Lets a long command continue after a broker restarts or a leader changes. */
 export class Failover {
   /** Whether a step was repeated. */
   hasRepeated = false
@@ -33,8 +33,8 @@ export class Failover {
   }
 
   /**
-   * Runs a step at the broker of a queue. While that is away, it updates `place.address` and repeats the
-   * step. A request of a failed step may have had its effect.
+   * Runs a step at the broker of a queue. While the broker is unavailable, it updates `place.address` and
+   * repeats the step. A request of a failed step may have had its effect.
    * @returns undefined if the user has interrupted the wait
    * @throws ClientError of the step
    */

@@ -192,7 +192,7 @@ export async function clientIds(cluster: Cluster, group: string, address: string
   return (await consumersIfAny(cluster, group, address))?.connections.map(({ clientId }) => clientId) ?? []
 }
 
-/** Whether members that broadcast are connected. False also if the brokers do not tell it. */
+/** Whether members that broadcast are connected. Also false if no broker reports it. */
 export async function isBroadcasting(
   cluster: Cluster,
   group: string,

@@ -8,7 +8,7 @@ import type { VerbContext } from '../verb.ts'
 import type { BrokerAddress, BrokerChoice, Fields } from './cluster.ts'
 
 export const withNamesrv = flag(
-  'also on NameServers that have users of their own, as that of --shards and --replicas. No effect with --broker',
+  'also on NameServers that have their own users, as with --shards and --replicas. No effect with --broker',
 )
 
 /** The servers on which users or permissions are changed. */
@@ -26,11 +26,11 @@ export async function changeUsers(
   { masters, places }: { readonly masters: readonly BrokerAddress[]; readonly places: UserPlaces },
   [code, fields, body]: readonly [code: number, fields: Fields, body?: Buffer | undefined],
 ): Promise<string> {
-  const those = async (
+  const namesrvsWhere = async (
     addresses: readonly string[],
-    isOne: (address: string) => Promise<unknown>,
+    succeeds: (address: string) => Promise<unknown>,
   ): Promise<string[]> => {
-    const results = await Promise.allSettled(addresses.map(isOne))
+    const results = await Promise.allSettled(addresses.map(succeeds))
     return addresses.filter((address, index) => {
       const result = results[index]
       if (result?.status === 'rejected')
@@ -43,8 +43,8 @@ export async function changeUsers(
     const config = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
     return parseJavaProperties(config.body.toString()).get(OWN_USERS_SETTING) === 'true'
   }
-  // before the change, which can be one of the caller's own secret
-  const owners = places.withNamesrv ? await those(asked, hasOwnUsers) : []
+  // asked before the change, which may replace the caller's own secret
+  const owners = places.withNamesrv ? await namesrvsWhere(asked, hasOwnUsers) : []
   // only for a hint, so a NameServer that fails is no error
   const others = places.withNamesrv ? [] : await Promise.allSettled(asked.map(hasOwnUsers))
   for (const { address } of masters) await cluster.broker(address, code, fields, body)
@@ -54,6 +54,6 @@ export async function changeUsers(
         `NameServer ${asked[index]} has users of its own, and was not changed. Users need it for routes and logins: ` +
           `repeat this command with --broker ${asked[index]}. --with-namesrv changes both at once`,
       )
-  const changed = await those(owners, (address) => cluster.broker(address, code, fields, body))
+  const changed = await namesrvsWhere(owners, (address) => cluster.broker(address, code, fields, body))
   return [namesOf(masters), ...changed.map((address) => `NameServer ${address}`)].join(', ')
 }

@@ -195,7 +195,7 @@ class Redrive implements RedriveResult {
     this.#pace = new Pace(context, rules.rate)
   }
 
-  /** @returns false if their broker stays away */
+  /** @returns false if their broker remains unavailable */
   async send({ place, messages }: Letters): Promise<boolean> {
     this.#open = new Set(messages)
     this.#sent.clear()
@@ -243,7 +243,7 @@ class Redrive implements RedriveResult {
 
   /**
    * Runs a step with the target topic of a dead letter. Counts and prints its failure.
-   * @throws ClientError while the broker is away
+   * @throws ClientError while the broker is unavailable
    */
   async #attempt(message: MessageExt, step: (topic: string) => Promise<void>): Promise<void> {
     const topic = targetTopicOf(message, this.#group, this.#rules.target)

@@ -27,7 +27,7 @@ export function isChosenByAddress({ address, brokerName }: BrokerAddress): boole
   return brokerName === address
 }
 
-/** How the failure of a broker begins that runs, but does not show its state to this user. */
+/** Start of the failure text of a broker that runs, but does not show its state to this user. */
 export const REFUSES = 'refuses this user'
 
 /** Asks a broker for its state as a master or slave. */
@@ -40,7 +40,7 @@ export async function reportOf(cluster: Cluster, clock: Clock, broker: BrokerAdd
   } catch (error) {
     const isUnknown =
       error instanceof ClientError && /request is not signed|signature failed/.test(error.message)
-    // a master's refusal is one of all brokers. A slave may not have copied a new user yet
+    // if a master refuses the user, all brokers would. A slave may not have copied a new user yet
     if (isUnknown && broker.brokerId === MASTER_ID) throw error
     const isRefused = isUnknown || (error instanceof ClientError && error.code === 'noPermission')
     const failure = `${isRefused ? REFUSES : 'does not respond'}: ${messageOf(error)}`

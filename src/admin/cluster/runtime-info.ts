@@ -9,7 +9,7 @@ export async function runtimeInfo(cluster: Cluster, address: string): Promise<Re
   return decodeKvTable((await cluster.broker(address, RequestCode.GET_BROKER_RUNTIME_INFO)).body)
 }
 
-/** Shares of a disk in use, in %, from which it is reported. */
+/** Disk usage, in %, from which a disk is reported as a problem. */
 export const DISK_PERCENT = { warn: 75, critical: 90 } as const
 
 /** How much of its disk a broker uses, in %. If its log and its queues are on different disks, the fuller one. */

@@ -35,7 +35,7 @@ const SHOWN_LENGTH_MAX = 200
 
 /**
  * Concludes what has become of a message. A broker stores offsets, not receipts, so each finding
- * says what it rests on.
+ * states its evidence.
  * @param timeText formats ms since 1970
  */
 export function fateOf(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {

@@ -2,7 +2,7 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { QueueReader } from '../cluster/queue-reader.ts'
 
-/** Brokers return fewer if they are large. */
+/** Messages per pull. Brokers return fewer if the messages are large. */
 const PULL_COUNT_MAX = 256
 
 /** Memory of a decoded message beside its record. */

@@ -30,7 +30,7 @@ export interface ScanOrder {
   readonly positionOf?: (queue: MessageQueue) => number | undefined
   /** Brokers to leave out if they do not respond. Default: the scan fails. */
   readonly silent?: SilentBrokers
-  /** Waits for brokers that go away during the scan. */
+  /** Waits for brokers that become unavailable during the scan. */
   readonly failover?: Failover
 }
 

@@ -18,10 +18,10 @@ const NUMBER_PART = `(?:[\\s\\p{Nd}\\p{Sc}.,:/()%+\\-年月日]|${MONTH}|[ap]m|(
 /** What a spreadsheet turns into a number, date, time, truth value or error: `007`, `1E5`, `1/2`, `SEPT2`. */
 const VALUE = new RegExp(`^(?:(?=.*\\p{Nd})${NUMBER_PART}+|true|false|#[a-z/0]+[!?]?)$`, 'iu')
 
-/** Spreadsheets read no longer text as a value. */
+/** Spreadsheets do not convert a text that is longer than this. */
 const VALUE_LENGTH_MAX = 400
 
-/** It looks like a value, but is none. `192.168.100.200` is one where points separate thousands. */
+/** An IP address is not converted, except one like `192.168.100.200`, whose points can separate thousands. */
 const ADDRESS = /^(?!\d+(?:\.\d{3}){3}$)\d+(?:\.\d+){3}(?::\d+)?$/
 
 /**

@@ -7,7 +7,7 @@ import { isSlow, stateOf } from './group-health.ts'
 import { type GroupSummary, queuesOf } from './group-summaries.ts'
 import type { Problem } from './problem.ts'
 
-/** The problems of a group. That of a stuck group names the queue if the summary has the queues. */
+/** The problems of a group. For a stuck group, the problem names the queue if the summary has the queues. */
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
   return [...backlogProblems(summary, stuckMs), ...memberProblems(summary), ...letterProblems(summary)]
 }

@@ -32,7 +32,7 @@ interface Wanted {
   readonly detail: ReportDetail
 }
 
-/** What RocketMQ's requests for all groups tell about one. */
+/** What RocketMQ's requests for all groups return for one group. */
 interface Progress {
   readonly group: string
   readonly isEnabled: boolean | undefined
@@ -68,7 +68,7 @@ export async function rocketmqGroups(
       ...reportOf({ ...progress, queues }, consumers, topic),
       ...members,
       deadLetters: letters,
-      // only a search for the copy of each letter would tell
+      // counting them would require a search for the copy of each dead letter
       deadLettersOpen: letters === 0 ? 0 : undefined,
     }
   })
@@ -149,7 +149,7 @@ async function refine(
       queue.ageMs = queue.lag === 0 ? 0 : span && unreadAgeMs(span, survey.clock.nowMs())
     }
   })
-  // RocketMQ does not tell when an offset has moved, but whether the group has fetched in the last minute
+  // RocketMQ does not report when an offset has moved, only whether the group has fetched in the last minute
   if (outPerSecond === 0) for (const queue of queues) queue.stalledMs = queue.ageMs
 }
 

@@ -11,7 +11,7 @@ import { runningInfo } from '../cluster/group-progress.ts'
 import { disputedTopics } from './group-health.ts'
 import type { Survey } from './survey.ts'
 
-/** How long a client may take to tell its queues. */
+/** How long a client may take to report its queues. */
 const CLIENT_MS = 1500
 
 interface Group {

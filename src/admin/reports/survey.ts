@@ -76,8 +76,8 @@ export class Survey extends Cluster {
   }
 
   /**
-   * Undefined if the broker is silent. It may only need long for this request, as RocketMQ does for its runtime
-   * info. So after half the time, it also gets one that needs no work and no permission.
+   * Undefined if the broker is silent. A broker may be slow for this request only, as RocketMQ is for its runtime
+   * info. So after half the time, a second request is sent that requires no work and no permission.
    */
   async #first(address: string, request: Promise<RemotingCommand>): Promise<RemotingCommand | undefined> {
     const early = await this.within(FIRST_RESPONSE_MS / 2, request)

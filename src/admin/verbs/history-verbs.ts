@@ -89,7 +89,7 @@ const leaders = verb('broker', 'leaders', {
 
 export const historyVerbs: readonly Verb[] = [audit, leaders]
 
-/** The chosen brokers with their replicas, also those that are not registered now: each has its own past. */
+/** The chosen brokers with their replicas, also those that are not registered now: each has its own history. */
 async function brokersOf({ cluster }: VerbContext, chosen: BrokerChoice): Promise<Server[]> {
   const registered = await cluster.chosen(chosen)
   if (chosen.broker?.includes(':')) return registered

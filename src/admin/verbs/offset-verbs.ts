@@ -245,7 +245,7 @@ async function move(
   )
 }
 
-/** Offsets that a broker has of such a group say nothing about its members. */
+/** Members that broadcast keep their own offsets, so those of the broker are not shown. */
 function broadcastTable(group: string, rows: readonly Row[]): Output {
   return table(
     rows.map((row) => ({ ...row, before: undefined, messages: undefined })),
