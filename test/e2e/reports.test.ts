@@ -9,6 +9,7 @@ import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
 import { FastClock } from './fast-clock.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 import { RaftGroup } from './raft-group.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { StaticCluster } from './static-cluster.ts'
@@ -256,7 +257,9 @@ describe('summaries', () => {
     assertRows(await cli.json('group', 'queues', 'billing'), [{ inFlight: 2 }, { inFlight: 0 }])
     await pop(100)
     await until(async () => (await summary()).retryLag === 2)
-    assertRows([await summary()], [{ lag: 4, topicList: (await summary()).topicList }])
+    const { lag, topicList } = await summary()
+    assert.equal(lag, 4)
+    assertRows(topicList as Row[], [{ topic: 'orders', lag: 4 }])
     const lags = await lagsOf(system.broker as Broker)
     assert.equal(lags.find(({ labels }) => labels.is_retry === 'false')?.behind, 4)
   })
@@ -415,18 +418,17 @@ describe('summaries', () => {
   })
 
   it('show a user with few rights only its topic and its group', async (t) => {
-    const root = { accessKey: 'root', secretKey: 'root-secret' }
     const server = new ServerProcess(
       t,
       [
         ...['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t)],
         ...['--authentication-enabled', 'true', '--authorization-enabled', 'true'],
       ],
-      { environment: { TERNMQ_INIT_AUTHENTICATION_USER: '{"username":"root","password":"root-secret"}' } },
+      { environment: { TERNMQ_INIT_AUTHENTICATION_USER: GUARDED.initAuthenticationUser } },
     )
     const { namesrv } = (await server.logged('ready')) as Record<string, { port: number }>
     const cli = new TestCli({ namesrv: `127.0.0.1:${namesrv?.port}` })
-    cli.credentials = root
+    cli.credentials = ROOT
     await cli.json('topic', 'create', 'orders', '--queues', '1')
     await until(async () => (await cli.run('topic', 'route', 'orders')).exitCode === 0)
     await cli.json('message', 'send', 'orders', 'x')
