@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { jsonMembers, jsonText } from './json-members.ts'
-import type { FileMessage } from './message-fields.ts'
+import { bodyOf, type FileMessage } from './message-fields.ts'
 
 /** Only rows of messages have this key. */
 export const EXPORT_KEY = 'propertyMap'
@@ -22,7 +22,8 @@ export function exportedMessage(members: ReadonlyMap<string, string>): FileMessa
   const [tag, base64, keys] = [textOf('tag'), textOf('bodyBase64'), textOf('keys').split(' ').filter(Boolean)]
   const messageGroup = all.find(([name]) => name === PropertyName.SHARDING_KEY)?.[1]
   return {
-    body: base64 === '' ? textOf('body') : Buffer.from(base64, 'base64'),
+    // beside Base64, the text is only for people
+    body: base64 === '' ? bodyOf(textOf('body'), undefined) : bodyOf('', base64),
     flag: Number(textOf('flag')),
     properties: Object.fromEntries(all.filter(([name, value]) => !reservedNames.has(name) && value !== '')),
     ...(tag && { tag }),

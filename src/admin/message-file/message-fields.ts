@@ -81,7 +81,11 @@ export function propertyPairs(name: string, pairs: string): [string, string][] {
   })
 }
 
-function bodyOf(text: string, base64: string | undefined): string | Buffer {
+/**
+ * The body of a message, from its text or its Base64.
+ * @throws MqError invalidParameter
+ */
+export function bodyOf(text: string, base64: string | undefined): string | Buffer {
   if (base64 === undefined) {
     if (text === '') throw invalid('body is missing or empty')
     return text

@@ -109,6 +109,7 @@ describe('a file of messages', () => {
       ['csv', 'body,deliverAt\na,01/02/2027', /^2: deliverAt must be a time/],
       ['csv', 'body,deliverAt\na,46374', /^2: deliverAt must be a time/],
       ['csv', 'bodyBase64\n%%', /^2: bodyBase64 is not Base64/],
+      ['ndjson', '{"bodyBase64":"AP%8=","propertyMap":{}}', /^1: bodyBase64 is not Base64/],
       ['ndjson', '{"body":"a"}\n{"body":"b"', /^2: each line must be one JSON object/],
       ['ndjson', '[{"body":"a"}]', /^1: .*jq -c/],
       ['ndjson', '{"order":1}', /^1: key "order" is unknown.*--format lines/],
