@@ -51,8 +51,13 @@ export function noteActivity(): void {
 
 /** The address of a verb. It is relative, as a proxy may serve the page below a path. */
 export function urlOf(verb: string, input: Input = {}, extension = ''): string {
+  return `api/v1/${verb.replace(' ', '/')}${extension}${queryOf(input)}`
+}
+
+/** The query of an address with its `?`. Empty without options. */
+export function queryOf(input: Input): string {
   const query = String(new URLSearchParams(entriesOf(input).map(([name, value]) => [name, String(value)])))
-  return `api/v1/${verb.replace(' ', '/')}${extension}${query && `?${query}`}`
+  return query && `?${query}`
 }
 
 /** @throws ApiError */

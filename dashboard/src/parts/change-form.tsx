@@ -8,6 +8,7 @@ import { t } from '../text/language.ts'
 import { ActionButton } from './action-button.tsx'
 import { Command } from './command.tsx'
 import { useDialogs } from './dialog.tsx'
+import { Form } from './form.tsx'
 import { ErrorNotice, Notice, Notices } from './notice.tsx'
 
 interface ChangeFormProps<Row, Fields> {
@@ -56,9 +57,8 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
     refreshAll()
   }
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault()
+    <Form
+      onSubmit={() => {
         if (!isRunning) void submit()
       }}
     >
@@ -96,7 +96,7 @@ export function ChangeForm<Row = never, Fields = never>(props: ChangeFormProps<R
           </ActionButton>
         </Group>
       </Stack>
-    </form>
+    </Form>
   )
 }
 

@@ -1,6 +1,7 @@
 import { Button, Group, SimpleGrid, Stack } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { t } from '../text/language.ts'
+import { Form } from './form.tsx'
 
 interface SearchFormProps {
   readonly onSubmit: () => void
@@ -14,13 +15,7 @@ interface SearchFormProps {
 /** Fields that select what a page shows. */
 export function SearchForm({ onSubmit, action = t('Search'), tools, children }: SearchFormProps): ReactNode {
   return (
-    <form
-      className="panel"
-      onSubmit={(event) => {
-        event.preventDefault()
-        onSubmit()
-      }}
-    >
+    <Form className="panel" onSubmit={onSubmit}>
       <Stack gap="sm">
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 3 }} verticalSpacing="xs">
           {children}
@@ -30,6 +25,6 @@ export function SearchForm({ onSubmit, action = t('Search'), tools, children }: 
           {tools}
         </Group>
       </Stack>
-    </form>
+    </Form>
   )
 }

@@ -3,6 +3,7 @@ import { useHotkeys } from '@mantine/hooks'
 import { Search } from 'lucide-react'
 import { type ReactNode, useState } from 'react'
 import { useDialogs } from '../parts/dialog.tsx'
+import { Form } from '../parts/form.tsx'
 import { matchingNames, useNames } from '../parts/name-input.tsx'
 import { t } from '../text/language.ts'
 import { sections } from './pages.ts'
@@ -53,9 +54,8 @@ function Targets(): ReactNode {
   // the closest match first, which Enter opens
   if (wanted !== '') targets.sort((one, other) => one.label.length - other.label.length)
   return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault()
+    <Form
+      onSubmit={() => {
         if (!targets[0]) return
         location.hash = targets[0].href
         close()
@@ -83,6 +83,6 @@ function Targets(): ReactNode {
         ))}
         {targets.length === 0 && <Text size="sm">{t('Nothing matches.')}</Text>}
       </Stack>
-    </form>
+    </Form>
   )
 }

@@ -3,6 +3,7 @@ import { useMutation } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
 import { logIn, type Session } from '../api/session.ts'
 import { ActionButton } from '../parts/action-button.tsx'
+import { Form } from '../parts/form.tsx'
 import { ErrorNotice, Notice } from '../parts/notice.tsx'
 import { useFields } from '../parts/use-fields.ts'
 import { t } from '../text/language.ts'
@@ -20,13 +21,7 @@ export function Login({
   const login = useMutation({ mutationFn: () => logIn(values), gcTime: 0 })
   return (
     <Center component="main" mih="100dvh" p="md">
-      <form
-        className="panel"
-        onSubmit={(event) => {
-          event.preventDefault()
-          login.mutate()
-        }}
-      >
+      <Form className="panel" onSubmit={() => login.mutate()}>
         <Stack w={320} maw="100%">
           <Group justify="space-between">
             <Group gap="xs">
@@ -63,7 +58,7 @@ export function Login({
             <Notice tone="bad">{session.loginProblem}</Notice>
           )}
         </Stack>
-      </form>
+      </Form>
     </Center>
   )
 }

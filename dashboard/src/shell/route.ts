@@ -1,5 +1,5 @@
 import { useSyncExternalStore } from 'react'
-import type { Input } from '../api/http.ts'
+import { type Input, queryOf } from '../api/http.ts'
 
 /** What the address says after `#`. Names are in its query, as they may contain `%` and `|`. */
 export interface Route {
@@ -8,9 +8,7 @@ export interface Route {
 }
 
 export function hrefOf(page: string, params: Input = {}): string {
-  const given = Object.entries(params).filter(([, value]) => value !== undefined && value !== '')
-  const query = String(new URLSearchParams(given.map(([name, value]) => [name, String(value)])))
-  return `#/${page}${query && `?${query}`}`
+  return `#/${page}${queryOf(params)}`
 }
 
 export function go(page: string, params: Input = {}): void {

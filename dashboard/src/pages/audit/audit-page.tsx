@@ -3,6 +3,8 @@ import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
+import { ExportLinks } from '../../parts/export-links.tsx'
+import { EXPORTED_MAX, LISTED_MAX, NewestHint } from '../../parts/newest.tsx'
 import { Pill } from '../../parts/notice.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
@@ -11,7 +13,6 @@ import { TimeInput } from '../../parts/time-input.tsx'
 import { useFields } from '../../parts/use-fields.ts'
 import { numberText, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
-import { ExportLinks } from '../messages/export-links.tsx'
 
 interface Entry {
   readonly atMs: number
@@ -27,8 +28,6 @@ interface Entry {
   readonly count: number
 }
 
-const LISTED_MAX = 200
-const EXPORTED_MAX = 10_000
 const REFRESH_MS = 15_000
 
 export function AuditPage(): ReactNode {
@@ -53,13 +52,7 @@ export function AuditPage(): ReactNode {
       >
         {(rows) => (
           <>
-            {rows.length >= LISTED_MAX && (
-              <Text size="sm">
-                {t('These are the newest {count}. Search by time to see others.', {
-                  count: String(LISTED_MAX),
-                })}
-              </Text>
-            )}
+            <NewestHint count={rows.length} />
             <DataTable
               label={t('Audit log')}
               empty={t('No entries match.')}

@@ -1,8 +1,10 @@
-import { Button, Text, TextInput } from '@mantine/core'
+import { Button, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessageRow } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
+import { ExportLinks } from '../../parts/export-links.tsx'
+import { EXPORTED_MAX, LISTED_MAX, NewestHint } from '../../parts/newest.tsx'
 import { Pill } from '../../parts/notice.tsx'
 import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
@@ -12,7 +14,6 @@ import { useFields } from '../../parts/use-fields.ts'
 import { hrefOf, useRoute } from '../../shell/route.ts'
 import { isKnown } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
-import { ExportLinks } from '../messages/export-links.tsx'
 import { bodyColumn, storedColumn } from '../messages/message-table.tsx'
 import { RedriveButton } from './redrive-form.tsx'
 
@@ -20,9 +21,6 @@ interface Letter extends MessageRow {
   readonly origin: string
   readonly isRedriven: Maybe<boolean>
 }
-
-const LISTED_MAX = 200
-const EXPORTED_MAX = 10_000
 
 export function GroupLettersPage(): ReactNode {
   const { name: group = '' } = useRoute().params
@@ -60,13 +58,7 @@ export function Letters({ group }: { readonly group: string }): ReactNode {
       <VerbPanel title={t('Dead letters')} query={query} actions={actions}>
         {(rows) => (
           <>
-            {rows.length === LISTED_MAX && (
-              <Text size="sm">
-                {t('These are the newest {count}. Search by time to see others.', {
-                  count: String(LISTED_MAX),
-                })}
-              </Text>
-            )}
+            <NewestHint count={rows.length} />
             <LetterRows group={group} rows={rows} />
           </>
         )}

@@ -3,12 +3,12 @@ import type { ReactNode } from 'react'
 import type { Input } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessageRow } from '../../api/rows.ts'
+import { ExportLinks } from '../../parts/export-links.tsx'
 import { Link } from '../../parts/links.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { keep, useKept } from '../../shell/use-kept.ts'
 import { numberText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
-import { ExportLinks } from './export-links.tsx'
 import { MessageTable } from './message-table.tsx'
 
 interface ResultsProps {

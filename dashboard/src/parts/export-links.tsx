@@ -1,8 +1,8 @@
 import { Button } from '@mantine/core'
 import { Download } from 'lucide-react'
 import type { ReactNode } from 'react'
-import { type Input, urlOf } from '../../api/http.ts'
-import { t } from '../../text/language.ts'
+import { type Input, urlOf } from '../api/http.ts'
+import { t } from '../text/language.ts'
 
 /** Downloads the rows of a verb. The server writes the files, so their size does not matter here. */
 export function ExportLinks({ verb, input }: { readonly verb: string; readonly input: Input }): ReactNode {
