@@ -263,7 +263,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a new leader forgets queue locks',
     part: 'raft',
     file: 'broker/broker.js',
-    find: 'this.locks.lock(group, clientId, [queue], this.#startedMs);',
+    find: 'this.locks.lock(group, clientId, [queue], this.#roleBeganMs);',
     replace: ';',
   },
   {
