@@ -94,6 +94,42 @@ describe('message explain', () => {
     )
   })
 
+  for (const kind of ['consumer', 'pop'] as const)
+    it(`judges by the filter with which a ${kind} has passed the message`, async (t) => {
+      const { system, client, cli, reaches } = await scene(t)
+      let count = 0
+      const join = async (filter: string): Promise<Client> => {
+        const member = await system.client({ instanceName: filter })
+        const consumer = member[kind]({ group: 'billing', topic: 'orders', from: 'earliest', filter })
+        void consumer.run(() => void count++)
+        return member
+      }
+      const first = await join('A')
+      await until(() => count === 2)
+      await reaches('billing', 2, 'consumed')
+      await first.close()
+      const second = await join('B')
+      await until(async () => /earlier filter "A"/.test((await reaches('billing', 1, 'filtered')).finding))
+      await reaches('billing', 0, 'consumed')
+      await client.producer().send({ topic: 'orders', body: 'm', tag: 'B' })
+      await reaches('billing', 3, 'consumed')
+      await second.close()
+      await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
+      await join('B')
+      await until(() => count === 5)
+      await reaches('billing', 1, 'consumed')
+    })
+
+  it('finds the copy of a rescue in a topic of any name', async (t) => {
+    const { cli, reaches } = await scene(t)
+    await cli.json('group', 'create', 'billing')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
+    await cli.json('group', 'rescue', 'billing', 'orders', '--queues', '2', '--into', 'wide')
+    const rescued = await reaches('billing', 2, 'unknown')
+    assert.match(rescued.finding, /copied it to wide/)
+    assert.match(await follow(cli, rescued), /noMembers/)
+  })
+
   it('finds groups that are absent, disabled, reset over it, or rescued', async (t) => {
     const { cli, reaches } = await scene(t)
     await cli.json('group', 'create', 'billing')

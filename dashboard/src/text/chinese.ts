@@ -5,7 +5,8 @@ export const chinese = {
   'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.':
     '消费组能同时使用的消费者数量不超过主题的队列数。此操作把未消费的消息转移到队列更多的主题。请先停止消费者。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',
-  'A reset has moved the group past this message.': '重置位点时跳过了此消息。',
+  'A reset has moved the group past it, or the group began after it.':
+    '重置位点时跳过了此消息，或消费组从它之后才开始消费。',
   'A super user may do everything.': '超级用户拥有全部权限。',
   'A time': '指定时间',
   Actions: '操作',
@@ -331,7 +332,7 @@ export const chinese = {
   'Text in body or keys': '消息体或 Key 包含的文本',
   'The broker asks a producer of {group} again whether to commit this message.':
     'Broker 会再次向 {group} 的生产者回查是否提交此消息。',
-  'The broker does not know how far this group has read.': 'Broker 不知道此消费组的消费进度。',
+  'The broker cannot tell whether the group has consumed it.': 'Broker 无法判断此消费组是否已消费该消息。',
   'The broker has responded with {status}. Message id:': 'Broker 返回 {status}。消息 ID：',
   'The change applies at once, and stays after a restart.': '更改立即生效，重启后仍然保留。',
   'The dashboard is read-only.': '控制台处于只读模式。',
@@ -339,7 +340,7 @@ export const chinese = {
   'The end: skip all unread messages': '最新位点：跳过所有未消费的消息',
   'The filter of the group does not match this message.': '此消息不符合消费组的过滤条件。',
   'The group has no offsets yet.': '此消费组还没有消费位点。',
-  'The group has not reached it yet. Messages before it: {ahead}.':
+  'The group has not finished it yet. Messages before it: {ahead}.':
     '消费组还没有消费到此消息，前面还有 {ahead} 条。',
   'The group may not consume.': '消费组已被禁止消费。',
   'The members subscribe differently, so it may have reached none of them.':

@@ -16,6 +16,7 @@ import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { groupAt } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { consumersIfAny } from '../cluster/group-progress.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
 import { isCopyOf, withSameKey } from '../cluster/resend.ts'
 import type { FoundMessage } from './topic-scan.ts'
 
@@ -70,7 +71,7 @@ export async function groupFactsOf(
   const ofCopy = isInRetryTopic
     ? await progressAt(cluster, { message: last, address, broker: '' }, group)
     : {}
-  const moved = isInRetryTopic ? [] : await search(last ? topic : `${topic}-rescue`)
+  const moved = isInRetryTopic ? [] : last ? await search(topic) : await rescued(cluster, found, progress)
   return {
     group,
     found,
@@ -81,6 +82,24 @@ export async function groupFactsOf(
     copy: last && { message: last, progress: ofCopy },
     moved: moved.find((each) => isCopyOf(each, last ?? message)),
   }
+}
+
+/** Messages with the same id in the topics into which a rescue may have moved it. */
+async function rescued(
+  cluster: Cluster,
+  { address, message }: FoundMessage,
+  { committed = 0, otherTopics = [] }: MessageProgress,
+): Promise<MessageExt[]> {
+  if (committed <= message.queueOffset) return []
+  const topics = new Set([`${message.topic}-rescue`, ...otherTopics])
+  const found = await mapTogether([...topics], (topic) =>
+    withSameKey(cluster, message, { address, topic }).catch((error: unknown) => {
+      // the user may lack the right to the group's other topics, and few of them are targets of a rescue
+      if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
+      return []
+    }),
+  )
+  return found.flat()
 }
 
 /** Whether a message with the same id is a retry or dead letter of the group. */

@@ -85,7 +85,7 @@ function unreadFate(facts: GroupFacts): MessageFate {
 }
 
 function passedFate(facts: GroupFacts, timeText: (ms: number) => string): MessageFate {
-  const { found, group, isSearched, members, moved, progress } = facts
+  const { found, group, progress } = facts
   const { queueOffset, storeTimestamp, topic } = found.message
   if (progress.resetMs !== undefined)
     return {
@@ -100,7 +100,12 @@ function passedFate(facts: GroupFacts, timeText: (ms: number) => string): Messag
       command: ternmq('offset', 'reset', group, topic, '--to', String(storeTimestamp), '--preview'),
     }
   const other = contradictionFate(facts, ['filter']) ?? filteredFate(facts, " The group's offset is past it.")
-  if (other) return other
+  return other ?? unexplainedFate(facts)
+}
+
+/** Of a message that the group has passed with no sign of a failure or a skip. */
+function unexplainedFate(facts: GroupFacts): MessageFate {
+  const { group, isSearched, members, moved, progress } = facts
   const passed = "The group's offset is past it"
   if (moved)
     return {
@@ -114,16 +119,19 @@ function passedFate(facts: GroupFacts, timeText: (ms: number) => string): Messag
       finding: `${passed}, but its retries and dead letters could not be searched.`,
       command: ternmq('dlq', 'list', group),
     }
+  if (progress.isFilterEarlier && progress.expression === undefined)
+    return { state: 'unknown', finding: `${passed}, but the filter of that time is not known any more.` }
   const isOfTernmq = progress.hasIndex !== undefined
   if (!isOfTernmq && members?.consumeType === 'CONSUME_POP')
     return {
       state: 'unknown',
       finding: 'A member has popped it. The broker does not say whether it was acknowledged.',
     }
+  const hasBegunEarlier = progress.began === undefined
   const doubts = [
     !isOfTernmq && 'a reset',
-    progress.began === undefined && 'a later start of the group',
-    subscriptionOf(facts) === undefined && 'a filter',
+    hasBegunEarlier && 'a later start of the group',
+    subscriptionOf(facts) === undefined ? 'a filter' : hasBegunEarlier && 'an earlier filter',
   ].filter((doubt) => doubt !== false)
   const doubt =
     doubts.length > 0 ? ` The broker cannot rule out that ${doubts.join(' or ')} has skipped it.` : ''
@@ -238,7 +246,7 @@ function contradictionFate(
 
 /** @param more further sentences */
 function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined {
-  const { found, group, members } = facts
+  const { found, group, members, progress } = facts
   const subscription = subscriptionOf(facts)
   if (!subscription) return undefined
   const { expression, isSql } = subscription
@@ -254,9 +262,10 @@ function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined 
     : tag === undefined
       ? 'a message without a tag'
       : `its tag ${shown(tag)}`
+  const which = progress.isFilterEarlier ? 'earlier ' : members ? '' : 'last '
   return {
     state: 'filtered',
-    finding: `The group's ${members ? '' : 'last '}filter ${shown(expression)} does not match ${what}.${more}`,
+    finding: `The group's ${which}filter ${shown(expression)} does not match ${what}.${more}`,
     command: members && ternmq('group', 'members', group),
   }
 }
@@ -266,7 +275,7 @@ function subscriptionOf({
   members,
   progress,
 }: GroupFacts): { expression: string; isSql: boolean } | undefined {
-  const declared = members?.subscriptionTable.get(found.message.topic)
+  const declared = progress.isFilterEarlier ? undefined : members?.subscriptionTable.get(found.message.topic)
   const { expression = declared?.subString, expressionType = declared?.expressionType } = progress
   return expression === undefined ? undefined : { expression, isSql: expressionType === ExpressionType.SQL92 }
 }

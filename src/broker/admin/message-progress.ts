@@ -1,9 +1,13 @@
 import type { MessageProgress } from '../../protocol/body/message-progress.ts'
 import type { OffsetChange } from '../../protocol/body/offset-moves.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
 import type { Broker } from '../broker.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 import type { GroupQueue } from '../pop/pop-order.ts'
 import { subscriptionOf } from '../pull/implicit-subscription.ts'
+
+/** The caller searches each of them. */
+const OTHER_TOPICS_MAX = 32
 
 /** Returns what the broker knows about a group and a message. It changes nothing. */
 export async function messageProgress(
@@ -19,7 +23,10 @@ export async function messageProgress(
   // the subscriptions of present members replace earlier ones
   const hasMembers = clients.consumerGroup(group) !== undefined
   const filter = hasMembers ? current : (clients.lastSubscriptions.get(group, topic) ?? current)
-  const stored = filter || hasMembers ? undefined : consumerFilters.get(group, topic)
+  const isPassed = (state?.get(queueId) ?? 0) > queueOffset
+  const earlier = isPassed ? state?.filters.earlierAt(queueId, queueOffset) : undefined
+  const used = earlier === 'forgotten' ? undefined : (earlier ?? filter)
+  const stored = earlier || filter || hasMembers ? undefined : consumerFilters.get(group, topic)
   const changes = offsetChanges
     .list()
     .filter((each) => each.group === group && each.topic === topic && each.timestampMs >= (storedMs ?? 0))
@@ -29,10 +36,15 @@ export async function messageProgress(
     began: state?.began(queueId),
     heldUntilMs: pops.heldUntilMs(state, queueId, queueOffset),
     resetMs: skippingChange(changes.reverse(), queueId, queueOffset)?.timestampMs,
-    expression: filter?.subString ?? stored?.expression,
-    expressionType: filter?.expressionType ?? stored?.expressionType,
+    expression: used?.subString ?? stored?.expression,
+    expressionType: used?.expressionType ?? stored?.expressionType,
+    isFilterEarlier: earlier !== undefined,
     isReadable: groups.mayRead(group, topic),
     hasIndex: store.index !== undefined,
+    otherTopics: offsets
+      .topicsOf(group)
+      .filter((name) => name !== topic && !isRetryTopic(name))
+      .slice(-OTHER_TOPICS_MAX),
   }
 }
 

@@ -1,4 +1,4 @@
-import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
+import type { Filter } from '../offsets/filter-history.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** Memory for all groups, in characters. Above it, the oldest entries are removed. */
@@ -9,8 +9,6 @@ const ENTRY_LENGTH = 128
 
 /** A group with more topics is not kept. */
 const TOPICS_MAX = 256
-
-type Filter = Pick<SubscriptionData, 'expressionType' | 'subString'>
 
 /** The filters of groups whose last member has left, for operators. They are in memory only. */
 export class LastSubscriptions {

@@ -21,6 +21,7 @@ import type { SubscriptionData } from '../../protocol/model/subscription-data.ts
 import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Traffic } from '../counts/traffic.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
+import { FilterHistory } from './filter-history.ts'
 import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
@@ -40,6 +41,7 @@ export class GroupTopicState {
   /** Fetched messages. */
   readonly gets = new QueueTraffic()
   readonly activity = new QueueActivity()
+  readonly filters = new FilterHistory()
   /** Messages returned for a retry. Undefined if there were none. */
   backs: Traffic | undefined
   /** Messages that became dead letters. Undefined if there were none. */
@@ -123,6 +125,7 @@ export class GroupTopicState {
 
   /** Called when the group starts to read a queue, or goes back in it. */
   noteStart(queueId: number, offset: number): void {
+    this.filters.wentBack(queueId, offset)
     const began = this.began(queueId)
     if (began === undefined ? this.get(queueId) !== undefined : began <= offset) return
     this.#begins ??= new Map()

@@ -22,8 +22,12 @@ export function rememberSubscription(
   const { expressionType } = filter
   const expression = filter.expression || SUBSCRIBE_ALL
   const known = offsets.implicitSubscription
-  if (known?.subString === expression && isTagType(known.expressionType) === isTagType(expressionType)) return
-  offsets.implicitSubscription = { expressionType, subString: expression, subVersion: BigInt(clock.nowMs()) }
+  const isSame =
+    known?.subString === expression && isTagType(known.expressionType) === isTagType(expressionType)
+  offsets.implicitSubscription = isSame
+    ? known
+    : { expressionType, subString: expression, subVersion: BigInt(clock.nowMs()) }
+  offsets.filters.note(offsets.implicitSubscription, offsets.offsets)
 }
 
 /** Returns a group's subscription to a topic, from heartbeats or else from its pulls and pops. */

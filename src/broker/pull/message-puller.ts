@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
+import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -161,10 +162,16 @@ export class MessagePuller {
     }
     if (!Number.isSafeInteger(request.queueOffset))
       throw new MqError('invalidParameter', `queueOffset must be an integer, got ${request.queueOffset}`)
-    const filter = this.#filterOf(request, config.consumeBroadcastEnable)
+    const declared = request.hasSubscription
+      ? undefined
+      : this.#declaredFor(request, config.consumeBroadcastEnable)
+    const filter = declared
+      ? this.#filters.ofSubscription(group, declared, request.subVersion)
+      : this.#filters.ofRequest(request.expressionType, request.subscription)
     const queue = this.#store.queues.queue(topic.queues, queueId)
     const offsets = this.#offsets.of(group, request.topic)
-    if (request.hasSubscription) {
+    if (declared) offsets.filters.note(declared, offsets.offsets)
+    else {
       const { expressionType, subscription } = request
       rememberSubscription(offsets, { expressionType, expression: subscription }, this.#clock)
     }
@@ -309,11 +316,9 @@ export class MessagePuller {
     offsets.commit(queueId, commitOffset)
   }
 
-  #filterOf(request: PullRequest, isBroadcastAllowed: boolean): MessageFilter | undefined {
+  /** Returns the subscription of the group's heartbeats, for a pull without a filter of its own. */
+  #declaredFor(request: PullRequest, isBroadcastAllowed: boolean): SubscriptionData {
     const { group, topic } = request
-    if (request.hasSubscription) {
-      return this.#filters.ofRequest(request.expressionType, request.subscription)
-    }
     const consumers = this.#clients.consumerGroup(group)
     if (!consumers)
       throw new MqError(
@@ -338,7 +343,7 @@ export class MessagePuller {
         `the subscription of group ${group} to topic ${topic} is older than that of the pull`,
       )
     }
-    return this.#filters.ofSubscription(group, subscription, request.subVersion)
+    return subscription
   }
 }
 

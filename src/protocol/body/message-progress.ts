@@ -16,10 +16,14 @@ export interface MessageProgress {
   /** The group's filter for the topic. Without members, the last one. */
   readonly expression?: string | undefined
   readonly expressionType?: string | undefined
+  /** Whether the group has changed its filter after the message. `expression` is then the earlier one, if known. */
+  readonly isFilterEarlier?: boolean | undefined
   /** Whether the group may read the topic. */
   readonly isReadable?: boolean | undefined
   /** Whether copies of the message can be found by its id. */
   readonly hasIndex?: boolean | undefined
+  /** Further topics in which the group has offsets. A rescue may have copied the message to one of them. */
+  readonly otherTopics?: readonly string[] | undefined
 }
 
 export function encodeMessageProgress(progress: MessageProgress): Buffer {
@@ -37,7 +41,9 @@ export function decodeMessageProgress(body: Buffer): MessageProgress {
     resetMs: fields.optionalInteger('resetMs'),
     expression: fields.optionalText('expression'),
     expressionType: fields.optionalText('expressionType'),
+    isFilterEarlier: fields.flag('isFilterEarlier', false),
     isReadable: fields.flag('isReadable'),
     hasIndex: fields.flag('hasIndex'),
+    otherTopics: fields.texts('otherTopics'),
   }
 }

@@ -21,7 +21,7 @@ interface Explanation {
 
 const states: Readonly<Record<string, readonly [Tone, name: Phrase, reason: Phrase]>> = {
   consumed: ['good', 'Consumed', 'The offset of the group is past this message.'],
-  waiting: ['warning', 'Waiting', 'The group has not reached it yet. Messages before it: {ahead}.'],
+  waiting: ['warning', 'Waiting', 'The group has not finished it yet. Messages before it: {ahead}.'],
   noMembers: ['bad', 'No members', 'No consumer of the group is connected. Messages before it: {ahead}.'],
   filtered: ['plain', 'Filtered out', 'The filter of the group does not match this message.'],
   contradiction: [
@@ -32,8 +32,8 @@ const states: Readonly<Record<string, readonly [Tone, name: Phrase, reason: Phra
   retrying: ['warning', 'Retrying', 'A consumer has failed, and gets the message again.'],
   deadLetter: ['bad', 'Dead letter', 'All retries have failed.'],
   disabled: ['bad', 'Disabled', 'The group may not consume.'],
-  skipped: ['warning', 'Skipped', 'A reset has moved the group past this message.'],
-  unknown: ['plain', 'Unknown', 'The broker does not know how far this group has read.'],
+  skipped: ['warning', 'Skipped', 'A reset has moved the group past it, or the group began after it.'],
+  unknown: ['plain', 'Unknown', 'The broker cannot tell whether the group has consumed it.'],
 }
 
 /** For each group of the topic: has it consumed the message, and if not, why. */
@@ -73,6 +73,7 @@ function Reason({
   return (
     <>
       {reason ? t(reason, { ahead: numberText(ahead) }) : withLocalTimes(finding)}
+      {reason && state === 'unknown' && <Text size="xs">{withLocalTimes(finding)}</Text>}
       {command && <Command text={command} />}
     </>
   )
