@@ -2,8 +2,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ClientError, type ConsumerOptions, Reject } from '#ternmq/client/index.ts'
+import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
@@ -14,7 +17,7 @@ import { RaftGroup } from './raft-group.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { StaticCluster } from './static-cluster.ts'
 import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { FaultLog, TestSystem, until } from './test-system.ts'
 
 type Row = Record<string, unknown>
 
@@ -278,7 +281,9 @@ describe('summaries', () => {
     assertRows([await summary()], [{ state: 'behind', lag: 0, inFlight: 2 }])
     assert.ok(Number((await summary()).inFlightSeconds) >= 20)
     const own = { language: 'NODE_JS', version: 'ternmq/client' }
-    assertRows(await rows('group', 'members', 'billing'), [{ ...own, isPopping: true, lag: undefined }])
+    assertRows(await rows('group', 'members', 'billing'), [
+      { ...own, isPopping: true, lag: undefined, inFlight: 2, isSlow: false },
+    ])
     const listed = await rows('client', 'list')
     assertRows(listed, [
       { ...own, kind: 'consumer' },
@@ -286,6 +291,42 @@ describe('summaries', () => {
     ])
     await consumer.close()
   })
+
+  for (const orderly of ['false', 'true'])
+    it(`name the member that pops and keeps its messages (orderly: ${orderly})`, async (t) => {
+      const { cli, clock, rows, send, system } = await setUp(t, { grpcServerPort: '0' })
+      await cli.json('group', 'create', 'billing', '--orderly', orderly)
+      await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
+      await send(1)
+      const [group, topic] = [{ name: 'billing' }, { name: 'orders' }]
+      const receiveAs = async (clientId: string) => {
+        const socket = await new RealNet(new FaultLog()).connect(system.grpcAddress ?? assert.fail(), 30_000)
+        const grpc = new TestGrpcClient(socket, { 'x-mq-client-id': clientId })
+        t.after(() => grpc.destroy())
+        await grpc.ask('Heartbeat', { group, clientType: 3 })
+        const request = receiveRequest('billing', 'orders', {
+          batchSize: 1,
+          invisibleDuration: { seconds: 600 },
+        })
+        const [message] = messagesIn(await grpc.post('ReceiveMessage', request).ended)
+        return () => grpc.ask('AckMessage', { group, topic, entries: [{ ...message?.systemProperties }] })
+      }
+      const [ackQuick, ackSlow] = [await receiveAs('quick'), await receiveAs('slow')]
+      clock.aheadMs = 20_000
+      const alike = { inFlight: 1, isSlow: false }
+      assertRows(await rows('group', 'members', 'billing'), [alike, alike])
+      await ackQuick()
+      const members = await rows('group', 'members', 'billing')
+      assertRows(members, [
+        { client: 'quick', inFlight: 0, inFlightSeconds: 0, isSlow: false },
+        { client: 'slow', inFlight: 1, isSlow: true },
+      ])
+      assert.ok(Number(members[1]?.inFlightSeconds) >= 20)
+      const problems = (await rows('cluster', 'problems')).filter(({ kind }) => kind === 'slowMember')
+      assertRows(problems, [{ client: 'slow', count: 1 }])
+      await ackSlow()
+      assertRows(await rows('group', 'members', 'billing'), [{ isSlow: false }, { isSlow: false }])
+    })
 
   it('leave the messages of a reset unknown for a broadcast', async (t) => {
     const { cli, join, rows, send, summary } = await setUp(t)

@@ -141,6 +141,7 @@ export const chinese = {
   Key: 'Key',
   Keys: 'Key',
   Lag: '堆积量',
+  'Held for': '持有时长',
   'Lag in time': '堆积时长',
   Language: '语言',
   'Largest backlogs': '堆积最多的消费组',
@@ -158,8 +159,8 @@ export const chinese = {
   'May broadcast': '允许广播消费',
   'May consume': '允许消费',
   Member: '成员',
-  'Member {client} of {group} is slow. Unread messages: {count}.':
-    '{group} 的成员 {client} 消费缓慢，有 {count} 条消息未消费。',
+  'Member {client} of {group} is slow. Messages that wait for it: {count}.':
+    '{group} 的成员 {client} 消费缓慢，有 {count} 条消息等待它处理。',
   Members: '成员',
   Menu: '菜单',
   Message: '消息',

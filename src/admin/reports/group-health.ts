@@ -30,8 +30,9 @@ export function stateOf(
   return (ageMs ?? BEHIND_MS) >= BEHIND_MS ? 'behind' : 'ok'
 }
 
-/** Whether a member is far behind the others. Undefined if it has no queues of its own, or if its lag is unknown. */
+/** Whether a member is far behind the others. Undefined if its lag and its messages in flight are unknown. */
 export function isSlow(member: MemberReport, all: readonly MemberReport[]): boolean | undefined {
+  if (member.inFlightMs !== undefined) return holdsLonger(member, all)
   if (member.queues === undefined) return undefined
   if (member.queues === 0 || member.lag === 0) return false
   if (member.ageMs === undefined) return undefined
@@ -42,6 +43,12 @@ export function isSlow(member: MemberReport, all: readonly MemberReport[]): bool
     member.ageMs >= SLOW_FACTOR * medianOf(others.map(({ ageMs = 0 }) => ageMs)) &&
     lagPerQueue(member) >= SLOW_FACTOR * medianOf(others.map(lagPerQueue))
   )
+}
+
+/** Members that pop share all queues, so a slow one shows only by how long it keeps its messages. */
+function holdsLonger(member: MemberReport, all: readonly MemberReport[]): boolean {
+  const others = all.flatMap((each) => (each === member ? [] : (each.inFlightMs ?? [])))
+  return others.length > 0 && (member.inFlightMs ?? 0) >= Math.max(BEHIND_MS, SLOW_FACTOR * medianOf(others))
 }
 
 /** The topics in which members have different filters, or that only some subscribe to. */
@@ -57,6 +64,11 @@ export function disputedTopics(members: readonly MemberReport[]): string[] {
 /** Age of the oldest unread message, for a cell. */
 export function lagSecondsOf({ ageMs }: Backlog): number | undefined {
   return ageMs === undefined ? undefined : Math.floor(ageMs / 1000)
+}
+
+/** For how long the oldest message in flight has been held, for a cell. */
+export function inFlightSecondsOf({ inFlightMs }: Pick<GroupReport, 'inFlightMs'>): number | undefined {
+  return inFlightMs === undefined ? undefined : Math.floor(inFlightMs / 1000)
 }
 
 function lagPerQueue({ lag = 0, queues = 1 }: MemberReport): number {

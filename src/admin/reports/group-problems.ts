@@ -58,9 +58,14 @@ function memberProblems({ contradictions = [], group, members = [] }: GroupSumma
   const problems = members
     .filter((member) => isSlow(member, members))
     .map((member): Problem => {
-      const { address, client, lag } = member
-      const finding = `Member ${client} of group ${group} is far behind the others, with ${unreadText(member)}.`
-      return { severity: 'warning', kind: 'slowMember', group, client, address, count: lag, finding, command }
+      const { address, client, inFlight, inFlightMs = 0, lag } = member
+      const what =
+        inFlight === undefined
+          ? unreadText(member)
+          : `${counted(inFlight, 'message')} in flight, the oldest for ${spanText(inFlightMs)}`
+      const finding = `Member ${client} of group ${group} is far behind the others, with ${what}.`
+      const count = inFlight ?? lag
+      return { severity: 'warning', kind: 'slowMember', group, client, address, count, finding, command }
     })
   const [first] = contradictions
   if (!first) return problems

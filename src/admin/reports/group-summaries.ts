@@ -117,6 +117,8 @@ function membersOf(parts: readonly Placed<GroupReport>[]): GroupMember[] {
       }
       addBacklog(known, member)
       known.queues = sumOf([known.queues, member.queues])
+      known.inFlight = sumOf([known.inFlight, member.inFlight])
+      known.inFlightMs = maxOf([known.inFlightMs, member.inFlightMs])
       known.brokers.push(broker.brokerName)
     }
   }

@@ -5,7 +5,14 @@ import { byTopicAndQueue, counted } from '../output/rows.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
 import { clientRows } from '../reports/client-list.ts'
 import { clusterProblems } from '../reports/cluster-problems.ts'
-import { disputedTopics, isSlow, lagSecondsOf, stateOf, stuckSeconds } from '../reports/group-health.ts'
+import {
+  disputedTopics,
+  inFlightSecondsOf,
+  isSlow,
+  lagSecondsOf,
+  stateOf,
+  stuckSeconds,
+} from '../reports/group-health.ts'
 import { type GroupSummary, groupSummaries, queuesOf } from '../reports/group-summaries.ts'
 import { type Scope, Survey } from '../reports/survey.ts'
 import { topicRows } from '../reports/topic-summaries.ts'
@@ -113,7 +120,7 @@ function groupRow(summary: GroupSummary, stuckMs: number): Row {
     lagSeconds: lagSecondsOf(summary),
     outPerSecond: summary.outPerSecond,
     inFlight: summary.inFlight,
-    inFlightSeconds: summary.inFlightMs === undefined ? undefined : Math.floor(summary.inFlightMs / 1000),
+    inFlightSeconds: inFlightSecondsOf(summary),
     retryLag: summary.retryLag,
     deadLetters: summary.deadLetters,
     deadLettersOpen: summary.deadLettersOpen,
@@ -193,6 +200,8 @@ const groupMembers = verb('group', 'members', {
         lag: queues === 0 ? 0 : member.lag,
         lagSeconds: queues === 0 ? 0 : lagSecondsOf(member),
         isPopping: member.isPopping,
+        inFlight: member.inFlight,
+        inFlightSeconds: inFlightSecondsOf(member),
         isSlow: isSlow(member, members),
         subscribed: list?.map(({ filter, topic }) => `${topic}(${filter})`).join(', '),
         subscriptionList: new JsonOnly(list ?? []),
@@ -211,6 +220,7 @@ const groupMembers = verb('group', 'members', {
       'queues',
       'lag',
       'lagSeconds',
+      ...(members.some(({ inFlight }) => inFlight !== undefined) ? ['inFlight', 'inFlightSeconds'] : []),
       'isSlow',
       'subscribed',
     ]

@@ -310,7 +310,7 @@ export class MessagePopper {
     result: PopResult,
   ): void {
     const { inFlight, order, store } = this.#parts
-    const { attemptId, invisibleMs, isOrdered } = pop.request
+    const { attemptId, connectionId = -1, invisibleMs, isOrdered } = pop.request
     const { group, queueId, topic } = popQueue
     const startOffset = popQueue.position ?? 0
     const { popTimeMs } = result
@@ -323,9 +323,12 @@ export class MessagePopper {
     const consumedCounts = isOrdered
       ? order.take({ group, topic, queueId }, { ...taken, attemptId }, popTimeMs)
       : undefined
-    if (!isOrdered) {
+    if (isOrdered) popQueue.orderedConnectionId = connectionId
+    else {
       const { nextBeginOffset: nextOffset } = store.reader
-      result.checkPoints.push(inFlight.take(popQueue, { ...taken, startOffset, nextOffset }))
+      const point = inFlight.take(popQueue, { ...taken, startOffset, nextOffset })
+      point.connectionId = connectionId
+      result.checkPoints.push(point)
     }
     result.queues.push({ topic, queueId, startOffset, queueOffsets, consumedCounts })
   }

@@ -156,7 +156,14 @@ export class PopAcks {
     const point = this.#holder(message)
     // negative if the clock was set back since the pop
     const invisibleMs = visibleMs - popTimeMs
-    if (point) this.#change(point, queueOffset, { popTimeMs, invisibleMs, reviveQueueId }, () => undefined)
+    if (!point) return
+    const renewed = this.#change(
+      point,
+      queueOffset,
+      { popTimeMs, invisibleMs, reviveQueueId },
+      () => undefined,
+    )
+    renewed.connectionId = point.connectionId
   }
 
   #ack(message: HeldMessage, done: AckDone): void {
@@ -190,7 +197,7 @@ export class PopAcks {
     queueOffset: number,
     handle: ChangedHandle,
     done: (handle: ChangedHandle | undefined) => void,
-  ): void {
+  ): PopCheckPoint {
     const { inFlight, onChanged, reviveLog, stats } = this.#parts
     const { invisibleMs, popTimeMs } = handle
     const taken = { startOffset: queueOffset, queueOffsets: [queueOffset], popTimeMs, invisibleMs }
@@ -206,6 +213,7 @@ export class PopAcks {
     })
     stats.checkPointed(from.queue.offsets)
     from.changeCount++
+    return point
   }
 
   /** Counts outdated handles too, as RocketMQ does. */

@@ -79,6 +79,11 @@ export class PopOrder implements MetadataTable {
       .length
   }
 
+  /** Wall clock time of the last pop from the queue. */
+  takenMs(queue: GroupQueue): number | undefined {
+    return this.#find(queue)?.lastConsumeMs
+  }
+
   /** Wall clock time at which a message is visible again. Undefined unless this pop still holds it. */
   visibleMs(queue: GroupQueue, queueOffset: number, popTimeMs: number): number | undefined {
     const info = this.#find(queue)

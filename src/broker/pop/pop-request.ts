@@ -4,6 +4,8 @@ import type { PopCheckPoint } from './check-points/check-point.ts'
 
 /** A pop request, as a gateway passes it on (docs/protocol/requests.md#pop). */
 export interface PopRequest {
+  /** `Client.connectionId` of the member that pops, for reports. Undefined if it has not registered. */
+  readonly connectionId?: number | undefined
   readonly group: string
   readonly topic: string
   /** Negative: any queue of the topic. */

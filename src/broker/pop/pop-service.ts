@@ -306,6 +306,20 @@ export class PopService {
     return this.#inFlight.heldSinceMs(offsets, queueId)
   }
 
+  /** Reports the messages of a queue that members work on, with the wall clock time of their pop. */
+  forEachHeld(
+    offsets: GroupTopicState,
+    queueId: number,
+    add: (connectionId: number, count: number, sinceMs: number) => void,
+  ): void {
+    const queue = this.#inFlight.find(offsets, queueId)
+    if (!queue) return
+    for (const point of queue.holders.values())
+      add(point.connectionId, 1, point.popTimeMs + point.clockSetByMs)
+    const ordered = this.order.heldCount(queue, this.#parts.clock.nowMs())
+    if (ordered > 0) add(queue.orderedConnectionId, ordered, this.order.takenMs(queue) ?? 0)
+  }
+
   /** Returns when a popped message is delivered again. Undefined unless a client holds it. */
   heldUntilMs(
     offsets: GroupTopicState | undefined,

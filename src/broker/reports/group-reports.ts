@@ -190,6 +190,7 @@ class GroupReading {
       heartbeatMs: online.heartbeatMsOf(connectionId),
       queues: isPopping || online.isBroadcasting ? undefined : 0,
       isPopping,
+      ...(isPopping && this.#withAges && { inFlight: 0, inFlightMs: 0 }),
       filters: this.#withQueues ? Object.fromEntries(filters) : undefined,
       ...noBacklog(),
     }
@@ -252,7 +253,15 @@ class GroupReading {
     const count = pops.heldCount(offsets, queueId) + ordered
     this.#inFlight += count
     this.#inFlightMs = Math.max(this.#inFlightMs, nowMs - (pops.heldSinceMs(offsets, queueId) ?? nowMs))
+    if (count > 0 && this.#withAges) pops.forEachHeld(offsets, queueId, this.#addHeld)
     return count
+  }
+
+  readonly #addHeld = (connectionId: number, count: number, sinceMs: number): void => {
+    const member = this.#members[this.#indexes.get(connectionId) ?? -1]
+    if (member?.inFlight === undefined) return
+    member.inFlight += count
+    member.inFlightMs = Math.max(member.inFlightMs ?? 0, Math.round(this.#nowMs - sinceMs))
   }
 
   #addQueue(place: Place, backlog: Backlog, monoMs: number): void {

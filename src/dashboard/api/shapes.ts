@@ -168,6 +168,8 @@ const groupShapes = {
   GroupMember: objectOf({
     ...{ ...client, queues: count(), lag, lagSeconds, subscribed },
     isPopping: yesOrNo('whether it pops, and so has no queues and no lag of its own'),
+    inFlight: count('if it pops: the messages that it has received and not acknowledged'),
+    inFlightSeconds: count('for how long it has had the oldest of them'),
     isSlow: yesOrNo('whether it is much further behind than the others'),
     subscriptionList: listOf(objectOf(plain(text, 'topic', 'filter'))),
     contradictionList: texts('topics about which the members disagree'),

@@ -26,7 +26,10 @@ export class GrpcGateway {
     const routes = new Routes(broker, cluster)
     const renewal = new ReceiptRenewal(broker, settings)
     const parts = { ...given, broker, log, routes, renewal, guard: authority && new Guard(authority, log) }
-    const receives = new ReceiveCalls(parts)
+    const receives: ReceiveCalls = new ReceiveCalls({
+      ...parts,
+      sessionIdOf: (caller) => sessions.idOf(caller),
+    })
     const sessions = new ClientSessions({ ...parts, onGroupChanged: (group) => receives.groupChanged(group) })
     const sends = new SendCalls({ ...parts, sessions })
     const dispatcher = new Dispatcher({

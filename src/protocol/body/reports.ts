@@ -71,6 +71,9 @@ export interface MemberReport extends Backlog {
   /** Undefined also for a member that pops or broadcasts, as it has no queues of its own. */
   queues: number | undefined
   readonly isPopping?: boolean | undefined
+  /** Only for a member that pops: the messages that it works on, and for how long it has had the oldest. */
+  inFlight?: number | undefined
+  inFlightMs?: number | undefined
   /** Its filters by topic. */
   readonly filters: Readonly<Record<string, string>> | undefined
 }
@@ -236,6 +239,8 @@ function readMember(fields: JsonFields): MemberReport {
     heartbeatMs: fields.optionalInteger('heartbeatMs'),
     queues: fields.optionalInteger('queues'),
     isPopping: fields.has('isPopping') ? fields.flag('isPopping') : undefined,
+    inFlight: fields.optionalInteger('inFlight'),
+    inFlightMs: fields.optionalInteger('inFlightMs'),
     filters: fields.has('filters') ? Object.fromEntries(fields.table('filters', readText)) : undefined,
     ...readBacklog(fields),
   }

@@ -2,6 +2,7 @@ import { Group } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe } from '../../api/rows.ts'
+import type { Column } from '../../parts/columns.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { Notice, Pill } from '../../parts/notice.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
@@ -16,6 +17,8 @@ interface Member {
   readonly queues: Maybe<number>
   readonly lag: Maybe<number>
   readonly lagSeconds: Maybe<number>
+  readonly inFlight: Maybe<number>
+  readonly inFlightSeconds: Maybe<number>
   readonly isSlow: Maybe<boolean>
   readonly subscriptionList: Maybe<readonly { readonly topic: string; readonly filter: string }[]>
   readonly contradictionList: Maybe<readonly string[]>
@@ -40,13 +43,11 @@ export function Members({ group }: { readonly group: string }): ReactNode {
             label={t('Members')}
             empty={t('No member is connected.')}
             rows={rows}
-            order={{ key: 'lag', direction: 'descending' }}
+            order={{ key: rows.every(pops) ? 'inFlightSeconds' : 'lag', direction: 'descending' }}
             columns={[
               { title: t('Member'), key: 'client', kind: 'long' },
               { title: t('State'), key: 'isSlow', cell: stateOf },
-              { title: t('Queues'), key: 'queues', kind: 'number' },
-              { title: t('Lag'), key: 'lag', kind: 'number' },
-              { title: t('Lag in time'), key: 'lagSeconds', kind: 'seconds' },
+              ...workColumns(rows),
               { title: t('Subscriptions'), kind: 'long', cell: subscriptionsOf },
               { title: t('Address'), key: 'address' },
               {
@@ -60,6 +61,24 @@ export function Members({ group }: { readonly group: string }): ReactNode {
       )}
     </VerbPanel>
   )
+}
+
+function pops({ inFlight }: Member): boolean {
+  return isKnown(inFlight)
+}
+
+/** Members that pop have messages in flight instead of queues with a lag. */
+function workColumns(members: readonly Member[]): Column<Member>[] {
+  const ofQueues: Column<Member>[] = [
+    { title: t('Queues'), key: 'queues', kind: 'number' },
+    { title: t('Lag'), key: 'lag', kind: 'number' },
+    { title: t('Lag in time'), key: 'lagSeconds', kind: 'seconds' },
+  ]
+  const ofPops: Column<Member>[] = [
+    { title: t('Not acknowledged'), key: 'inFlight', kind: 'number' },
+    { title: t('Held for'), key: 'inFlightSeconds', kind: 'seconds' },
+  ]
+  return [...(members.every(pops) ? [] : ofQueues), ...(members.some(pops) ? ofPops : [])]
 }
 
 function stateOf({ isSlow, contradictionList }: Member): ReactNode {

@@ -46,7 +46,10 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     ...toGroup,
     tab: 'settings',
   },
-  slowMember: { sentence: 'Member {client} of {group} is slow. Unread messages: {count}.', ...toMembers },
+  slowMember: {
+    sentence: 'Member {client} of {group} is slow. Messages that wait for it: {count}.',
+    ...toMembers,
+  },
   contradiction: {
     sentence: 'The subscriptions of the members of {group} contradict each other.',
     ...toMembers,

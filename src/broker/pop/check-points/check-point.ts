@@ -41,6 +41,8 @@ export class PopCheckPoint implements PopCheckPointBody {
   clockSetByMs = 0
   /** Offset of the check point in the revive log. -1 until it is stored. */
   reviveOffset = -1
+  /** Of the member that works on the messages. -1 if unknown, or if it has changed their invisible time. Not stored. */
+  connectionId = -1
   readonly #states: Uint8Array
   #openCount: number
   #unrecordedCount: number

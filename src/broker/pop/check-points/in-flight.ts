@@ -42,19 +42,24 @@ export class InFlight {
     queueId: number,
     queueOffset: number,
   ): PopCheckPoint | undefined {
-    const point = offsets && this.#queues.get(offsets)?.get(queueId)?.holders.get(queueOffset)
+    const point = offsets && this.find(offsets, queueId)?.holders.get(queueOffset)
     return point?.isOpen(queueOffset) ? point : undefined
   }
 
   /** Number of messages in a queue that clients of a group hold. */
   heldCount(offsets: GroupTopicState, queueId: number): number {
-    return this.#queues.get(offsets)?.get(queueId)?.holders.size ?? 0
+    return this.find(offsets, queueId)?.holders.size ?? 0
   }
 
   /** Wall clock time of the earliest pop whose messages in a queue are still held. */
   heldSinceMs(offsets: GroupTopicState, queueId: number): number | undefined {
-    const first = this.#queues.get(offsets)?.get(queueId)?.holders.values().next().value
+    const first = this.find(offsets, queueId)?.holders.values().next().value
     return first && first.popTimeMs + first.clockSetByMs
+  }
+
+  /** Returns the state of a group's pops in a queue, if it has any. */
+  find(offsets: GroupTopicState, queueId: number): PopQueue | undefined {
+    return this.#queues.get(offsets)?.get(queueId)
   }
 
   /** Makes messages invisible. `recorded` or `refused` must follow. */

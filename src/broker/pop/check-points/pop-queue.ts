@@ -29,6 +29,8 @@ export class PopQueue implements PopPlace {
   readonly offsets: GroupTopicState
   readonly queueId: number
   readonly holders = new Map<number, PopCheckPoint>()
+  /** Like `PopCheckPoint.connectionId`, for the last ordered pop. */
+  orderedConnectionId = -1
   #next: number | undefined
   /**
    * The offset last committed by this queue. Another value means that a client or an admin has

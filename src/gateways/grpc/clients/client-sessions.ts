@@ -82,6 +82,11 @@ export class ClientSessions {
     if (session?.produces(topic)) this.#counted(session, () => runToEnd(session.registering()))
   }
 
+  /** Returns the id by which the broker's groups know a client. */
+  idOf({ key }: Caller): number | undefined {
+    return this.#sessions.get(key)?.id
+  }
+
   /** Called when a client shuts down. It closes its streams itself. */
   terminated({ key }: Caller): void {
     const session = this.#sessions.get(key)

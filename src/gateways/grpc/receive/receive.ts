@@ -7,6 +7,7 @@ import type { PopRequest } from '../../../broker/pop/pop-request.ts'
 import { quotaExceeded } from '../../../broker/quotas/quotas.ts'
 import { isReadable } from '../../../protocol/model/permission.ts'
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
+import type { Caller } from '../call.ts'
 import { Code } from '../codec/generated/definition.ts'
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
@@ -31,6 +32,7 @@ interface Parts extends Pick<GrpcParts, 'budget' | 'settings'> {
   readonly routes: Routes
   readonly renewal: ReceiptRenewal
   readonly log: Logger
+  readonly sessionIdOf: (caller: Caller) => number | undefined
 }
 
 /**
@@ -55,7 +57,7 @@ export class ReceiveCalls {
     const { broker, renewal } = this.#parts
     if (broker.settings.isSlave)
       throw new MqError('notMaster', 'this broker is a slave, and gRPC clients receive only from its master')
-    const request = this.#popRequestOf(given)
+    const request = this.#popRequestOf(given, call.caller)
     const untilMs =
       broker.host.clock.monoMs() + pollingMsOf(given.longPollingTimeout, timeoutMsOf(call.timeout))
     if (request.attemptId) renewal.repeated(call.caller.key, request.attemptId)
@@ -78,8 +80,8 @@ export class ReceiveCalls {
   }
 
   /** @throws Refusal; MqError groupNotExist */
-  #popRequestOf(given: ReceiveMessageRequest): PopRequest {
-    const { broker, settings } = this.#parts
+  #popRequestOf(given: ReceiveMessageRequest, caller: Caller): PopRequest {
+    const { broker, sessionIdOf, settings } = this.#parts
     const { attemptId, autoRenew, batchSize, filterExpression, invisibleDuration } = given
     const [topic, group] = [topicOf(given.messageQueue?.topic), groupOf(given.group)]
     if (!broker.topics.get(topic)) throw missingTopic(topic)
@@ -90,6 +92,7 @@ export class ReceiveCalls {
     if (!autoRenew)
       checkInvisibleTime(ownMs, settings.minInvisibleTimeMillsForRecv, 'minInvisibleTimeMillsForRecv')
     return {
+      connectionId: sessionIdOf(caller),
       group,
       topic,
       queueId: -1,

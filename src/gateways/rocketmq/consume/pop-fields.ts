@@ -16,8 +16,9 @@ const INIT_MODE_MAX = 1
  * Reads a pop request.
  * @throws MqError invalidParameter
  */
-export function popRequestOf(header: HeaderScan): PopRequest {
+export function popRequestOf(header: HeaderScan, connectionId: number): PopRequest {
   return {
+    connectionId,
     group: header.requiredText('consumerGroup'),
     topic: header.requiredText('topic'),
     queueId: header.requiredInteger('queueId'),

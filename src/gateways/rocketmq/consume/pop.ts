@@ -17,7 +17,7 @@ import { popFieldsOf, popRequestOf } from './pop-fields.ts'
 export function popHandlers({ popRequests }: Broker): Readonly<Record<number, FastHandler>> {
   const pop: FastHandler = (connection, header) => {
     const pollMs = header.requiredInteger('pollTime')
-    const request = popRequestOf(header)
+    const request = popRequestOf(header, connection.id)
     popRequests.pop(request, Math.max(pollMs, 0), new PopResponse(connection, header.opaque, request))
   }
   return { [RequestCode.POP_MESSAGE]: pop }
