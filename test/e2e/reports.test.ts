@@ -458,6 +458,17 @@ describe('summaries', () => {
     assert.match(check.out + check.error, /UNKNOWN.*broker-b/)
   })
 
+  it('name a NameServer that is down', async (t) => {
+    const { problems, system } = await setUp(t)
+    const stop = await system.addNamesrv()
+    const cli = new TestCli(system)
+    await until(async () => (await problems(cli).catch(() => [{}])).length === 0)
+    await stop()
+    assertRows(await problems(cli), [{ kind: 'namesrvDown', address: system.namesrv.split(';')[1] }])
+    const { error, exitCode, out } = await cli.run('namesrv', 'config')
+    assert.deepEqual([exitCode, /listenPort/.test(out), /is left out/.test(error)], [1, true, true])
+  })
+
   it('show a user with few rights only its topic and its group', async (t) => {
     const server = new ServerProcess(
       t,
@@ -485,6 +496,13 @@ describe('summaries', () => {
     assertRows(await cli.json('group', 'summary', '--group', 'billing'), [{ lag: 1 }])
     assertRows(await cli.json('group', 'queues', 'billing'), [{ lag: 1 }])
     assertRows(await cli.json('group', 'members', 'billing'), [])
+    cli.credentials = ROOT
+    await cli.json('acl', 'grant', 'User:team', 'Topic:orders,Group:TOOLS_CONSUMER', 'Get,Sub')
+    await cli.json('group', 'create', 'billing', '--enable', 'false')
+    cli.credentials = { accessKey: 'team', secretKey: 'team-secret' }
+    const explain = ['message', 'explain', 'orders', '--queue', '0', '--offset', '0']
+    assertRows(await cli.json(...explain), [{ state: 'disabled' }, { group: 'secret', state: 'unknown' }])
+    assertRows(await cli.json(...explain, '--group', 'billing'), [{ state: 'disabled' }])
     for (const words of [
       'group summary',
       'group queues secret',

@@ -38,7 +38,7 @@ export class TestCli {
   /** Interrupts the commands, like Ctrl+C. */
   interruption = new AbortController()
   /** Called before each request that a command builds itself. It may throw the server's refusal. */
-  onRequest: ((request: AdminRequest) => void) | undefined
+  onRequest: ((request: AdminRequest, address?: string) => void) | undefined
   readonly #variables: Record<string, string>
 
   /** @param system not required for local commands */
@@ -92,7 +92,7 @@ export class TestCli {
         const client = await connectAs(origin, { namesrv, ...this.credentials })
         const ask = client.admin.ask.bind(client.admin)
         client.admin.ask = async (address, request, options) => {
-          this.onRequest?.(request)
+          this.onRequest?.(request, address)
           return ask(address, request, options)
         }
         const askNamesrv = client.admin.askNamesrv.bind(client.admin)

@@ -21,7 +21,9 @@ export function Layout({ session }: { readonly session: Session }): ReactNode {
   const isWide = useMediaQuery('(min-width: 62em)', true, { getInitialValueInEffect: false })
   useWindowEvent('hashchange', menu.close)
   const section = sections.find((each) => each.page === page || each.detail?.page === page)
-  const View = section?.detail?.page === page ? section.detail.View : (section?.List ?? UnknownPage)
+  const { detail, List = UnknownPage } = section ?? {}
+  // without its name, the queries of such a page would be about all items
+  const View = detail?.page === page && params[detail.by] ? detail.View : List
   return (
     <AppShell
       header={{ height: 52 }}

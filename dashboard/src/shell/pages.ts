@@ -37,8 +37,8 @@ export interface Section {
   readonly title: Phrase
   readonly Icon: LucideIcon
   readonly List: ComponentType
-  /** The page of one of its items. */
-  readonly detail?: { readonly page: string; readonly View: ComponentType }
+  /** The page of one of its items. `by` is the parameter that names the item. */
+  readonly detail?: { readonly page: string; readonly by: string; readonly View: ComponentType }
 }
 
 export const sections: readonly Section[] = [
@@ -48,28 +48,28 @@ export const sections: readonly Section[] = [
     title: 'Topics',
     Icon: Layers,
     List: TopicsPage,
-    detail: { page: 'topic', View: TopicPage },
+    detail: { page: 'topic', by: 'name', View: TopicPage },
   },
   {
     page: 'messages',
     title: 'Messages',
     Icon: Mail,
     List: MessagesPage,
-    detail: { page: 'message', View: MessagePage },
+    detail: { page: 'message', by: 'topic', View: MessagePage },
   },
   {
     page: 'groups',
     title: 'Groups',
     Icon: Users,
     List: GroupsPage,
-    detail: { page: 'group', View: GroupPage },
+    detail: { page: 'group', by: 'name', View: GroupPage },
   },
   {
     page: 'dead-letters',
     title: 'Dead letters',
     Icon: MailWarning,
     List: DeadLettersPage,
-    detail: { page: 'group-letters', View: GroupLettersPage },
+    detail: { page: 'group-letters', by: 'name', View: GroupLettersPage },
   },
   { page: 'pending', title: 'Delays and transactions', Icon: Clock, List: PendingPage },
   { page: 'clients', title: 'Clients', Icon: Cable, List: ClientsPage },

@@ -213,6 +213,9 @@ export const chinese = {
   'None of these messages matches. The next page searches further.':
     '这一批消息都不符合条件。下一页会继续查找。',
   'Normal user': '普通用户',
+  'NameServer {address} does not respond.': 'NameServer {address} 无响应。',
+  'None were found, but the dead letters of some groups are unknown.':
+    '未发现死信，但部分消费组的死信情况未知。',
   'Not acknowledged': '未确认',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':

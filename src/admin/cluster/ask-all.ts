@@ -11,7 +11,7 @@ export type Server = Pick<BrokerAddress, 'address' | 'brokerName'>
  * @throws ClientError if all servers fail, or if all brokers refuse the user
  */
 export async function askAll<Item>(
-  context: VerbContext,
+  context: Pick<VerbContext, 'warn'>,
   brokers: readonly Server[],
   ask: (server: Server) => Promise<readonly Item[]>,
   namesrvs: readonly Server[] = [],
@@ -35,4 +35,25 @@ export async function askAll<Item>(
   for (const [{ address, brokerName }, { message }] of failures)
     context.warn(`${brokerName} at ${address} is left out: ${message}`)
   return lists.flat()
+}
+
+/**
+ * Like `askAll`, for a command whose exit code must show that its result is not complete. A server that lacks the
+ * request has nothing to list.
+ */
+export async function listOfAll<Item>(
+  context: Pick<VerbContext, 'warn'>,
+  servers: readonly Server[],
+  ask: (server: Server) => Promise<readonly Item[]>,
+): Promise<{ readonly items: Item[]; readonly failure: string | undefined }> {
+  const missing = new Set<string>()
+  const found = await askAll(context, servers, (server) =>
+    ask(server).catch((error: unknown) => {
+      if (error instanceof ClientError && error.code !== 'notSupported') missing.add(server.address)
+      throw error
+    }),
+  )
+  const failure =
+    missing.size > 0 ? `The result is not complete: it lacks ${[...missing].join(', ')}.` : undefined
+  return { items: found.map(({ item }) => item), failure }
 }

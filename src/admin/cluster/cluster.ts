@@ -259,9 +259,11 @@ function isUnsupported(error: unknown): error is ClientError {
 function unsupported(server: string, code: number, cause: ClientError, advice = ''): ClientError {
   const { responseCode } = cause
   const options = { cause, ...(responseCode !== undefined && { responseCode }) }
+  const name = requestCodeName(code) ?? String(code)
+  const origin = name.startsWith('TERN_') ? ', which only TernMQ has' : ''
   return new ClientError(
     'notSupported',
-    `${server} does not support ${requestCodeName(code) ?? code}${advice && `. ${advice}`}`,
+    `${server} does not support ${name}${origin}${advice && `. ${advice}`}`,
     options,
   )
 }

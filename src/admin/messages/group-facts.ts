@@ -14,7 +14,7 @@ import {
 } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { groupAt } from '../cluster/broker-tables.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { consumersIfAny } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { isCopyOf, withSameKey } from '../cluster/resend.ts'
@@ -45,7 +45,6 @@ export async function groupFactsOf(
 ): Promise<GroupFacts> {
   const { address, message } = found
   const { topic } = message
-  const config = await groupAt(cluster, address, group)
   const members = await consumersIfAny(cluster, group, address)
   // the offset is read first: a member commits it only after it has sent the message back
   const progress = await progressAt(cluster, found, group)
@@ -78,9 +77,19 @@ export async function groupFactsOf(
     members,
     progress,
     isSearched,
-    isEnabled: config?.consumeEnable !== false,
+    isEnabled: progress.isEnabled ?? (await isEnabledAt(cluster, address, group)),
     copy: last && { message: last, progress: ofCopy },
     moved: moved.find((each) => isCopyOf(each, last ?? message)),
+  }
+}
+
+/** True also if the user may not read the settings of groups, which requires the right to the cluster. */
+async function isEnabledAt(cluster: Cluster, address: string, group: string): Promise<boolean> {
+  try {
+    return (await groupAt(cluster, address, group))?.consumeEnable !== false
+  } catch (error) {
+    if (!isForbidden(error)) throw error
+    return true
   }
 }
 

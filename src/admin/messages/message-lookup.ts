@@ -1,19 +1,22 @@
 import { MqError } from '../../base/errors.ts'
-import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { readersOf } from '../cluster/queue-reader.ts'
 import { logicalPositions } from '../cluster/static-mappings.ts'
+import type { VerbContext } from '../verb.ts'
 import { TIME_MAX } from './message-filter.ts'
 import { type FoundMessage, foundAt } from './topic-scan.ts'
 
-/** Messages with a key, or a unique id, on all brokers of the topic. */
+type Context = Pick<VerbContext, 'cluster' | 'warn'>
+
+/** Messages with a key, or a unique id, on all brokers of the topic. `isCut`: one of them may have more than `max`. */
 export async function queryMessages(
-  cluster: Cluster,
+  context: Context,
   query: {
     topic: string
     key: string
@@ -23,30 +26,41 @@ export async function queryMessages(
     isUnique?: boolean
     isTag?: boolean
   },
-): Promise<FoundMessage[]> {
-  const found: FoundMessage[] = []
+): Promise<{
+  readonly found: FoundMessage[]
+  readonly failure: string | undefined
+  readonly isCut: boolean
+}> {
+  const { cluster } = context
   const placed = await positionsIn(cluster, query.topic)
-  for (const { address, brokerName } of await cluster.readableOf(query.topic)) {
-    const fields = {
-      topic: query.topic,
-      key: query.key,
-      maxNum: query.max,
-      beginTimestamp: query.from,
-      endTimestamp: query.to,
-      ...(query.isTag && { indexType: 'T' }),
-      ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
-    }
-    try {
-      const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
-      pushAll(
-        found,
-        decodeMessages(body).map((message) => placed({ address, brokerName }, message)),
-      )
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
-    }
+  const fields = {
+    topic: query.topic,
+    key: query.key,
+    maxNum: query.max,
+    beginTimestamp: query.from,
+    endTimestamp: query.to,
+    ...(query.isTag && { indexType: 'T' }),
+    ...(query.isUnique && { _UNIQUE_KEY_QUERY: true }),
   }
-  return found.toSorted((one, other) => one.message.storeTimestamp - other.message.storeTimestamp)
+  let isCut = false
+  const { items, failure } = await listOfAll(
+    context,
+    await cluster.readableOf(query.topic),
+    async (broker) => {
+      try {
+        const messages = decodeMessages(
+          (await cluster.broker(broker.address, RequestCode.QUERY_MESSAGE, fields)).body,
+        )
+        isCut ||= messages.length >= query.max
+        return messages.map((message) => placed(broker, message))
+      } catch (error) {
+        if (!(error instanceof ClientError) || error.code !== 'notFound') throw error
+        return []
+      }
+    },
+  )
+  const found = items.toSorted((one, other) => one.message.storeTimestamp - other.message.storeTimestamp)
+  return { found, failure, isCut }
 }
 
 /** @throws ClientError notFound */
@@ -73,29 +87,24 @@ export async function byPosition(
  * @param topic only a unique id needs it
  * @throws ClientError notFound
  */
-export async function byId(cluster: Cluster, topic: string | undefined, id: string): Promise<FoundMessage> {
+export async function byId(context: Context, topic: string | undefined, id: string): Promise<FoundMessage> {
+  const query = { key: id, from: 0, to: TIME_MAX, max: 32, isUnique: true }
+  const unique = topic === undefined ? undefined : await queryMessages(context, { topic, ...query })
   const found =
-    (topic === undefined ? undefined : await byUniqueKey(cluster, topic, id)) ??
-    (await byOffsetId(cluster, topic, id))
+    unique?.found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id) ??
+    (await byOffsetId(context.cluster, topic, id))
   if (found) return found
+  if (unique?.failure !== undefined)
+    throw new ClientError(
+      'connectionLost',
+      `the other brokers have no message with id ${id}. ${unique.failure}`,
+    )
   throw new ClientError(
     'notFound',
     topic === undefined
       ? `no broker has a message with the offset id ${id}. For a unique id, give the topic too: ternmq message get <topic> <id>`
       : `topic ${topic} has no message with id ${id}. Delayed messages and those of open transactions are not in their topic yet: see ternmq delay list and ternmq transaction pending`,
   )
-}
-
-async function byUniqueKey(cluster: Cluster, topic: string, id: string): Promise<FoundMessage | undefined> {
-  const found = await queryMessages(cluster, {
-    topic,
-    key: id,
-    from: 0,
-    to: TIME_MAX,
-    max: 32,
-    isUnique: true,
-  })
-  return found.find(({ message }) => message.properties.get(PropertyName.UNIQ_KEY) === id)
 }
 
 async function byOffsetId(

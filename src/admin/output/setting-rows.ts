@@ -1,6 +1,6 @@
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { WITHOUT_EFFECT } from '../../protocol/model/unused-settings.ts'
+import { HIDDEN_VALUE, maybeSecret, WITHOUT_EFFECT } from '../../protocol/model/unused-settings.ts'
 import { done, type Output, type Row, table } from '../verb.ts'
 
 /** Returns the settings in the response of a server, sorted by name. */
@@ -10,7 +10,17 @@ export function settingRows(body: Buffer): Row[] {
   settings.delete(WITHOUT_EFFECT)
   return [...settings]
     .toSorted(([one], [other]) => (one < other ? -1 : 1))
-    .map(([name, value]) => ({ name, value, ...(unused.has(name) && { effect: 'none' }) }))
+    .map(([name, value]) => ({
+      name,
+      value: isSecret(name, value) ? HIDDEN_VALUE : value,
+      ...(unused.has(name) && { effect: 'none' }),
+    }))
+}
+
+/** RocketMQ returns its secrets with the other settings. Flags such as `superUsersReadSecrets` are none. */
+function isSecret(name: string, value: string): boolean {
+  if (['', 'true', 'false'].includes(value)) return false
+  return maybeSecret(name) || /^(initAuthenticationUser|metricsGrpcExporterHeader)$/.test(name)
 }
 
 /** @param server column with the name of the server */

@@ -1,6 +1,7 @@
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import type { BrokerAddress } from '../cluster/cluster.ts'
+import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
@@ -9,7 +10,7 @@ import { ternmq } from '../output/shell-words.ts'
 import type { BrokerSummary } from './broker-summaries.ts'
 import type { Problem } from './problem.ts'
 import { messagesIn, statsOf } from './rocketmq-topics.ts'
-import { isLacking, type Survey } from './survey.ts'
+import { isLacking, type Survey, unlessRefused } from './survey.ts'
 
 /** A replica is behind if it lacks a message of this age, even if its master still calls it in sync. */
 const REPLICA_BEHIND_MS = 10_000
@@ -66,6 +67,25 @@ function storeProblems(summary: BrokerSummary): Problem[] {
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
   }
   return problems
+}
+
+/** The NameServers that do not respond. Clients use the others, so nothing else shows it. */
+export async function namesrvProblems(survey: Survey): Promise<Problem[]> {
+  const { namesrvAddresses } = survey.client.admin
+  if (namesrvAddresses.length < 2) return []
+  const found = await mapTogether(namesrvAddresses, async (address): Promise<Problem[]> => {
+    try {
+      await unlessRefused(
+        survey.broker(address, RequestCode.GET_ROUTEINFO_BY_TOPIC, { topic: SystemTopic.AUTO_CREATE }),
+      )
+      return []
+    } catch (error) {
+      if (!isSilence(error)) throw error
+      const finding = `NameServer ${address} does not respond: ${error.message}.`
+      return [{ severity: 'warning', kind: 'namesrvDown', address, finding, command: ternmq('doctor') }]
+    }
+  })
+  return found.flat()
 }
 
 /** The transactions that a broker has parked. */

@@ -2,7 +2,7 @@ import { MqError, messageOf } from '../../base/errors.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { brokerProblems, parkedProblems } from './broker-problems.ts'
+import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
 import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
@@ -26,7 +26,8 @@ export async function clusterProblems(
     return []
   }
   await survey.chosen(choice)
-  const [brokers, groups, parked] = await Promise.all([
+  const [namesrvs, brokers, groups, parked] = await Promise.all([
+    namesrvProblems(survey),
     brokerSummaries(survey, choice),
     groupSummaries(survey, choice, 'ages').catch(orNone),
     survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
@@ -37,6 +38,7 @@ export async function clusterProblems(
     return (await groupSummaries(survey, scope, 'queues').catch(orNone))[0] ?? summary
   })
   const all = [
+    ...namesrvs,
     ...brokerProblems(brokers),
     ...detailed.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
     ...parked.flatMap(({ reports }) => reports),

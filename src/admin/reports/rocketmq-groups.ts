@@ -49,35 +49,64 @@ export async function rocketmqGroups(
   broker: BrokerAddress,
   wanted: Wanted,
 ): Promise<GroupReport[]> {
-  const { detail, group, topic } = wanted
+  const { group, topic } = wanted
   const all = await (group === undefined ? allGroups(survey, broker) : oneGroup(survey, broker, group, topic))
   const sorted = all.map((each) => ({ each, lag: lagOf(each) })).sort((one, other) => other.lag - one.lag)
   const budget = { topics: SINGLE_REQUESTS_MAX, groups: ASKED_GROUPS_MAX }
-  return mapTogether([...sorted.entries()], async ([index, { each: progress }]) => {
-    if (index >= SINGLE_REQUESTS_MAX) return reportOf(progress, undefined)
-    // it creates no group, unlike the request for the settings of a group
-    const consumers = await consumersIfAny(survey, progress.group, broker.address)
-    const isBroadcasting = consumers?.messageModel === 'BROADCASTING'
-    if (isBroadcasting) progress.queues = progress.queues.map((each) => ({ ...each, ...noBacklog() }))
-    else if (detail !== 'members') await refine(survey, broker, progress, budget)
-    const mayDiffer = (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
-    const isAsking = hasDetail(detail, 'queues') || (detail === 'ages' && (mayDiffer || group !== undefined))
-    const { queues, ...members } = await rocketmqMembers(survey, broker, { ...progress, consumers, isAsking })
-    const letters = hasDetail(detail, 'ages') ? await lettersOf(survey, broker, progress.group) : undefined
-    return {
-      ...reportOf({ ...progress, queues }, consumers, topic),
-      ...members,
-      deadLetters: letters,
-      // counting them would require a search for the copy of each dead letter
-      deadLettersOpen: letters === 0 ? 0 : undefined,
-    }
-  })
+  return mapTogether([...sorted.entries()], async ([index, { each }]) =>
+    index < SINGLE_REQUESTS_MAX
+      ? detailedReport(survey, broker, each, { ...wanted, budget })
+      : reportOf(each, undefined),
+  )
+}
+
+/** @param wanted.budget how many more topics and groups of this broker may get requests of their own */
+async function detailedReport(
+  survey: Survey,
+  broker: BrokerAddress,
+  progress: Progress,
+  { budget, detail, group, topic }: Wanted & { readonly budget: { topics: number; groups: number } },
+): Promise<GroupReport> {
+  const consumers = await membersIfAllowed(survey, broker, progress.group)
+  if (consumers === 'refused') return reportOf(progress, undefined)
+  const isBroadcasting = consumers?.messageModel === 'BROADCASTING'
+  if (isBroadcasting) progress.queues = progress.queues.map((each) => ({ ...each, ...noBacklog() }))
+  else if (detail !== 'members') await refine(survey, broker, progress, budget)
+  const mayDiffer = (consumers?.connections.length ?? 0) > 1 && budget.groups-- > 0
+  const isAsking = hasDetail(detail, 'queues') || (detail === 'ages' && (mayDiffer || group !== undefined))
+  const { queues, ...members } = await rocketmqMembers(survey, broker, { ...progress, consumers, isAsking })
+  const letters = hasDetail(detail, 'ages') ? await lettersOf(survey, broker, progress.group) : undefined
+  return {
+    ...reportOf({ ...progress, queues }, consumers, topic),
+    ...members,
+    deadLetters: letters,
+    // counting them would require a search for the copy of each dead letter
+    deadLettersOpen: letters === 0 ? 0 : undefined,
+  }
 }
 
 /** A group of which only the name is known, and a topic that it consumes. */
 export function unknownGroup(group: string, topic: string): GroupReport {
   const known = reportOf({ group, isEnabled: undefined, outPerSecond: 0, queues: [] }, undefined)
   return { ...known, outPerSecond: undefined, topics: [noBacklogIn(topic)] }
+}
+
+/** RocketMQ shows the offsets of all groups for the right to the cluster, but not their members. */
+async function membersIfAllowed(
+  survey: Survey,
+  { address, brokerName }: BrokerAddress,
+  group: string,
+): Promise<ConsumerConnection | undefined | 'refused'> {
+  try {
+    // it creates no group, unlike the request for the settings of a group
+    return await consumersIfAny(survey, group, address)
+  } catch (error) {
+    if (!isForbidden(error)) throw error
+    survey.warn(
+      `${brokerName} shows the members and the state of a group only to users with Get on that group`,
+    )
+    return 'refused'
+  }
 }
 
 async function allGroups(survey: Survey, { address }: BrokerAddress): Promise<Progress[]> {

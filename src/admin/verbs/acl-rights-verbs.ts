@@ -3,6 +3,7 @@ import { pushAll } from '../../base/lists.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 import { changeUsers } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
@@ -133,17 +134,24 @@ const list = verb('acl', 'list', {
     },
     { name: 'getAcl', flags: { ...brokerFlags, 's,subject': 'subject' } },
   ],
-  async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.masters(input)) {
-      const { subjectFilter, resourceFilter } = input
-      const { body } =
-        input.subject === undefined
-          ? await cluster.broker(address, RequestCode.AUTH_LIST_ACL, { subjectFilter, resourceFilter })
-          : await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject: input.subject })
-      for (const acl of objectsOf(body, 'rights')) pushAll(rows, rightsOf(acl, brokerName))
+  async run(context, input) {
+    const { cluster } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.masters(input),
+      async ({ address, brokerName }) => {
+        const { subjectFilter, resourceFilter } = input
+        const { body } =
+          input.subject === undefined
+            ? await cluster.broker(address, RequestCode.AUTH_LIST_ACL, { subjectFilter, resourceFilter })
+            : await cluster.broker(address, RequestCode.AUTH_GET_ACL, { subject: input.subject })
+        return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
+      },
+    )
+    return {
+      ...table(items, ['broker', 'subject', 'policy', 'resource', 'actions', 'decision', 'from']),
+      failure,
     }
-    return table(rows, ['broker', 'subject', 'policy', 'resource', 'actions', 'decision', 'from'])
   },
 })
 

@@ -1,10 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
-import { NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
+import { NothingDeletedError, table, type Verb, verb } from '../verb.ts'
 import { brokerFlags, onAll, places } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -118,21 +119,25 @@ const users = verb('acl', 'users', {
     { name: 'listUser', flags: { ...brokerFlags, 'f,filter': 'filter' } },
     { name: 'getUser', flags: { ...brokerFlags, 'u,username': 'username' } },
   ],
-  async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.masters(input)) {
-      const { body } =
-        input.username === undefined
-          ? await cluster.broker(address, RequestCode.AUTH_LIST_USER, { filter: input.filter })
-          : await cluster.broker(address, RequestCode.AUTH_GET_USER, { username: input.username })
-      for (const fields of objectsOf(body, 'users')) {
-        const [name, type, status] = ['username', 'userType', 'userStatus'].map((each) =>
-          fields.text(each, ''),
-        )
-        rows.push({ broker: brokerName, user: name, type, status })
-      }
-    }
-    return table(rows, ['broker', 'user', 'type', 'status'])
+  async run(context, input) {
+    const { cluster } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.masters(input),
+      async ({ address, brokerName }) => {
+        const { body } =
+          input.username === undefined
+            ? await cluster.broker(address, RequestCode.AUTH_LIST_USER, { filter: input.filter })
+            : await cluster.broker(address, RequestCode.AUTH_GET_USER, { username: input.username })
+        return objectsOf(body, 'users').map((fields) => {
+          const [name, type, status] = ['username', 'userType', 'userStatus'].map((each) =>
+            fields.text(each, ''),
+          )
+          return { broker: brokerName, user: name, type, status }
+        })
+      },
+    )
+    return { ...table(items, ['broker', 'user', 'type', 'status']), failure }
   },
 })
 

@@ -6,6 +6,7 @@ import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { DYNAMIC_SETTINGS } from '../../protocol/model/unused-settings.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import { progressPagesAt } from '../cluster/broker-progress.ts'
 import { topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -54,12 +55,17 @@ const status = verb('broker', 'status', {
   about: 'show the runtime information of brokers',
   options: choice,
   mqadmin: { name: 'brokerStatus', flags: brokerFlags },
-  async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { brokerName, address } of await cluster.readable(input))
-      for (const [name, value] of [...(await runtimeInfo(cluster, address))].toSorted(byName))
-        rows.push({ broker: brokerName, name, value })
-    return table(rows)
+  async run(context, input) {
+    const { cluster } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.readable(input),
+      async ({ address, brokerName }) =>
+        [...(await runtimeInfo(cluster, address))]
+          .toSorted(byName)
+          .map(([name, value]) => ({ broker: brokerName, name, value })),
+    )
+    return { ...table(items), failure }
   },
 })
 
@@ -68,20 +74,24 @@ const config = verb('broker', 'config', {
   empty: ({ name }) => `No broker has the setting ${name}.`,
   options: { ...choice, name: text('name', 'only this setting') },
   mqadmin: { name: 'getBrokerConfig', flags: brokerFlags },
-  async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { brokerName, address } of await cluster.readable(input)) {
-      const { body, extFields } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
-      const dynamic = extFields[DYNAMIC_SETTINGS]?.split(',')
-      for (const row of settingRows(body))
-        if (input.name === undefined || input.name === row.name)
-          rows.push({
+  async run(context, input) {
+    const { cluster } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.readable(input),
+      async ({ address, brokerName }) => {
+        const { body, extFields } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
+        const dynamic = extFields[DYNAMIC_SETTINGS]?.split(',')
+        return settingRows(body)
+          .filter(({ name }) => name === (input.name ?? name))
+          .map((row) => ({
             broker: brokerName,
             ...row,
             isDynamic: new JsonOnly(dynamic?.includes(String(row.name))),
-          })
-    }
-    return settingsTable(rows, 'broker')
+          }))
+      },
+    )
+    return { ...settingsTable(items, 'broker'), failure }
   },
 })
 

@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { groupFactsOf } from '../messages/group-facts.ts'
@@ -30,7 +30,7 @@ export const explainVerb: Verb = verb('message', 'explain', {
   positional: ['topic'],
   async run({ cluster, clock, signal }, input) {
     const found = await byPosition(cluster, input)
-    if (input.group !== undefined) await mustExist(cluster, input.group, {})
+    if (input.group !== undefined) await mustExist(cluster, input.group, {}).catch(unlessForbidden)
     const groups = input.group === undefined ? await groupsOf(cluster, found) : [input.group]
     // the reader may be in another time zone
     const timeText = (ms: number): string => isoText(clock.localTime(ms), ms).replace(/\.\d{3}/, '')
@@ -61,6 +61,11 @@ export const explainVerb: Verb = verb('message', 'explain', {
     return { ...table(rows, ['group', 'state', 'finding', 'command']), isProse: true }
   },
 })
+
+/** The list of groups requires the right to the cluster, which the rest does not. */
+function unlessForbidden(error: unknown): void {
+  if (!isForbidden(error)) throw error
+}
 
 async function groupsOf(cluster: Cluster, { address, message }: FoundMessage): Promise<string[]> {
   const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, {

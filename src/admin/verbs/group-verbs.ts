@@ -13,6 +13,7 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { groupExists, mustExist, progressOf } from '../cluster/group-progress.ts'
@@ -21,7 +22,7 @@ import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, require
 import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
 import { groupLosses } from '../reports/losses.ts'
-import { done, NothingDeletedError, type Row, record, table, type Verb, verb } from '../verb.ts'
+import { done, NothingDeletedError, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const TIMES = { min: -1, max: 1_000_000 }
@@ -178,25 +179,37 @@ const config = verb('group', 'config', {
   options: { group: required('group', 'name of the group'), ...choice },
   positional: ['group'],
   mqadmin: { name: 'getConsumerConfig', flags: { 'g,groupName': 'group' } },
-  async run({ cluster }, input) {
-    const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.readable(input)) {
-      const known = await groupAt(cluster, address, input.group)
-      if (!known) continue
-      const { consumeEnable, consumeBroadcastEnable, consumeMessageOrderly, retryQueueNums, retryMaxTimes } =
-        known
-      rows.push({
-        broker: brokerName,
-        consumeEnable,
-        consumeBroadcastEnable,
-        consumeMessageOrderly,
-        retryQueueNums,
-        retryMaxTimes,
-        brokerId: known.brokerId,
-        slowBrokerId: known.whichBrokerWhenConsumeSlowly,
-        notify: known.notifyConsumerIdsChangedEnable,
-      })
-    }
+  async run(context, input) {
+    const { cluster } = context
+    const { items: rows, failure } = await listOfAll(
+      context,
+      await cluster.readable(input),
+      async ({ address, brokerName }) => {
+        const known = await groupAt(cluster, address, input.group)
+        if (!known) return []
+        const {
+          consumeEnable,
+          consumeBroadcastEnable,
+          consumeMessageOrderly,
+          retryQueueNums,
+          retryMaxTimes,
+        } = known
+        return [
+          {
+            broker: brokerName,
+            consumeEnable,
+            consumeBroadcastEnable,
+            consumeMessageOrderly,
+            retryQueueNums,
+            retryMaxTimes,
+            brokerId: known.brokerId,
+            slowBrokerId: known.whichBrokerWhenConsumeSlowly,
+            notify: known.notifyConsumerIdsChangedEnable,
+          },
+        ]
+      },
+    )
+    if (failure !== undefined) return { ...table(rows), failure }
     if (rows.length === 0)
       throw new ClientError('groupNotExist', `group ${input.group} does not exist on these brokers`)
     return table(rows)

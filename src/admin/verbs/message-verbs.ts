@@ -10,6 +10,8 @@ import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts
 import { byId, byPosition, queryMessages } from '../messages/message-lookup.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
 import { keysOf, listedRows, messageRecord, messageTable } from '../output/message-text.ts'
+import { counted } from '../output/rows.ts'
+import { ternmq } from '../output/shell-words.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
 import { explainVerb } from './explain-verb.ts'
 import { sendVerb } from './send-verb.ts'
@@ -57,12 +59,12 @@ const get = verb('message', 'get', {
       },
     },
   ],
-  async run({ cluster, clock }, input) {
+  async run({ cluster, clock, warn }, input) {
     const { consumer, group } = input
     // a single word is the id
     const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
     if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
-    const found = await byId(cluster, name, id)
+    const found = await byId({ cluster, warn }, name, id)
     if (consumer === undefined) return record(messageRecord(found, clock))
     const { address, message } = found
     const fields = {
@@ -105,18 +107,27 @@ const byKey = verb('message', 'find', {
   async run({ cluster, clock, warn }, input) {
     const { fromMs = 0, toMs = TIME_MAX } = windowOf(input, clock.nowMs())
     const isTag = isByTag(input.by)
-    const found = await queryMessages(cluster, {
-      from: fromMs,
-      to: toMs,
-      topic: input.topic,
-      key: input.key,
-      max: input.max,
-      isTag,
-    })
+    const { found, failure, isCut } = await queryMessages(
+      { cluster, warn },
+      {
+        from: fromMs,
+        to: toMs,
+        topic: input.topic,
+        key: input.key,
+        max: input.max,
+        isTag,
+      },
+    )
     const exact = found.filter(({ message }) =>
       isTag ? message.properties.get(PropertyName.TAGS) === input.key : keysOf(message).includes(input.key),
     )
-    return messageTable(exact.map(listedRows({ clock, warn })))
+    if (isCut) {
+      const all = ternmq('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
+      warn(
+        `a broker returns only its newest ${counted(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
+      )
+    }
+    return { ...messageTable(exact.map(listedRows({ clock, warn }))), failure }
   },
 })
 

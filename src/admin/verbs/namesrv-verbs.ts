@@ -1,7 +1,7 @@
-import { pushAll } from '../../base/lists.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import { required } from '../option.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
@@ -18,14 +18,17 @@ const config = verb('namesrv', 'config', {
   empty: 'The NameServers have no settings.',
   options: {},
   mqadmin: { name: 'getNamesrvConfig', flags: {} },
-  async run({ cluster }) {
-    const rows: Row[] = []
-    for (const [address, { body }] of await cluster.eachNamesrv(RequestCode.GET_NAMESRV_CONFIG))
-      pushAll(
-        rows,
-        settingRows(body).map((row) => ({ namesrv: address, ...row })),
-      )
-    return settingsTable(rows, 'namesrv')
+  async run(context) {
+    const { cluster } = context
+    const servers = cluster.client.admin.namesrvAddresses.map((address) => ({
+      address,
+      brokerName: 'NameServer',
+    }))
+    const { items, failure } = await listOfAll(context, servers, async ({ address }) => {
+      const { body } = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
+      return settingRows(body).map((row) => ({ namesrv: address, ...row }))
+    })
+    return { ...settingsTable(items, 'namesrv'), failure }
   },
 })
 

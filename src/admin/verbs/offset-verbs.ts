@@ -4,6 +4,7 @@ import { decodeOffsetChanges, decodePreview, type OffsetChange } from '../../pro
 import { decodeOffsetTable } from '../../protocol/body/offset-table.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
 import { isBroadcasting, mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
@@ -142,13 +143,17 @@ const changes = verb('offset', 'changes', {
     broker: text('broker', 'only this broker, by name or host:port'),
   },
   needs,
-  async run({ cluster, clock }, { group, topic, broker }) {
-    const rows: Row[] = []
-    for (const { address, brokerName } of await cluster.masters({ broker })) {
-      const { body } = await cluster.broker(address, RequestCode.TERN_LIST_OFFSET_CHANGES, { group, topic })
-      for (const change of decodeOffsetChanges(body)) rows.push(changeRow(change, brokerName, clock))
-    }
-    return table(rows, ['broker', 'id', 'kind', 'group', 'topic', 'queues', 'at'])
+  async run(context, { group, topic, broker }) {
+    const { cluster, clock } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.masters({ broker }),
+      async ({ address, brokerName }) => {
+        const { body } = await cluster.broker(address, RequestCode.TERN_LIST_OFFSET_CHANGES, { group, topic })
+        return decodeOffsetChanges(body).map((change) => changeRow(change, brokerName, clock))
+      },
+    )
+    return { ...table(items, ['broker', 'id', 'kind', 'group', 'topic', 'queues', 'at']), failure }
   },
 })
 

@@ -9,6 +9,7 @@ import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
+import { listOfAll } from '../cluster/ask-all.ts'
 import { topicsOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
@@ -302,23 +303,27 @@ const status = verb('topic', 'status', {
   options: { topic: required('topic', 'name of the topic') },
   positional: ['topic'],
   mqadmin: { name: 'topicStatus', flags: { 't,topic': 'topic', 'c,cluster': '' } },
-  async run({ cluster, clock }, { topic }) {
-    const rows: Row[] = []
-    for (const { address } of await cluster.readableOf(topic)) {
-      const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
-      for (const [{ brokerName, queueId }, offsets] of decodeTopicStats(body).offsetTable) {
-        const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
-        rows.push({
-          broker: brokerName,
-          queue: queueId,
-          minOffset,
-          maxOffset,
-          messages: maxOffset - minOffset,
-          ...timeCells('lastStored', lastUpdateTimestamp, clock),
+  async run(context, { topic }) {
+    const { cluster, clock } = context
+    const { items, failure } = await listOfAll(
+      context,
+      await cluster.readableOf(topic),
+      async ({ address }) => {
+        const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+        return Array.from(decodeTopicStats(body).offsetTable, ([{ brokerName, queueId }, offsets]): Row => {
+          const { minOffset, maxOffset, lastUpdateTimestamp } = offsets
+          return {
+            broker: brokerName,
+            queue: queueId,
+            minOffset,
+            maxOffset,
+            messages: maxOffset - minOffset,
+            ...timeCells('lastStored', lastUpdateTimestamp, clock),
+          }
         })
-      }
-    }
-    return table(rows.toSorted(byBrokerAndQueue))
+      },
+    )
+    return { ...table(items.toSorted(byBrokerAndQueue)), failure }
   },
 })
 

@@ -32,16 +32,19 @@ const show = verb('trace', 'show', {
       'c,maxNum': '',
     },
   },
-  async run({ cluster, clock }, { id, topic, from, to }) {
+  async run({ cluster, clock, warn }, { id, topic, from, to }) {
     const { fromMs = 0, toMs = TIME_MAX } = windowOf({ from, to }, clock.nowMs())
-    const messages = await queryMessages(cluster, {
-      topic,
-      key: id,
-      max: MESSAGES_MAX,
-      from: fromMs,
-      to: toMs,
-    })
-    const records = messages
+    const { found, failure } = await queryMessages(
+      { cluster, warn },
+      {
+        topic,
+        key: id,
+        max: MESSAGES_MAX,
+        from: fromMs,
+        to: toMs,
+      },
+    )
+    const records = found
       .flatMap(({ message }) =>
         decodeTraceRecords(bodyText(message)).map((record) => ({
           record,
@@ -51,14 +54,12 @@ const show = verb('trace', 'show', {
       .filter(({ record }) => record.messageId === id || record.keys.split(' ').includes(id))
       .toSorted((one, other) => one.record.timeMs - other.record.timeMs)
     const columns = ['time', 'what', 'group', 'topic', 'client', 'costMs', 'result', 'id']
-    return table(
-      records.map(({ record, client }) => ({
-        ...timeCells('time', record.timeMs, clock),
-        ...rowOf(record),
-        client,
-      })),
-      columns,
-    )
+    const rows = records.map(({ record, client }) => ({
+      ...timeCells('time', record.timeMs, clock),
+      ...rowOf(record),
+      client,
+    }))
+    return { ...table(rows, columns), failure }
   },
 })
 

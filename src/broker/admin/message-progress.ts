@@ -39,6 +39,7 @@ export async function messageProgress(
     expression: used?.subString ?? stored?.expression,
     expressionType: used?.expressionType ?? stored?.expressionType,
     isFilterEarlier: earlier !== undefined,
+    isEnabled: groups.get(group)?.consumeEnable !== false,
     isReadable: groups.mayRead(group, topic),
     hasIndex: store.index !== undefined,
     otherTopics: offsets

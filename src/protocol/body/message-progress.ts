@@ -18,6 +18,8 @@ export interface MessageProgress {
   readonly expressionType?: string | undefined
   /** Whether the group has changed its filter after the message. `expression` is then the earlier one, if known. */
   readonly isFilterEarlier?: boolean | undefined
+  /** Whether the group may consume at all. */
+  readonly isEnabled?: boolean | undefined
   /** Whether the group may read the topic. */
   readonly isReadable?: boolean | undefined
   /** Whether copies of the message can be found by its id. */
@@ -42,6 +44,7 @@ export function decodeMessageProgress(body: Buffer): MessageProgress {
     expression: fields.optionalText('expression'),
     expressionType: fields.optionalText('expressionType'),
     isFilterEarlier: fields.flag('isFilterEarlier', false),
+    isEnabled: fields.has('isEnabled') ? fields.flag('isEnabled') : undefined,
     isReadable: fields.flag('isReadable'),
     hasIndex: fields.flag('hasIndex'),
     otherTopics: fields.texts('otherTopics'),

@@ -20,6 +20,8 @@ const COUNT_MAX = 512
 const NAME = /^[A-Za-z][\w.-]{0,99}$/
 const VALUE = /^\P{Cc}{0,1024}$/u
 
+export const HIDDEN_VALUE = '(hidden)'
+
 /** Whether the value of an unknown key may be a secret. */
 export function maybeSecret(name: string): boolean {
   return /password|passwd|secret|credential|token|access_?key/i.test(name)
@@ -37,7 +39,7 @@ export function withUnused(current: UnusedSettings, changes: UnusedSettings): Un
     if (!VALUE.test(value))
       throw new MqError('badSetting', `${name} must have at most 1024 characters, without control characters`)
     if (value === '') unused.delete(name)
-    else unused.set(name, maybeSecret(name) ? '(hidden)' : value)
+    else unused.set(name, maybeSecret(name) ? HIDDEN_VALUE : value)
   }
   if (unused.size <= COUNT_MAX) return unused
   throw new MqError(

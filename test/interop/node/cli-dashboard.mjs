@@ -58,6 +58,8 @@ const checks = {
         findMember,
         watchLive,
         openOtherPages,
+        hideSecrets,
+        viewWithClusterRight,
       ])
         await task({ ...context, cli, visitor }).catch(async (error) => {
           await visitor.saveScreen('failed')
@@ -187,6 +189,28 @@ async function openOtherPages({ visitor }) {
     for (const text of await visitor.page.getByRole('alert').allInnerTexts()) alerts.push(`${name}: ${text}`)
   }
   assert.deepEqual(alerts, [])
+}
+
+async function hideSecrets({ credentials, visitor }) {
+  await open(visitor, 'settings')
+  await visitor.fill({ Filter: 'Authentication' })
+  await visitor.rows('Settings of the brokers', /initAuthenticationUser.*\(hidden\)/).waitFor()
+  assert.ok(!(await visitor.page.locator('main').textContent()).includes(credentials.secretKey))
+}
+
+async function viewWithClusterRight({ cli, visitor }) {
+  const viewer = { user: 'page-viewer', secret: 'page-viewer-secret' }
+  await cli.value('acl', 'create-user', viewer.user, '--password', viewer.secret)
+  await cli.value('acl', 'grant', `User:${viewer.user}`, 'Cluster:*', 'Get,List')
+  await visitor.visit()
+  await visitor.page.getByRole('button', { name: 'Log out' }).click()
+  await visitor.logIn(viewer)
+  await visitor.rows('Largest backlogs', new RegExp(`${STOPPED}-\\d+`)).waitFor()
+  await visitor.sees('only to users with Get on that group')
+  await visitor.sees('the dead letters of some groups are unknown')
+  await visitor.screenshot('viewer')
+  await visitor.page.getByRole('button', { name: 'Log out' }).click()
+  await cli.value('acl', 'delete-user', viewer.user, '--yes')
 }
 
 /** Opens an empty page first, so that nothing of the previous one is found. */

@@ -2,6 +2,7 @@ import { type ReactNode, useMemo } from 'react'
 import type { GroupRow } from '../../api/rows.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { Link } from '../../parts/links.tsx'
+import { isKnown } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
 import { RedriveButton } from './redrive-form.tsx'
 
@@ -22,7 +23,11 @@ export function LettersTable({
   return (
     <DataTable
       label={t('Dead letters')}
-      empty={t('No group has dead letters.')}
+      empty={
+        groups.every(({ deadLetters }) => isKnown(deadLetters))
+          ? t('No group has dead letters.')
+          : t('None were found, but the dead letters of some groups are unknown.')
+      }
       rows={rows}
       pageSize={pageSize}
       order={{ key: 'deadLettersOpen', direction: 'descending' }}

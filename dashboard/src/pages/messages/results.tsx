@@ -1,6 +1,6 @@
 import { Button, Group, Text } from '@mantine/core'
 import type { ReactNode } from 'react'
-import type { Input } from '../../api/http.ts'
+import type { Input, Result } from '../../api/http.ts'
 import { useVerb } from '../../api/queries.ts'
 import type { Maybe, MessageRow } from '../../api/rows.ts'
 import { ExportLinks } from '../../parts/export-links.tsx'
@@ -84,7 +84,9 @@ export function MessagesWithKey({ input }: ResultsProps): ReactNode {
     <VerbPanel
       title={t('Results')}
       query={query}
-      actions={query.isSuccess && <ExportLinks verb="message find" input={input} />}
+      actions={
+        query.data?.rows?.[0] && <ExportLinks verb="message export" input={narrowed(input, query.data)} />
+      }
     >
       {(rows) => (
         <>
@@ -94,6 +96,13 @@ export function MessagesWithKey({ input }: ResultsProps): ReactNode {
       )}
     </VerbPanel>
   )
+}
+
+/** An export reads through the topic. If the index has found all messages, it needs to read only their time. */
+function narrowed(input: Input, { rows = [], warnings }: Result<MessageRow, unknown>): Input {
+  if (warnings.length > 0) return input
+  const times = rows.map(({ storedMs }) => storedMs)
+  return { ...input, from: String(Math.min(...times)), to: String(Math.max(...times) + 1) }
 }
 
 export function MessageWithId({ input }: ResultsProps): ReactNode {

@@ -27,8 +27,8 @@ interface Problem {
 /** The sentence for a kind of problem, and the page on which it is fixed. */
 interface Advice {
   readonly sentence: Phrase
-  readonly button: Phrase
-  readonly page: string
+  readonly button?: Phrase
+  readonly page?: string
   readonly tab?: string
   /** Whether the sentence of the server is shown too, as it has the cause. */
   readonly hasCause?: boolean
@@ -60,6 +60,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     page: 'group-letters',
   },
   brokerDown: { sentence: 'Broker {broker} ({address}) does not respond.', ...toBrokers, hasCause: true },
+  namesrvDown: { sentence: 'NameServer {address} does not respond.' },
   noMaster: { sentence: 'Broker {broker} has no master.', ...toBrokers, hasCause: true },
   replicaBehind: { sentence: 'A replica of {broker} ({address}) is {bytes} behind.', ...toBrokers },
   disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
@@ -150,7 +151,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
       {advice?.hasCause && <Text size="xs">{finding}</Text>}
       <Group justify="space-between" gap={4} wrap="nowrap">
         {command && <Command text={command} />}
-        {advice && (
+        {advice?.button && advice.page && (
           <Button
             component="a"
             variant="default"
