@@ -70,6 +70,27 @@ export const promises: Checks = {
     await visitor.panel('Results').getByRole('alert').waitFor()
   },
 
+  async 'export-by-key'({ visitor, scene }) {
+    const producer = scene.client.producer()
+    const queue = (await scene.client.admin.queues('odd-text'))[0] ?? assert.fail()
+    for (const [key, count] of [
+      ['few', 3],
+      ['many', 70],
+    ] as const) {
+      const message = { topic: 'odd-text', keys: key, body: 'm' }
+      await Promise.all(Array.from({ length: count }, () => producer.send(message, { queue })))
+      await visitor.visit(`messages?topic=odd-text&tab=key&key=${key}`)
+      await visitor.rows('Results', key).nth(2).waitFor()
+      if (count > 64) await visitor.sees('so there may be more')
+      assert.equal((await download(visitor, 'Export as NDJSON')).trim().split('\n').length, count)
+    }
+  },
+
+  async 'address-without-name'({ visitor }) {
+    await visitor.visit('group?group=billing')
+    await visitor.rows('All groups', 'billing').waitFor()
+  },
+
   async 'live-tail'({ visitor }) {
     await visitor.visit('messages?topic=orders&tab=live')
     await visitor.fill({ Tags: 'created' })
