@@ -51,6 +51,7 @@ import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import type { Replication } from './replication/replication.ts'
 import { MessageRetry } from './retry/message-retry.ts'
+import { redriveDiversion } from './retry/redriven-letters.ts'
 import { BatchSender } from './send/batch-sender.ts'
 import { MessageCopier } from './send/message-copier.ts'
 import { MessageSender } from './send/message-sender.ts'
@@ -215,6 +216,7 @@ export class Broker {
     // an uncommitted message is not delayed yet: its delay begins at the commit
     this.sender.diverters = [
       this.retry.divert,
+      redriveDiversion({ ...core, hasPopped: (group, topic) => this.pops.hasPopped(group, topic) }),
       transactionDiversion(settings, topics),
       delayDiversion(store, topics),
       timerDiversion(settings, store, topics),

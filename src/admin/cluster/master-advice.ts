@@ -1,9 +1,6 @@
-import { ClientError } from '../../client/client-error.ts'
-import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { newNameProblem, partsOfProblem } from './problem-text.ts'
 import { adviceForLeader } from './raft-leader.ts'
-import { refusedBrokers, statusAt, statusOfRefused } from './refused-brokers.ts'
+import { refusedBrokers, statusAt, statusIfSupported, statusOfRefused } from './refused-brokers.ts'
 import type { BrokerAddress, Servers } from './servers.ts'
 
 interface CopyState {
@@ -38,7 +35,7 @@ export async function adviceForMaster(
   const { address } = slave
   const waiting = await adviceOfWaitingMaster(cluster, slave)
   if (waiting !== undefined) return waiting
-  const status = await statusOfSlave(cluster, address)
+  const status = await statusIfSupported(cluster, address)
   if (status === 'notSupported')
     return `start the master, or make its slave the master: set brokerRole=ASYNC_MASTER in the settings of ${address}, and restart it`
   if (status?.raft) return adviceForLeader(status.raft)
@@ -66,20 +63,4 @@ async function adviceOfWaitingMaster(
         return partsOfProblem(status.self.problem).advice
     }
   return undefined
-}
-
-/**
- * `notSupported` for a broker of RocketMQ, which cannot change its role while it runs. Undefined if
- * the broker does not respond.
- */
-async function statusOfSlave(
-  cluster: Servers,
-  address: string,
-): Promise<ReplicationStatus | 'notSupported' | undefined> {
-  try {
-    return decodeReplicationStatus((await cluster.broker(address, RequestCode.TERN_GET_REPLICATION)).body)
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error
-    return error.code === 'notSupported' ? error.code : undefined
-  }
 }

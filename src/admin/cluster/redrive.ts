@@ -2,21 +2,15 @@ import { messageOf } from '../../base/errors.ts'
 import { ClientError, clientErrorOf } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
-import type { FoundMessage } from '../messages/topic-scan.ts'
+import { dlqTopicOf } from '../../protocol/model/names.ts'
 import type { VerbContext } from '../verb.ts'
 import type { Cluster } from './cluster.ts'
 import { Failover, isOutage, type QueuePlace } from './failover.ts'
 import { mapTogether } from './many-requests.ts'
 import { type QueueReader, readersIfThere } from './queue-reader.ts'
-import { statusAt } from './refused-brokers.ts'
-import { copyOf, Pace, placeOf, resend } from './resend.ts'
-
-/**
- * Where dead letters are sent: `retry` is the retry topic of their group, `origin` the topic they
- * came from, with all its groups.
- */
-export const redriveTargets = ['retry', 'origin'] as const
+import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
+import { statusAt, statusIfSupported } from './refused-brokers.ts'
+import { Pace, placeOf, resend } from './resend.ts'
 
 /** Brokers return fewer if they are large. */
 const LETTERS_PER_PULL = 256
@@ -70,7 +64,7 @@ interface LetterQueue {
 
 /** How dead letters are sent again. */
 interface RedriveRules {
-  readonly target: (typeof redriveTargets)[number]
+  readonly target: RedriveTarget
   /** Dead letters per second. */
   readonly rate: number | undefined
   readonly again: boolean
@@ -126,25 +120,6 @@ async function queuesOf(
   )
   const all = queues.reduce((sum, { reader, end }) => sum + Math.max(end - reader.offset, 0), 0)
   return { queues, total: (key ?? id) === undefined ? Math.min(all, max) : all }
-}
-
-/** Whether a dead letter was sent to a target before, which a redrive recognises by its copy. */
-export async function isRedriven(
-  cluster: Cluster,
-  { message, address }: FoundMessage,
-  { group, target }: { readonly group: string; readonly target: RedriveRules['target'] },
-): Promise<boolean> {
-  const topic = targetTopicOf(message, group, target)
-  return topic !== undefined && (await copyOf(cluster, message, { address, topic })) !== undefined
-}
-
-/** Undefined if the dead letter cannot be sent there. */
-export function targetTopicOf(
-  message: MessageExt,
-  group: string,
-  target: RedriveRules['target'],
-): string | undefined {
-  return target === 'retry' ? retryTopicOf(group) : originTopicOf(message)
 }
 
 /**
@@ -212,9 +187,10 @@ class Redrive implements RedriveResult {
   async #sendOpen(address: string): Promise<void> {
     const { cluster, signal } = this.#context
     const { again, target } = this.#rules
+    const copies = new RedrivenCopies(cluster, this.#group)
     await mapTogether([...this.#open], (message) =>
-      this.#attempt(message, async (topic) => {
-        if (signal.aborted || again || !(await copyOf(cluster, message, { address, topic }))) return
+      this.#attempt(message, async () => {
+        if (signal.aborted || again || !(await copies.has({ address, message }, target))) return
         this.#count(message, this.#sent.has(message) ? 'redriven' : 'skipped')
       }),
     )
@@ -227,7 +203,13 @@ class Redrive implements RedriveResult {
       this.#attempt(message, async (topic) => {
         if (signal.aborted) return
         this.#sent.add(message)
-        await resend(cluster, message, { address, topic, queueId: -1, drop })
+        await resend(cluster, message, {
+          address,
+          topic,
+          queueId: -1,
+          drop,
+          set: target === 'retry' ? popMarkOf(message) : [],
+        })
         this.#count(message, 'redriven')
       })
     await mapTogether(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
@@ -270,9 +252,22 @@ class Redrive implements RedriveResult {
   }
 }
 
-/** The first topic of a dead letter; undefined if the message does not contain it. */
-export function originTopicOf({ properties }: MessageExt): string | undefined {
-  return properties.get(PropertyName.RETRY_TOPIC) ?? properties.get(PropertyName.DLQ_ORIGIN_TOPIC)
+/** After a restart, only this shows a broker that the group of a dead letter pops. */
+function popMarkOf({ properties }: MessageExt): [string, string][] {
+  const time = properties.get(PropertyName.FIRST_POP_TIME)
+  return time === undefined ? [] : [[PropertyName.FIRST_POP_TIME, time]]
+}
+
+/** Warns if the broker is one of RocketMQ, which does not deliver its retry topic to every kind of group. */
+export async function checkRetryTarget(context: VerbContext, group: string): Promise<void> {
+  const { cluster } = context
+  const readers = await readersIfThere(cluster, dlqTopicOf(group), { from: { offset: 0 } })
+  const addresses = [...new Set(readers.map(({ address }) => address))]
+  const statuses = await mapTogether(addresses, (address) => statusIfSupported(cluster, address))
+  if (statuses.includes('notSupported'))
+    context.warn(
+      'brokers of RocketMQ do not deliver these to 5.x clients, nor to consumers that keep the order. For those, use --target origin',
+    )
 }
 
 function printFailure(

@@ -74,10 +74,19 @@ export async function statusOfRefused(
 
 /** Undefined if no TernMQ broker responds, as while it starts again. */
 export async function statusAt(cluster: Servers, address: string): Promise<ReplicationStatus | undefined> {
+  const status = await statusIfSupported(cluster, address)
+  return status === 'notSupported' ? undefined : status
+}
+
+/** `notSupported` for a broker of RocketMQ. Undefined if the broker does not respond, or refuses the user. */
+export async function statusIfSupported(
+  cluster: Servers,
+  address: string,
+): Promise<ReplicationStatus | 'notSupported' | undefined> {
   try {
     return decodeReplicationStatus((await cluster.broker(address, RequestCode.TERN_GET_REPLICATION)).body)
   } catch (error) {
-    if (error instanceof ClientError) return undefined
-    throw error
+    if (!(error instanceof ClientError)) throw error
+    return error.code === 'notSupported' ? error.code : undefined
   }
 }

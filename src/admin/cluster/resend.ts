@@ -40,13 +40,20 @@ export async function resend(
   }
 }
 
+interface SearchPlace {
+  readonly address: string
+  readonly topic: string
+  /** For a retry topic of pops: its group, whose rights then apply. */
+  readonly group?: string | undefined
+}
+
 /** Finds the copy of a message in a topic, by the unique id that both have. */
 export async function copyOf(
   cluster: Cluster,
   message: MessageExt,
-  { address, topic }: { address: string; topic: string },
+  place: SearchPlace,
 ): Promise<MessageExt | undefined> {
-  const there = await withSameKey(cluster, message, { address, topic })
+  const there = await withSameKey(cluster, message, place)
   return there.find((each) => isCopyOf(each, message))
 }
 
@@ -58,12 +65,13 @@ export function isCopyOf({ properties }: MessageExt, message: MessageExt): boole
 export async function withSameKey(
   cluster: Cluster,
   { properties }: MessageExt,
-  { address, topic }: { address: string; topic: string },
+  { address, group, topic }: SearchPlace,
 ): Promise<MessageExt[]> {
   const key = properties.get(PropertyName.UNIQ_KEY)
   if (key === undefined) return []
   const fields = {
     topic,
+    consumerGroup: group,
     key,
     maxNum: 32,
     beginTimestamp: 0,

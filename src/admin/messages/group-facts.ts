@@ -49,18 +49,18 @@ export async function groupFactsOf(
   // the offset is read first: a member commits it only after it has sent the message back
   const progress = await progressAt(cluster, found, group)
   let isSearched = message.properties.has(PropertyName.UNIQ_KEY) && progress.hasIndex !== false
+  const ofPops = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
   const search = (name: string): Promise<MessageExt[]> =>
-    withSameKey(cluster, message, { address, topic: name }).catch((error: unknown) => {
+    withSameKey(cluster, message, {
+      address,
+      topic: name,
+      group: ofPops.includes(name) ? group : undefined,
+    }).catch((error: unknown) => {
       if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
       isSearched = false
       return []
     })
-  const places = [
-    retryTopicOf(group),
-    popRetryTopicOf(group, topic),
-    popRetryTopicV2Of(group, topic),
-    dlqTopicOf(group),
-  ]
+  const places = [retryTopicOf(group), ...ofPops, dlqTopicOf(group)]
   const copies = (await Promise.all([SystemTopic.SCHEDULE, ...places].map(search)))
     .flat()
     .filter((copy) => isRetryOf(copy, message, group))

@@ -4,16 +4,14 @@ import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { checkRetryTarget, isSelected, type LetterChoice, lettersOf, redrive } from '../cluster/redrive.ts'
 import {
-  isRedriven,
-  isSelected,
-  type LetterChoice,
-  lettersOf,
   originTopicOf,
-  redrive,
+  RedrivenCopies,
+  type RedriveTarget,
   redriveTargets,
   targetTopicOf,
-} from '../cluster/redrive.ts'
+} from '../cluster/redriven-copies.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
@@ -96,6 +94,7 @@ const send = verb('dlq', 'redrive', {
   positional: ['group'],
   async run(context, input) {
     const choice = choiceOf(context, input)
+    if (input.target === 'retry') await checkRetryTarget(context, input.group)
     if (input.dryRun) return dryRun(context, choice, input)
     const { target, rate, again } = input
     const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again })
@@ -155,9 +154,9 @@ function redrivenCheck(
     if (!(error instanceof ClientError) || error.code !== 'noPermission') throw error
     isRefused = true
   }
+  const copies = new RedrivenCopies(cluster, group)
   const check = async (found: FoundMessage): Promise<boolean> =>
-    (await isRedriven(cluster, found, { group, target: 'retry' })) ||
-    isRedriven(cluster, found, { group, target: 'origin' })
+    (await copies.has(found, 'retry')) || copies.has(found, 'origin')
   return async (found) => (isRefused ? undefined : check(found).catch(refused))
 }
 
@@ -165,16 +164,17 @@ function redrivenCheck(
 async function* checkedLetters(
   context: VerbContext,
   choice: LetterChoice,
-  target: (typeof redriveTargets)[number],
+  target: RedriveTarget,
 ): AsyncGenerator<{ found: FoundMessage; isSent: boolean }[]> {
   const failover = new Failover(context)
   for await (const { messages, place } of lettersOf(context, choice, failover)) {
-    const checked = await failover.run(place, () =>
-      mapTogether(messages, async (message) => {
+    const checked = await failover.run(place, () => {
+      const copies = new RedrivenCopies(context.cluster, choice.group)
+      return mapTogether(messages, async (message) => {
         const found = foundAt(place, message)
-        return { found, isSent: await isRedriven(context.cluster, found, { group: choice.group, target }) }
-      }),
-    )
+        return { found, isSent: await copies.has(found, target) }
+      })
+    })
     yield checked ?? []
   }
 }
@@ -183,7 +183,7 @@ async function* checkedLetters(
 async function dryRun(
   context: VerbContext,
   choice: LetterChoice,
-  { target, again }: { readonly target: (typeof redriveTargets)[number]; readonly again: boolean },
+  { target, again }: { readonly target: RedriveTarget; readonly again: boolean },
 ): Promise<Output> {
   const { cluster, clock } = context
   const { group } = choice

@@ -84,6 +84,13 @@ export class ConsumerGroup {
     return this.#hasDividers
   }
 
+  /** Whether some members pull, and so read the group's retry topic. */
+  get hasPullers(): boolean {
+    return [...this.#members.values()].some(
+      ({ client, declaration }) => !client.channel.popper && declaration.consumeType !== 'CONSUME_POP',
+    )
+  }
+
   /** Returns the id of a member in `clientIds`. */
   listedIdOf({ channel, clientId }: Client): string {
     return channel.popper && this.hasDividers ? POPPER_MARK + clientId : clientId

@@ -1,5 +1,6 @@
 /** What has last happened in the queues of a group in a topic. Reports read it. It is not stored. */
 export class QueueActivity {
+  wasPopped = false
   /** Id of the connection of the last pull, by queue id. */
   readonly #pullers: number[] = []
   /** Monotonic time of the last change of the offset, by queue id. */

@@ -3,6 +3,7 @@ import type { Clock } from '../../base/host.ts'
 import { PacedWork } from '../../base/paced-work.ts'
 import { keep, keptBytesOf, type WaitingPeer } from '../../base/peer.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { poppedTopicOf } from '../../protocol/model/names.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { PopHold, type PopHoldLimits } from './pop-hold.ts'
 import type { GroupQueue } from './pop-order.ts'
@@ -135,8 +136,9 @@ export class HeldPops<Waiting extends WaitingPop> {
 
   /** Called when clients may pop from an ordered queue again. */
   freed(queue: GroupQueue): void {
-    this.wake({ ...queue, isOrdered: true })
-    this.wake({ ...queue, queueId: -1, isOrdered: true })
+    const topic = poppedTopicOf(queue.group, queue.topic)
+    this.wake({ ...queue, topic, isOrdered: true })
+    this.wake({ ...queue, topic, queueId: -1, isOrdered: true })
   }
 
   /** Called when a request has found messages itself and no longer waits. */

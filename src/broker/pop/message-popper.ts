@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { popHandleText, popOriginOf } from '../../protocol/message/pop-handle.ts'
+import { ORDER_REVIVE_QUEUE_ID, popHandleText, popOriginOf } from '../../protocol/message/pop-handle.ts'
 import { PROPERTIES_BYTES_MAX, RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
@@ -71,7 +71,9 @@ export class MessagePopper {
     const { clock, filters, offsets } = this.#parts
     const { expression, expressionType, isTagExact } = request
     const filter = expression ? filters.ofRequest(expressionType, expression, isTagExact) : undefined
-    rememberSubscription(offsets.of(request.group, topic.name), request, clock)
+    const state = offsets.of(request.group, topic.name)
+    state.activity.wasPopped = true
+    rememberSubscription(state, request, clock)
     return { request, topic, filter }
   }
 
@@ -107,11 +109,10 @@ export class MessagePopper {
   sourcesOf({
     request,
     topic,
-  }: Pick<Pop, 'topic'> & { request: Pick<PopRequest, 'group' | 'queueId' | 'isOrdered'> }): ArrivalSource[] {
+  }: Pick<Pop, 'topic'> & { request: Pick<PopRequest, 'group' | 'queueId'> }): ArrivalSource[] {
     const { settings, store } = this.#parts
     const { queueId } = request
     const own = queueId < 0 ? topic.queues : store.queues.queue(topic.queues, queueId)
-    if (request.isOrdered) return [own]
     const retryTopics = popRetryTopicsOf(request.group, topic.name, settings.pop)
     return [own, ...retryTopics.map((name) => store.topic(name))]
   }
@@ -383,7 +384,7 @@ export class MessagePopper {
         startOffset: place.startOffset,
         popTimeMs,
         invisibleMs: pop.request.invisibleMs,
-        reviveQueueId: 0,
+        reviveQueueId: pop.request.isOrdered ? ORDER_REVIVE_QUEUE_ID : 0,
         origin: popOriginOf(place.topic),
         brokerName,
         queueId,

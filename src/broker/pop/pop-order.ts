@@ -35,8 +35,8 @@ const IDLE_MS_MAX = 24 * 3_600_000
  * acknowledged nor visible again, no other client may pop from the queue (RocketMQ's
  * ConsumerOrderInfoManager and consumerOrderInfo.json).
  *
- * Ordered pops use no check points and no retry topic: messages that are not acknowledged in time
- * are popped again from the same queue. Each change is in the journal before the responses of the
+ * Ordered pops use no check points and write to no retry topic: messages that are not acknowledged
+ * in time are popped again from the same queue. Each change is in the journal before the responses of the
  * turn are sent. Has no clock or I/O: callers pass the time.
  */
 export class PopOrder implements MetadataTable {

@@ -45,7 +45,6 @@ export class PopPlaces {
     const all = this.#placesIn(pop, isByPriority ? 0 : chance, true)
     const { queueIds } = request
     const places = queueIds ? all.filter(({ queueId }) => queueIds.has(queueId)) : all
-    if (request.isOrdered) return places
     const { popFromRetryProbability, popFromRetryProbabilityForPriority, priorityOrderAsc } = settings.pop
     if (isByPriority && priorityOrderAsc) places.reverse()
     const retryPlaces = this.#retryPlaces(pop, true)
@@ -56,7 +55,7 @@ export class PopPlaces {
 
   ofQuery(query: PopQuery): Place[] {
     const places = this.#placesIn(query, this.#parts.random.u32(), false)
-    return query.request.isOrdered ? places : [...places, ...this.#retryPlaces(query, false)]
+    return [...places, ...this.#retryPlaces(query, false)]
   }
 
   /** Returns the slices in which a request reads its other queues; undefined if they are few. */

@@ -291,6 +291,13 @@ export class PopService {
     }
   }
 
+  /** Whether a group has popped from a topic since the start, or in order within a day. */
+  hasPopped(group: string, topic: string): boolean {
+    return (
+      this.#parts.offsets.find(group, topic)?.activity.wasPopped || this.order.table.has(`${topic}@${group}`)
+    )
+  }
+
   /** Whether clients of a group hold messages of a queue. */
   isHolding(offsets: GroupTopicState, queueId: number): boolean {
     return this.heldCount(offsets, queueId) > 0

@@ -8,6 +8,7 @@ import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 import { ReportSlices } from './report-page.ts'
 
 /** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
@@ -134,7 +135,7 @@ export class DeadLetterCounts {
   }
 
   async #check(group: string, letters: Letters, physicalOffset: number): Promise<void> {
-    const { messages, store } = this.#broker
+    const { messages, settings, store, topics } = this.#broker
     // it is open from now on, so that a copy that arrives during the search closes it
     if (!this.#open.has(physicalOffset)) letters.open++
     this.#open.set(physicalOffset, letters)
@@ -146,7 +147,8 @@ export class DeadLetterCounts {
       properties.optionalText(PropertyName.RETRY_TOPIC) ??
       properties.optionalText(PropertyName.DLQ_ORIGIN_TOPIC)
     const times = { beginMs: this.#record.storeTimestampMs, endMs: Number.MAX_SAFE_INTEGER }
-    for (const topic of origin === undefined ? [retryTopicOf(group)] : [retryTopicOf(group), origin]) {
+    const others = origin === undefined ? [] : [origin, ...popRetryTopicsOf(group, origin, settings.pop)]
+    for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
       const found = await messages.byKey({ topic, key, isUniqueKey: true, countMax: 0, ...times })
       const originals = found.map((each) => logOffsetOf(this.#propertiesOf(each)?.optionalText(COPIED_FROM)))
       if (originals.includes(physicalOffset)) return this.#close(physicalOffset)

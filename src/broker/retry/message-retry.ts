@@ -21,6 +21,7 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import { appendOutcome } from '../send/append-promise.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import { isRedriven } from './redriven-letters.ts'
 import { decideRetry, type RetryDecision } from './retry-rules.ts'
 
 /** Request of a group to retry a message that it could not consume. */
@@ -160,7 +161,7 @@ export class MessageRetry {
    */
   readonly divert = (message: IncomingMessage, properties: StoredProperties): Diversion | undefined => {
     const { topic, reconsumeTimes, reconsumeTimesMax } = message
-    if (!topic?.isRetry) return undefined
+    if (!topic?.isRetry || isRedriven(message, properties)) return undefined
     const group = groupOfTopic(topic.name) ?? ''
     const { retryMaxTimes } = this.#groups.forUse(group)
     // a group that locks queues consumes in order: it has already retried locally, and this message

@@ -9,6 +9,7 @@ import {
   popRetryTopicOf,
   popRetryTopicV2Of,
 } from '../../../protocol/model/names.ts'
+import { PERMISSION_DEFAULT } from '../../../protocol/model/permission.ts'
 import type { CopyChanges } from '../../send/message-copier.ts'
 import type { PopCheckPoint } from './check-point.ts'
 
@@ -18,6 +19,9 @@ export interface RedeliveryCopy {
   readonly topic: string
   readonly changes: Omit<CopyChanges, 'topic'>
 }
+
+/** Settings of the retry topics of pops, and of dead-letter topics. */
+export const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1, perm: PERMISSION_DEFAULT }
 
 const properties = new PropertyScan()
 

@@ -3,7 +3,6 @@ import type { Clock, Logger } from '../../../base/host.ts'
 import { PacedWork } from '../../../base/paced-work.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isDlqTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
-import { PERMISSION_DEFAULT } from '../../../protocol/model/permission.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
 import { FoundRecords } from '../../../store/commit-log/found-records.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
@@ -18,7 +17,7 @@ import type { BrokerCounters } from '../../stats/broker-counters.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
 import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
-import { redeliveryCopyOf } from './redelivery-copy.ts'
+import { ONE_QUEUE, redeliveryCopyOf } from './redelivery-copy.ts'
 import type { ReviveLog } from './revive-log.ts'
 
 /** Maximum number of copies being written. */
@@ -29,8 +28,6 @@ const RETRY_INTERVAL_MS = 1000
 
 /** Default for redeliveries before a message becomes a dead letter (SubscriptionGroupConfig). */
 const RETRY_TIMES_DEFAULT = 16
-
-const ONE_QUEUE = { readQueueNums: 1, writeQueueNums: 1, perm: PERMISSION_DEFAULT }
 
 interface Parts {
   readonly settings: BrokerSettings

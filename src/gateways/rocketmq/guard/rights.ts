@@ -81,6 +81,12 @@ function consuming(...anyOf: Action[]): Right {
   }
 }
 
+/** TernMQ's tools add `consumerGroup` for the retry topics of its pops, whose names do not show their group. */
+function topicOrConsuming(...anyOf: Action[]): Right {
+  const [alone, ofGroup] = [topic('topic', ...anyOf), consuming(...anyOf)]
+  return (request) => (request.field('consumerGroup') ? ofGroup : alone)(request)
+}
+
 function both(...rights: Right[]): Right {
   return (request) => {
     const all: Access[] = []
@@ -184,12 +190,12 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   PEEK_MESSAGE: consuming('Sub'),
   NOTIFICATION: consuming('Sub'),
   POLLING_INFO: consuming(...reads),
-  QUERY_MESSAGE: topic('topic', ...reads),
+  QUERY_MESSAGE: topicOrConsuming(...reads),
   VIEW_MESSAGE_BY_ID: record(offsetField('offset'), ...reads),
   QUERY_CONSUMER_OFFSET: consuming(...reads),
   UPDATE_CONSUMER_OFFSET: consuming('Sub', 'Update'),
   SEARCH_OFFSET_BY_TIMESTAMP: topic('topic', ...reads),
-  GET_MAX_OFFSET: topic('topic', ...reads),
+  GET_MAX_OFFSET: topicOrConsuming(...reads),
   GET_MIN_OFFSET: topic('topic', ...reads),
   GET_EARLIEST_MSG_STORETIME: topic('topic', ...reads),
   HEART_BEAT: { ofBody: heartbeat },
