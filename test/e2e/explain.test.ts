@@ -120,11 +120,16 @@ describe('message explain', () => {
       await reaches('billing', 1, 'consumed')
     })
 
-  it('finds the copy of a rescue in a topic of any name', async (t) => {
-    const { cli, reaches } = await scene(t)
+  it('finds the copy of a rescue in a topic of any name, and only for its group', async (t) => {
+    const { client, cli, reaches } = await scene(t)
     await cli.json('group', 'create', 'billing')
     await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
     await cli.json('group', 'rescue', 'billing', 'orders', '--queues', '2', '--into', 'wide')
+    await cli.json('group', 'create', 'shipping')
+    await cli.json('offset', 'reset', 'shipping', 'orders', '--to', 'earliest')
+    await cli.json('group', 'rescue', 'shipping', 'orders', '--queues', '2')
+    void client.consumer({ group: 'other', topic: 'orders', from: 'earliest' }).run(() => undefined)
+    await reaches('other', 2, 'consumed')
     const rescued = await reaches('billing', 2, 'unknown')
     assert.match(rescued.finding, /copied it to wide/)
     assert.match(await follow(cli, rescued), /noMembers/)
@@ -223,6 +228,21 @@ describe('message explain', () => {
         throw new ClientError('notSupported', 'unknown code')
     }
     assert.match((await reaches('workers', 2, 'unknown')).finding, /whether it was acknowledged/)
+  })
+
+  it('says that a member holds an ordered message', async (t) => {
+    const { system, cli, reaches } = await scene(t)
+    await cli.json('group', 'create', 'fifo', '--orderly', 'true')
+    await cli.json('offset', 'reset', 'fifo', 'orders', '--to', 'earliest')
+    const grpc = new TestGrpcClient(
+      await new RealNet(new FaultLog()).connect(system.grpcAddress ?? assert.fail(), 30_000),
+    )
+    t.after(() => grpc.destroy())
+    await grpc.post(
+      'ReceiveMessage',
+      receiveRequest('fifo', 'orders', { invisibleDuration: { seconds: 600 } }),
+    ).ended
+    assert.match((await reaches('fifo', 0, 'waiting')).finding, /has not acknowledged it/)
   })
 
   it('follows the messages of a 5.x consumer', async (t) => {

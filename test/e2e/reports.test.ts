@@ -147,6 +147,10 @@ describe('summaries', () => {
     assertRows((await problems()).slice(0, 1), [
       { kind: 'noMaster', severity: 'critical', broker: 'broker-a' },
     ])
+    assert.match(
+      String((await problems())[0]?.finding),
+      new RegExp(`ternmq broker promote \\S+:${slave.port}$`),
+    )
   })
 
   it('find the member that hangs, and its group once that has lasted a minute', async (t) => {
@@ -456,6 +460,20 @@ describe('summaries', () => {
     assert.match(topics.out, /orders/)
     assert.match(topics.error, /broker-b at \S+ is left out: no response/)
     assert.match(check.out + check.error, /UNKNOWN.*broker-b/)
+  })
+
+  it('warn of a rescued backlog that the members do not subscribe to', async (t) => {
+    const { cli, join, problems, send, summary } = await setUp(t)
+    await cli.json('group', 'create', 'billing')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
+    await send(3)
+    await cli.json('group', 'rescue', 'billing', 'orders', '--queues', '2')
+    await join('one', {})
+    await until(async () => (await summary()).members === 1)
+    assertRows(await problems(), [{ kind: 'unsubscribed', topic: 'orders-rescue', count: 6 }])
+    assert.match((await cli.run('group', 'rescue', 'billing', 'orders', '--dry-run')).error, /are connected/)
+    await cli.json('offset', 'skip', 'billing', 'orders-rescue', '--yes')
+    assertRows(await problems(), [])
   })
 
   it('name a NameServer that is down', async (t) => {

@@ -216,6 +216,16 @@ export const chinese = {
   'NameServer {address} does not respond.': 'NameServer {address} 无响应。',
   'None were found, but the dead letters of some groups are unknown.':
     '未发现死信，但部分消费组的死信情况未知。',
+  'Group {group} has unread messages in {topic}, but no member subscribes to it: {count}.':
+    '消费组 {group} 在 {topic} 中有 {count} 条未消费的消息，但没有成员订阅该 Topic。',
+  'A replica of {broker} ({address}) is not in sync.': '{broker} 的副本（{address}）未同步。',
+  sent: '已发送',
+  'handler started': '开始处理',
+  'handler ended': '处理结束',
+  ', retry': '，重试',
+  ok: '成功',
+  failed: '失败',
+  Attempts: '尝试次数',
   'Not acknowledged': '未确认',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':
@@ -389,7 +399,7 @@ export const chinese = {
   Topics: '主题',
   Trace: '消息轨迹',
   Transactions: '事务消息',
-  'Transactions are parked: {count}.': '有 {count} 个事务因回查次数用尽而被搁置。',
+  'Transactions are parked at {broker}: {count}.': '{broker} 有 {count} 个事务因回查次数用尽而被搁置。',
   Type: '类型',
   'Type {name} to confirm': '输入 {name} 以确认',
   Undo: '撤销',

@@ -1,5 +1,6 @@
 import type { Clock } from '../../base/host.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { counted } from '../output/rows.ts'
 import type { Cluster } from './cluster.ts'
 import { newNameProblem } from './problem-text.ts'
@@ -97,6 +98,11 @@ export function missingCopies({ copiesNeeded, members }: ReplicationGroup): stri
     `sends wait for ${counted(copiesNeeded - 1, 'slave')}, but ${available || 'none'} can confirm them: ` +
     'each send ends with FLUSH_SLAVE_TIMEOUT after slaveTimeout (default: 2.5 s)'
   )
+}
+
+/** A master that its group has refused reports itself as a slave. It refuses clients as one does, but copies nothing. */
+export function isRefusedMaster({ brokerId, role }: GroupMember): boolean {
+  return role === 'SLAVE' && brokerId === MASTER_ID
 }
 
 function isMaster({ brokerId, status }: Registered): boolean {

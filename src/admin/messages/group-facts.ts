@@ -97,11 +97,10 @@ async function isEnabledAt(cluster: Cluster, address: string, group: string): Pr
 async function rescued(
   cluster: Cluster,
   { address, message }: FoundMessage,
-  { committed = 0, otherTopics = [] }: MessageProgress,
+  { committed = 0, otherTopics = [`${message.topic}-rescue`] }: MessageProgress,
 ): Promise<MessageExt[]> {
   if (committed <= message.queueOffset) return []
-  const topics = new Set([`${message.topic}-rescue`, ...otherTopics])
-  const found = await mapTogether([...topics], (topic) =>
+  const found = await mapTogether(otherTopics, (topic) =>
     withSameKey(cluster, message, { address, topic }).catch((error: unknown) => {
       // the user may lack the right to the group's other topics, and few of them are targets of a rescue
       if (!(error instanceof ClientError) || error.responseCode === undefined) throw error

@@ -2,8 +2,10 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+import type { ReplicationGroup } from '../cluster/replication-groups.ts'
 import { DISK_PERCENT, diskPercentOf } from '../cluster/runtime-info.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
@@ -16,19 +18,28 @@ import { isLacking, type Survey, unlessRefused } from './survey.ts'
 const REPLICA_BEHIND_MS = 10_000
 
 /** The problems of brokers and of their replication. */
-export function brokerProblems(brokers: readonly BrokerSummary[]): Problem[] {
+export async function brokerProblems(survey: Survey, brokers: readonly BrokerSummary[]): Promise<Problem[]> {
   const led = new Set(brokers.filter(({ isMaster, isUp }) => isMaster && isUp).map(({ group }) => group))
   const without = [...new Set(brokers.map(({ group }) => group))].filter((group) => !led.has(group))
   return [
-    ...without.map(({ brokerName: broker, raft }): Problem => {
-      const cause = raft && !hasLeader(raft) ? withoutLeader(raft) : 'no running master'
-      const finding = `${broker} accepts no messages: it has ${cause}.`
-      return { severity: 'critical', kind: 'noMaster', broker, finding, command: replicationOf(broker) }
-    }),
+    ...(await mapTogether(without, (group) => masterProblem(survey, group))),
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
     ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
     ...brokers.flatMap(storeProblems),
   ]
+}
+
+async function masterProblem(
+  survey: Survey,
+  { brokerName: broker, members, raft }: ReplicationGroup,
+): Promise<Problem> {
+  const cause = raft && !hasLeader(raft) ? withoutLeader(raft) : 'no running master'
+  const slave = withMostMessages(
+    members.filter(({ logEnd, role }) => role === 'SLAVE' && logEnd !== undefined),
+  )
+  const advice = slave && (await adviceForMaster(survey, { address: slave.address, brokerName: broker }))
+  const finding = `${broker} accepts no messages: it has ${cause}.${advice ? ` To correct it, ${advice}` : ''}`
+  return { severity: 'critical', kind: 'noMaster', broker, finding, command: replicationOf(broker) }
 }
 
 function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {

@@ -10,7 +10,12 @@ import { type BrokerAddress, type BrokerChoice, isForbidden } from '../cluster/c
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { missingCopies, type ReplicationGroup, replicationGroups } from '../cluster/replication-groups.ts'
+import {
+  isRefusedMaster,
+  missingCopies,
+  type ReplicationGroup,
+  replicationGroups,
+} from '../cluster/replication-groups.ts'
 import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
 import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
@@ -94,6 +99,7 @@ function replicasOf(group: ReplicationGroup): Replica[] {
       id: each.brokerId,
       member: undefined,
       isMaster: each.role !== 'SLAVE',
+      ...(isRefusedMaster(each) && { role: 'REFUSED_MASTER', lagBytes: undefined, lagMs: undefined }),
       problem: each.problem || (each.role === 'SYNC_MASTER' ? missingCopies(group) : ''),
     }))
   return raft.members.map((each) => {

@@ -39,7 +39,7 @@ export async function clusterProblems(
   })
   const all = [
     ...namesrvs,
-    ...brokerProblems(brokers),
+    ...(await brokerProblems(survey, brokers)),
     ...detailed.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
     ...parked.flatMap(({ reports }) => reports),
   ].sort(worstFirst)

@@ -5,11 +5,17 @@ import { counted, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { isSlow, stateOf } from './group-health.ts'
 import { type GroupSummary, queuesOf } from './group-summaries.ts'
+import { byTopic } from './merge.ts'
 import type { Problem } from './problem.ts'
 
 /** The problems of a group. For a stuck group, the problem names the queue if the summary has the queues. */
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
-  return [...backlogProblems(summary, stuckMs), ...memberProblems(summary), ...letterProblems(summary)]
+  return [
+    ...backlogProblems(summary, stuckMs),
+    ...unsubscribedProblems(summary),
+    ...memberProblems(summary),
+    ...letterProblems(summary),
+  ]
 }
 
 function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
@@ -51,6 +57,16 @@ function standstillOf(
   ]
   const finding = sentences.filter(Boolean).join(' ')
   return { severity: isMoving ? 'warning' : 'critical', broker: first?.broker, queue: first?.queue, finding }
+}
+
+function unsubscribedProblems({ group, parts }: GroupSummary): Problem[] {
+  return byTopic(parts.flatMap(({ report }) => report.unsubscribed ?? [])).map(
+    ({ lag = 0, topic }): Problem => {
+      const finding = `Group ${group} has ${counted(lag, 'unread message')} in ${topic}, but no member subscribes to it, and no other group reads it. Subscribe to it, or skip the messages.`
+      const command = ternmq('offset', 'show', group, topic)
+      return { severity: 'warning', kind: 'unsubscribed', group, topic, count: lag, finding, command }
+    },
+  )
 }
 
 function memberProblems({ contradictions = [], group, members = [] }: GroupSummary): Problem[] {

@@ -122,5 +122,9 @@ function membersOf(parts: readonly Placed<GroupReport>[]): GroupMember[] {
       known.brokers.push(broker.brokerName)
     }
   }
-  return [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, member]) => member)
+  const members = [...found].sort(([one], [other]) => (one < other ? -1 : 1)).map(([, member]) => member)
+  // a broker that has not seen a pull yet, such as a slave, does not know who has which queue
+  return members.every(({ queues }) => queues === 0)
+    ? members.map((each) => ({ ...each, queues: undefined }))
+    : members
 }

@@ -7,6 +7,7 @@ export const problemKinds = [
   'disk',
   'stuck',
   'noMembers',
+  'unsubscribed',
   'contradiction',
   'slowMember',
   'replicaBehind',

@@ -1,11 +1,15 @@
 import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
-import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import type { RaftGroup } from '../cluster/raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
-import { type GroupMember, missingCopies, replicationGroups } from '../cluster/replication-groups.ts'
+import {
+  type GroupMember,
+  isRefusedMaster,
+  missingCopies,
+  replicationGroups,
+} from '../cluster/replication-groups.ts'
 import { REFUSES } from '../cluster/replication-report.ts'
 import { type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
@@ -111,8 +115,7 @@ function secondsOf(ms: number): number {
 }
 
 function rowOf(broker: string, member: GroupMember): Row {
-  // such a master refuses clients as a slave does, but copies nothing
-  const isRefused = member.role === 'SLAVE' && member.brokerId === MASTER_ID
+  const isRefused = isRefusedMaster(member)
   const lagMs = isRefused ? undefined : member.lagMs
   return {
     broker,

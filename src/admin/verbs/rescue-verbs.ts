@@ -1,5 +1,5 @@
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
-import { mustExist } from '../cluster/group-progress.ts'
+import { clientCount, mustExist } from '../cluster/group-progress.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -25,6 +25,8 @@ const move = verb('group', 'rescue', {
     await mustExist(context.cluster, group, {})
     if (input.dryRun) {
       const backlogs = await backlogsOf(context, input, await context.cluster.readableOf(topic))
+      if (!force && (await clientCount(context.cluster, group, {})) > 0)
+        context.warn(`consumers of ${group} are connected. The rescue needs them stopped, or --force`)
       return table(
         backlogs.map(({ queue, from, end }) => {
           return { broker: queue.brokerName, queue: queue.queueId, from, to: end, messages: end - from }

@@ -34,7 +34,9 @@ export async function messageProgress(
     committed: state?.get(queueId),
     pulled: state?.pulled(queueId),
     began: state?.began(queueId),
-    heldUntilMs: pops.heldUntilMs(state, queueId, queueOffset),
+    heldUntilMs:
+      pops.heldUntilMs(state, queueId, queueOffset) ??
+      pops.order.heldUntilMs(queue, queueOffset, broker.host.clock.nowMs()),
     resetMs: skippingChange(changes.reverse(), queueId, queueOffset)?.timestampMs,
     expression: used?.subString ?? stored?.expression,
     expressionType: used?.expressionType ?? stored?.expressionType,

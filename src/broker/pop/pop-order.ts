@@ -79,6 +79,12 @@ export class PopOrder implements MetadataTable {
       .length
   }
 
+  /** Wall clock time at which a message is visible again. Undefined unless it is invisible, and not acknowledged. */
+  heldUntilMs(queue: GroupQueue, queueOffset: number, nowMs: number): number | undefined {
+    const untilMs = this.visibleMs(queue, queueOffset, this.#find(queue)?.popTimeMs ?? 0) ?? 0
+    return untilMs > nowMs ? untilMs : undefined
+  }
+
   /** Wall clock time of the last pop from the queue. */
   takenMs(queue: GroupQueue): number | undefined {
     return this.#find(queue)?.lastConsumeMs

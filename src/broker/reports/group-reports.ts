@@ -25,6 +25,8 @@ import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
+const UNSUBSCRIBED_MAX = 20
+
 interface GroupsRequest {
   /** Undefined: all groups. */
   readonly group: string | undefined
@@ -113,6 +115,7 @@ class GroupReading {
       deadLetters: counts?.all,
       deadLettersOpen: counts?.open,
       topics,
+      unsubscribed: online && this.#withAges ? await this.#unsubscribed(names) : undefined,
       queues: this.#queues,
       members: this.#members,
       contradictions: online?.contradictions(broker.host.clock.nowMs()) ?? [],
@@ -156,6 +159,34 @@ class GroupReading {
         if (topics.get(retry) && !groups.get(groupOfTopic(retry) ?? '')) names.add(retry)
     }
     return backlogs
+  }
+
+  /** See `GroupReport.unsubscribed`. The target of a rescue is such a topic until the consumers are changed. */
+  async #unsubscribed(subscribed: ReadonlySet<string>): Promise<TopicBacklog[] | undefined> {
+    const { broker, request } = this.#parts
+    const group = this.#config.groupName
+    if (request.topic !== undefined) return undefined
+    const backlogs: TopicBacklog[] = []
+    for (const name of broker.offsets.topicsOf(group)) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const topic = subscribed.has(name) ? undefined : broker.topics.get(name)
+      if (!topic || topic.isRetry || broker.offsets.groupsOf(name).length > 1) continue
+      const backlog = await this.#plainLagIn(topic)
+      if (backlog.lag && backlogs.push(backlog) === UNSUBSCRIBED_MAX) break
+    }
+    return backlogs.length > 0 ? backlogs : undefined
+  }
+
+  /** Only the lag, which does not count for the group. */
+  async #plainLagIn(topic: Topic): Promise<TopicBacklog> {
+    const { offsets: table, store } = this.#parts.broker
+    const offsets = table.find(this.#config.groupName, topic.name)
+    const [sum, existing] = [noBacklogIn(topic.name), store.queues.finderOf(topic.name)]
+    for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      addBacklog(sum, this.#lagIn({ topic, queueId, queue: existing(queueId), offsets }))
+    }
+    return sum
   }
 
   async #addMembers(online: ConsumerGroup): Promise<void> {

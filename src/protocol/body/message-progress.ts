@@ -47,6 +47,6 @@ export function decodeMessageProgress(body: Buffer): MessageProgress {
     isEnabled: fields.has('isEnabled') ? fields.flag('isEnabled') : undefined,
     isReadable: fields.flag('isReadable'),
     hasIndex: fields.flag('hasIndex'),
-    otherTopics: fields.texts('otherTopics'),
+    otherTopics: fields.has('otherTopics') ? fields.texts('otherTopics') : undefined,
   }
 }

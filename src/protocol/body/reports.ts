@@ -93,6 +93,8 @@ export interface GroupReport {
   readonly deadLettersOpen: number | undefined
   /** With its retry topics. */
   readonly topics: readonly TopicBacklog[]
+  /** Topics with unread messages that only this group has offsets in, and that its members do not subscribe to. */
+  readonly unsubscribed?: readonly TopicBacklog[] | undefined
   readonly queues: readonly QueueBacklog[]
   readonly members: readonly MemberReport[] | undefined
   readonly contradictions: readonly Contradiction[] | undefined
@@ -188,6 +190,7 @@ export function decodeGroupReports(body: Buffer): GroupReport[] {
     deadLetters: fields.optionalInteger('deadLetters'),
     deadLettersOpen: fields.optionalInteger('deadLettersOpen'),
     topics: fields.objects('topics', readTopicBacklog),
+    unsubscribed: fields.objects('unsubscribed', readTopicBacklog),
     queues: fields.objects('queues', readQueue),
     members: fields.objects('members', readMember),
     contradictions: fields.objects('contradictions', readContradiction),

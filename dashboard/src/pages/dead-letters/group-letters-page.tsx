@@ -86,7 +86,7 @@ function LetterRows({
         { title: t('State'), key: 'isRedriven', cell: stateOf },
         { title: t('Topic'), key: 'origin' },
         { title: t('Keys'), key: 'keys' },
-        { title: t('Retries'), key: 'retries', kind: 'number' },
+        { title: t('Attempts'), key: 'retries', kind: 'number' },
         bodyColumn(),
         {
           title: t('Actions'),

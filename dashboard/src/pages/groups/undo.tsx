@@ -25,7 +25,13 @@ export function Undo({ calls }: { readonly calls: readonly UndoCall[] }): ReactN
     onSettled: refreshAll,
   })
   if (calls.length === 0) return null
-  if (undo.isSuccess) return <Notice tone="good">{t('The previous offsets are restored.')}</Notice>
+  // it takes the focus of the button that it replaces
+  if (undo.isSuccess)
+    return (
+      <div ref={focusOnce} tabIndex={-1}>
+        <Notice tone="good">{t('The previous offsets are restored.')}</Notice>
+      </div>
+    )
   return (
     <>
       <ErrorNotice error={undo.error} />
@@ -36,4 +42,8 @@ export function Undo({ calls }: { readonly calls: readonly UndoCall[] }): ReactN
       </Group>
     </>
   )
+}
+
+function focusOnce(element: HTMLElement | null): void {
+  element?.focus()
 }

@@ -73,7 +73,7 @@ function Reason({
   return (
     <>
       {reason ? t(reason, { ahead: numberText(ahead) }) : withLocalTimes(finding)}
-      {reason && state === 'unknown' && <Text size="xs">{withLocalTimes(finding)}</Text>}
+      {reason && <Text size="xs">{withLocalTimes(finding)}</Text>}
       {command && <Command text={command} />}
     </>
   )
@@ -86,6 +86,13 @@ interface TraceRow {
   readonly client: string
   readonly costMs?: number
   readonly result?: string
+}
+
+const TRACE_WORDS: readonly Phrase[] = ['sent', 'handler started', 'handler ended', ', retry', 'ok', 'failed']
+
+/** Translates the fixed words of an event or result. */
+function traceText(text: string): string {
+  return TRACE_WORDS.reduce((translated, words) => translated.replace(words, t(words)), text)
 }
 
 /** What producers and consumers have reported about the message. */
@@ -111,10 +118,10 @@ export function Trace({ id }: { readonly id: string }): ReactNode {
           rows={rows}
           columns={[
             { title: t('Time'), kind: 'time', cell: ({ timeMs }) => timeText(timeMs, 'milliseconds') },
-            { title: t('Event'), key: 'what' },
+            { title: t('Event'), key: 'what', cell: ({ what }) => traceText(what) },
             { title: t('Group'), key: 'group', kind: 'long' },
             { title: t('Client'), key: 'client' },
-            { title: t('Result'), key: 'result' },
+            { title: t('Result'), key: 'result', cell: ({ result }) => result && traceText(result) },
             { title: t('Duration in ms'), key: 'costMs', kind: 'number' },
           ]}
         />

@@ -37,7 +37,7 @@ export function OverviewPage(): ReactNode {
           [t('Out per second'), numberText(now?.outPerSecond)],
           [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
           lettersFigureOf(groupRows),
-          [t('Brokers up'), brokerRows ? `${upCount} / ${brokerRows.length}` : UNKNOWN],
+          [t('Brokers up'), brokerRows ? `${upCount} / ${expectedCountOf(brokerRows)}` : UNKNOWN],
         ]}
       />
       <SimpleGrid cols={{ base: 1, lg: 2 }}>
@@ -71,6 +71,12 @@ export function OverviewPage(): ReactNode {
       </SimpleGrid>
     </Page>
   )
+}
+
+/** A master that has stopped has no row, but its slaves show that it is missing. */
+function expectedCountOf(brokers: readonly BrokerRow[]): number {
+  const namesOf = (rows: readonly BrokerRow[]): number => new Set(rows.map(({ broker }) => broker)).size
+  return brokers.length + namesOf(brokers) - namesOf(brokers.filter(({ role }) => role !== 'SLAVE'))
 }
 
 /** Those that were not redriven, if all brokers know that. */

@@ -50,6 +50,10 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
     sentence: 'Member {client} of {group} is slow. Messages that wait for it: {count}.',
     ...toMembers,
   },
+  unsubscribed: {
+    sentence: 'Group {group} has unread messages in {topic}, but no member subscribes to it: {count}.',
+    ...toMembers,
+  },
   contradiction: {
     sentence: 'The subscriptions of the members of {group} contradict each other.',
     ...toMembers,
@@ -66,7 +70,7 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
   disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
   refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers, hasCause: true },
   parkedTransactions: {
-    sentence: 'Transactions are parked: {count}.',
+    sentence: 'Transactions are parked at {broker}: {count}.',
     button: 'Show the transactions',
     page: 'pending',
     tab: 'transactions',
@@ -78,10 +82,17 @@ const STUCK_QUEUE: Advice = {
   ...toGroup,
 }
 
+const NOT_IN_SYNC: Advice = {
+  sentence: 'A replica of {broker} ({address}) is not in sync.',
+  ...toBrokers,
+  hasCause: true,
+}
+
 const REFRESH_MS = 10_000
 
 /** At first, so that many problems of one kind do not hide the others. */
 const OF_A_KIND_MAX = 2
+const CRITICAL_OF_A_KIND_MAX = 5
 
 /** What `ternmq cluster problems` finds, each with its command and the button to its page. */
 export function Problems(): ReactNode {
@@ -122,14 +133,20 @@ export function Problems(): ReactNode {
 
 function firstOfEachKind(problems: readonly Problem[]): Problem[] {
   return problems.filter(
-    ({ kind }, index) => problems.slice(0, index).filter((each) => each.kind === kind).length < OF_A_KIND_MAX,
+    ({ kind, severity }, index) =>
+      problems.slice(0, index).filter((each) => each.kind === kind).length <
+      (severity === 'critical' ? CRITICAL_OF_A_KIND_MAX : OF_A_KIND_MAX),
   )
 }
 
+function adviceFor({ count, kind, queue, severity }: Problem): Advice | undefined {
+  if (kind === 'stuck' && isKnown(queue) && severity !== 'critical') return STUCK_QUEUE
+  return kind === 'replicaBehind' && !count ? NOT_IN_SYNC : adviceByKind[kind]
+}
+
 function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
-  const { address, broker, client, command, count, finding, group, kind, severity } = problem
-  const advice =
-    kind === 'stuck' && isKnown(problem.queue) && severity !== 'critical' ? STUCK_QUEUE : adviceByKind[kind]
+  const { address, broker, client, command, count, finding, group, severity } = problem
+  const advice = adviceFor(problem)
   const names = {
     topic: problem.topic ?? UNKNOWN,
     queue: numberText(problem.queue),
