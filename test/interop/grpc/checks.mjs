@@ -153,6 +153,7 @@ export const openChecks = {
       await until(() => attempts('bad').length >= 2 && attempts('good').length >= 1)
       assert.deepEqual(await t.deadLetters(), ['bad'])
       assert.deepEqual([attempts('bad'), attempts('good')], [[1, 2], [1]])
+      await t.redrive(consumer, 'bad')
     },
   },
 
@@ -174,6 +175,7 @@ export const openChecks = {
       assertOrderly(consumer.seen)
       assert.deepEqual(await t.deadLetters(), ['m4'])
       assert.equal(consumer.seen.filter(({ body }) => body === 'm4').length, 2)
+      await t.redrive(consumer, 'm4')
     },
   },
 

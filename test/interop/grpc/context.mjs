@@ -41,14 +41,28 @@ export class Context {
 
   /** Waits for dead letters of the group, and returns their bodies. */
   async deadLetters() {
-    const argv = [join(projectDir, 'dist/program/main.js'), 'dlq', 'list', this.name, '--json']
     let letters = []
     await until(async () => {
       await pause(1000)
-      letters = JSON.parse((await promisify(execFile)(process.execPath, argv)).stdout)
+      letters = await this.#dlq('list')
       return letters.length > 0
     })
     return letters.map(({ body }) => body)
+  }
+
+  /** Sends the dead letters to the group again, and waits until a push consumer has got this one. */
+  async redrive(consumer, wanted) {
+    // RocketMQ does not deliver them to 5.x clients
+    if (process.env.GRPC_SERVER === 'proxy') return
+    const count = () => consumer.seen.filter(({ body }) => body === wanted).length
+    const before = count()
+    await this.#dlq('redrive')
+    await until(() => count() > before)
+  }
+
+  async #dlq(verb) {
+    const argv = [join(projectDir, 'dist/program/main.js'), 'dlq', verb, this.name, '--json']
+    return JSON.parse((await promisify(execFile)(process.execPath, argv)).stdout)
   }
 
   #consumer(kind, fields) {
