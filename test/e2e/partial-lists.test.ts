@@ -56,7 +56,7 @@ describe('a list from several brokers', () => {
     const { error, exitCode, out } = await cli.run('offset', 'changes')
     assert.equal(exitCode, 0)
     assert.match(out, /broker-a.*billing/)
-    assert.match(error, /broker-b .*which only TernMQ has/)
+    assert.match(error, /broker-b .*does not support TERN_\w+\. Only .*TernMQ/)
   })
 
   it('warns if a broker may have more messages with the key', async (t) => {

@@ -260,12 +260,8 @@ function unsupported(server: string, code: number, cause: ClientError, advice = 
   const { responseCode } = cause
   const options = { cause, ...(responseCode !== undefined && { responseCode }) }
   const name = requestCodeName(code) ?? String(code)
-  const origin = name.startsWith('TERN_') ? ', which only TernMQ has' : ''
-  return new ClientError(
-    'notSupported',
-    `${server} does not support ${name}${origin}${advice && `. ${advice}`}`,
-    options,
-  )
+  const hint = advice || (name.startsWith('TERN_') ? 'Only TernMQ has this request.' : '')
+  return new ClientError('notSupported', `${server} does not support ${name}${hint && `. ${hint}`}`, options)
 }
 
 function addressesOf({ cluster, brokerName, brokerAddrs }: BrokerData): BrokerAddress[] {
