@@ -117,6 +117,30 @@ describe('a redrive to the group', () => {
       assert.deepEqual([texts.sort(), (await summary()).deadLetters], [['a', 'b', 'c'], 2])
     })
 
+  it('stays out of the retry topics for topics that the group has not read', async (t) => {
+    const { cli, client, redrive, system } = await setUp(t)
+    for (const name of ['payments', '%DLQ%billing', '%RETRY%billing', '%RETRY%billing_payments'])
+      await client.admin.createTopic({ topic: name, queueCount: 1 })
+    const properties = 'UNIQ_KEY\x0101\x02RETRY_TOPIC\x01payments\x021ST_POP_TIME\x011\x02'
+    const extFields = {
+      producerGroup: 'tests',
+      topic: '%DLQ%billing',
+      defaultTopic: 'TBW102',
+      defaultTopicQueueNums: '1',
+      queueId: '0',
+      sysFlag: '0',
+      bornTimestamp: '1',
+      flag: '0',
+      properties,
+    }
+    const request = { code: RequestCode.SEND_MESSAGE, extFields, body: Buffer.from('x') }
+    await client.admin.ask(`127.0.0.1:${system.brokerAddress.port}`, request)
+    assert.deepEqual(await redrive(), { redriven: 1, skipped: 0 })
+    const countIn = async (name: string) =>
+      (await cli.json<{ messages: number }[]>('topic', 'status', name))[0]?.messages
+    assert.deepEqual([await countIn('%RETRY%billing'), await countIn('%RETRY%billing_payments')], [1, 0])
+  })
+
   it('warns of the limits of a broker of RocketMQ', async (t) => {
     const { cli, client, connect } = await setUp(t)
     const { grpc, receive } = await connect()

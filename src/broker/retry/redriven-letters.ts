@@ -7,11 +7,13 @@ import type { Divert } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import { ONE_QUEUE, popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 
 interface Parts {
   readonly settings: BrokerSettings
   readonly clients: ClientRegistry
+  readonly offsets: ConsumerOffsets
   readonly topics: TopicTable
   /** See `PopService.hasPopped`. */
   readonly hasPopped: (group: string, topic: string) => boolean
@@ -27,7 +29,7 @@ export function isRedriven({ reconsumeTimes, topic }: IncomingMessage, { scan }:
 }
 
 /** Stores a redriven dead letter where its group reads it: pops do not read `%RETRY%<group>`. */
-export function redriveDiversion({ clients, hasPopped, settings, topics }: Parts): Divert {
+export function redriveDiversion({ clients, hasPopped, offsets, settings, topics }: Parts): Divert {
   return (message, properties) => {
     if (!isRedriven(message, properties)) return undefined
     const { scan } = properties
@@ -35,6 +37,8 @@ export function redriveDiversion({ clients, hasPopped, settings, topics }: Parts
     const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
     if (origin === undefined || !topics.get(origin) || clients.consumerGroup(group)?.hasPullers)
       return undefined
+    // the sender needs only the right to the group, and the new name may be the retry topic of another one
+    if (!offsets.find(group, origin)) return undefined
     if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined
     const [name] = popRetryTopicsOf(group, origin, settings.pop) as [string]
     return { topic: topics.ensure(name, ONE_QUEUE).queues, queueId: 0 }
