@@ -32,8 +32,10 @@ export async function askAll<Item>(
   )
   if (refusals[0] && refusals.length === brokers.length) throw refusals[0][1]
   if (failures[0] && failures.length === servers.length) throw failures[0][1]
-  for (const [{ address, brokerName }, { message }] of failures)
-    context.warn(`${brokerName} at ${address} is left out: ${message}`)
+  for (const [{ address, brokerName }, { code, message }] of failures) {
+    const hint = code === 'notSupported' && message.includes('TERN_') ? '. Only TernMQ has this request' : ''
+    context.warn(`${brokerName} at ${address} is left out: ${message}${hint}`)
+  }
   return lists.flat()
 }
 

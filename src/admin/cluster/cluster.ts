@@ -259,9 +259,11 @@ function isUnsupported(error: unknown): error is ClientError {
 function unsupported(server: string, code: number, cause: ClientError, advice = ''): ClientError {
   const { responseCode } = cause
   const options = { cause, ...(responseCode !== undefined && { responseCode }) }
-  const name = requestCodeName(code) ?? String(code)
-  const hint = advice || (name.startsWith('TERN_') ? 'Only TernMQ has this request.' : '')
-  return new ClientError('notSupported', `${server} does not support ${name}${hint && `. ${hint}`}`, options)
+  return new ClientError(
+    'notSupported',
+    `${server} does not support ${requestCodeName(code) ?? code}${advice && `. ${advice}`}`,
+    options,
+  )
 }
 
 function addressesOf({ cluster, brokerName, brokerAddrs }: BrokerData): BrokerAddress[] {
