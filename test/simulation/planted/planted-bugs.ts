@@ -3,6 +3,8 @@ export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
   readonly part: 'store' | 'replication' | 'cluster' | 'raft'
+  /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
+  readonly seed: number
   /** Path below `dist/`. */
   readonly file: string
   /** Text to replace. It must occur exactly once in the file, otherwise the run fails. */
@@ -15,6 +17,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a message is acknowledged before it is written',
     part: 'store',
+    seed: 5,
     file: 'store/append/append-pipeline.js',
     find: 'pending.waiters[index] = waiter;',
     replace: "waiter?.appended('stored', token, queue.queueId, draft.queueOffset, physicalOffset);",
@@ -22,6 +25,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'SYNC_FLUSH does not sync',
     part: 'store',
+    seed: 0,
     file: 'store/append/durability.js',
     find: 'end = await this.#log.datasync();',
     replace: 'end = this.#log.writtenEnd;',
@@ -29,6 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery skips queue entries',
     part: 'store',
+    seed: 1,
     file: 'store/recovery/recovery.js',
     find: 'redo.queue(record, rules);',
     replace: 'if (walk.recordCount % 5 !== 4) redo.queue(record, rules);',
@@ -36,6 +41,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery removes the last record',
     part: 'store',
+    seed: 0,
     file: 'store/recovery/recovery.js',
     find: 'const { end } = walk;',
     replace:
@@ -44,6 +50,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a checkpoint is written before the log is durable',
     part: 'store',
+    seed: 4,
     file: 'store/recovery/checkpoint-writer.js',
     find: 'await this.#syncLog(positions.dispatched);',
     replace: '',
@@ -51,6 +58,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'data of a failed sync is written again in place, instead of after a cut',
     part: 'store',
+    seed: 91,
     file: 'store/commit-log/unsaved-copy.js',
     find: 'files.wipeAfter(offset);',
     replace: '',
@@ -58,6 +66,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a partly failed write stays in the log',
     part: 'store',
+    seed: 1080,
     file: 'store/commit-log/commit-log.js',
     find: 'this.files.truncate(this.end);',
     replace: '',
@@ -65,6 +74,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a master does not wait for its slaves',
     part: 'replication',
+    seed: 0,
     file: 'replication/master/ha-master.js',
     find: 'this.#wait.stored(position, host.clock.monoMs());',
     replace: 'this.#wait.stored(position, host.clock.monoMs()); store.confirm(position);',
@@ -72,6 +82,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the fastest slave counts for all',
     part: 'replication',
+    seed: 7,
     file: 'replication/master/copy-wait.js',
     find: 'this.#slavesNeeded - 1]',
     replace: '0]',
@@ -79,6 +90,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'messages without enough copies are reported as stored',
     part: 'replication',
+    seed: 4,
     file: 'store/message-store.js',
     find: "this.#pipeline.answerUnconfirmed(position, 'replicaTimeout');",
     replace: '',
@@ -86,6 +98,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave reports what it has not stored yet',
     part: 'replication',
+    seed: 30,
     file: 'replication/slave/master-link.js',
     find: 'confirmedEnd === log.end ? copier.nextOffset : confirmedEnd;',
     replace: 'copier.nextOffset;',
@@ -93,6 +106,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a master sends what it has not stored yet',
     part: 'replication',
+    seed: 28,
     file: 'replication/master/slave-link.js',
     find: 'Math.min(store.storedEnd, this.#changes',
     replace: 'Math.min(store.log.end, this.#changes',
@@ -100,6 +114,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave is accepted without a comparison of its log',
     part: 'replication',
+    seed: 0,
     file: 'replication/master/admission.js',
     find: 'divergenceOf(hello, own) ?? ',
     replace: '',
@@ -107,6 +122,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave does not compare its last message with a master of RocketMQ',
     part: 'replication',
+    seed: 139,
     file: 'replication/slave/plain-start.js',
     find: '!this.#known.subarray(0, compared).equals(bytes.subarray(0, compared))',
     replace: 'false',
@@ -114,6 +130,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave of RocketMQ counts although another master has written its log',
     part: 'replication',
+    seed: 1261,
     file: 'replication/master/plain-slaves.js',
     find: 'reported > Math.max(this.#sentEnd, 1)',
     replace: 'false',
@@ -121,6 +138,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a slave keeps half of a message when it connects again',
     part: 'replication',
+    seed: 157,
     file: 'store/copy/log-copier.js',
     find: 'restart() {\n        this.#partialBytes = 0;',
     replace: 'restart() {',
@@ -128,6 +146,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the log of a slave can end within the end of a file',
     part: 'replication',
+    seed: 3,
     file: 'store/copy/log-copier.js',
     find: 'if (end - at < left)\n            return 0;\n        pipeline.appendFiller(bytes, at, at + left);\n        return left;',
     replace: 'pipeline.appendFiller(bytes, at, Math.min(end, at + left)); return Math.min(end - at, left);',
@@ -135,6 +154,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'committed offsets are not in the journal',
     part: 'cluster',
+    seed: 9,
     file: 'broker/metadata/metadata.js',
     find: 'this.#journal.add(line, table.isVital && !isVersion);',
     replace:
@@ -143,6 +163,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a retry does not increase reconsumeTimes',
     part: 'cluster',
+    seed: 1,
     file: 'broker/retry/retry-rules.js',
     find: 'reconsumeTimes: reconsumeTimes + 1,',
     replace: 'reconsumeTimes,',
@@ -150,6 +171,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a popped message without acknowledgement is not delivered again',
     part: 'cluster',
+    seed: 1,
     file: 'broker/pop/check-points/redelivery.js',
     find: 'this.#points.add(point);',
     replace: ';',
@@ -157,6 +179,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a rollback commits',
     part: 'cluster',
+    seed: 0,
     file: 'broker/transaction/transactions.js',
     find: "if (ending === 'COMMITTED')\n                    this.#commit(half);",
     replace: 'if (half) this.#commit(half);',
@@ -164,6 +187,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'finished transactions are lost at a restart',
     part: 'cluster',
+    seed: 9,
     file: 'broker/transaction/transactions.js',
     find: 'recovery.readOps(isCut ? 0 : opOffset);',
     replace: '',
@@ -171,6 +195,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a deleted topic exists again after a kill',
     part: 'cluster',
+    seed: 5,
     file: 'broker/metadata/topic-table.js',
     find: 'this.onChange(`-',
     replace: 'String(`-',
@@ -178,6 +203,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'consumers that are ahead of a new master miss its first messages',
     part: 'cluster',
+    seed: 40,
     file: 'broker/offsets/readers-ahead.js',
     find: 'if (isNew || isSystemGroup(group.group))',
     replace: 'if (pullOffset >= 0)',
@@ -185,6 +211,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a client can release the lock of another one',
     part: 'cluster',
+    seed: 5,
     file: 'broker/locks/queue-locks.js',
     find: 'if (locks.get(keyOf(queue))?.clientId !== clientId)',
     replace: 'if (!locks.has(keyOf(queue)))',
@@ -192,6 +219,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a transaction is checked once too often',
     part: 'cluster',
+    seed: 0,
     file: 'broker/transaction/transaction-table.js',
     find: 'checks >= rules.checksMax',
     replace: 'checks > rules.checksMax',
@@ -199,6 +227,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'closed connections still count',
     part: 'cluster',
+    seed: 1,
     file: 'transport/connection-server.js',
     find: 'this.#budget.release(host);',
     replace: '',
@@ -206,6 +235,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'waiting pulls of a closed client remain',
     part: 'cluster',
+    seed: 1,
     file: 'broker/broker.js',
     find: 'this.pulls.forget(connectionId);',
     replace: '',
@@ -213,6 +243,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'log data stays in memory after it was synced',
     part: 'store',
+    seed: 4,
     file: 'store/commit-log/commit-log.js',
     find: 'this.tail.saved(this.durableEnd);',
     replace: '',
@@ -220,6 +251,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member confirms entries without syncing their messages',
     part: 'raft',
+    seed: 14,
     file: 'replication/raft/log/raft-log.js',
     find: 'hasMessages && log.datasync()',
     replace: 'false',
@@ -227,6 +259,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
+    seed: 5,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
@@ -234,6 +267,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
+    seed: 4,
     file: 'gateways/rocketmq/member/gated-connection.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.gate : undefined',
     replace: 'undefined',
@@ -241,6 +275,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the messages of replaced entries stay in the log',
     part: 'raft',
+    seed: 1,
     file: 'replication/raft/log/raft-log.js',
     find: 'store.log.cutAt(Math.max(this.last.logEnd, store.confirmedEnd));',
     replace: '',
@@ -248,6 +283,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a start dispatches messages that are not committed',
     part: 'raft',
+    seed: 1,
     file: 'store/recovery/recovery.js',
     find: 'return Math.max(committedEnd, from);',
     replace: 'return Number.POSITIVE_INFINITY;',
@@ -255,6 +291,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a former leader keeps the tables that it has changed',
     part: 'raft',
+    seed: 25,
     file: 'replication/raft/raft-tables.js',
     find: 'const changes = decodeChanges(snapshot.tables);',
     replace: 'const changes = [];',
@@ -262,6 +299,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a new leader forgets queue locks',
     part: 'raft',
+    seed: 0,
     file: 'broker/broker.js',
     find: 'this.locks.lock(group, clientId, [queue], this.#roleBeganMs);',
     replace: ';',
@@ -269,6 +307,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a topic is deleted before the group knows it',
     part: 'raft',
+    seed: 20,
     file: 'broker/admin/deletions.js',
     find: '!replication?.committed ||',
     replace: 'true ||',
@@ -276,6 +315,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member that may have lost entries votes',
     part: 'raft',
+    seed: 16,
     file: 'replication/raft/elections.js',
     find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',

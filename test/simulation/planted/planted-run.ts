@@ -7,6 +7,8 @@ import { type PlantedBug, plantedBugs } from './planted-bugs.ts'
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url))
 
+const FAILURE = /^not ok \w+, seed (\d+): (.*)/m
+
 /** Whether the copy needs this file of `dist/`. */
 const isPart = (path: string): boolean =>
   !/\/dist\/(program|entry-points|types|bench|examples|admin|nestjs|scripts|test\/(?!simulation))/.test(
@@ -44,7 +46,7 @@ export async function findPlantedBugs(
 }
 
 async function tryOne(
-  { file, find, replace, part }: PlantedBug,
+  { file, find, replace, part, seed: known }: PlantedBug,
   dir: string,
 ): Promise<{ isFound: boolean; text: string }> {
   const path = join(dir, 'dist', file)
@@ -59,10 +61,14 @@ async function tryOne(
     sound.replace(find, () => replace),
   )
   try {
-    const output = await outputOf(join(dir, 'dist/test/simulation/run.js'), ['--only', part, '--first'])
-    const [, seed, reason] = output.match(/^not ok \w+, seed (\d+): (.*)/m) ?? []
+    const run = (...args: string[]): Promise<string> =>
+      outputOf(join(dir, 'dist/test/simulation/run.js'), ['--only', part, '--first', ...args])
+    const first = await run('--seed', String(known), '--count', '1')
+    const output = FAILURE.test(first) ? first : await run()
+    const [, seed, reason] = output.match(FAILURE) ?? []
     if (seed === undefined) return { isFound: false, text: `not found: ${output.slice(-500)}` }
-    return { isFound: true, text: `found by seed ${seed}: ${reason?.slice(0, 160)}` }
+    const advice = output === first ? '' : ' (write it into planted-bugs.ts, which saves the search)'
+    return { isFound: true, text: `found by seed ${seed}${advice}: ${reason?.slice(0, 160)}` }
   } finally {
     writeFileSync(path, sound)
   }
