@@ -117,6 +117,24 @@ describe('a redrive to the group', () => {
       assert.deepEqual([texts.sort(), (await summary()).deadLetters], [['a', 'b', 'c'], 2])
     })
 
+  it('continues with the next dead letters after --max', async (t) => {
+    const { cli, client, connect } = await setUp(t)
+    const { grpc, receive } = await connect()
+    for (let count = 0; count < 2; count++) {
+      const [message] = await receive()
+      await grpc.ask('ForwardMessageToDeadLetterQueue', { group, topic, ...message?.systemProperties })
+    }
+    await untilTopic(client, '%DLQ%billing')
+    const run = async (...more: string[]) => {
+      const { out } = await cli.run('dlq', 'redrive', 'billing', '--max', '1', '--json', ...more)
+      return ['wouldSend', 'redriven', 'skipped'].map((name) => out.match(`"${name}": ?(\\d)`)?.[1]).join()
+    }
+    assert.deepEqual(
+      [await run(), await run('--dry-run'), await run(), await run()],
+      [',1,0', '1,0,1', ',1,1', ',0,2'],
+    )
+  })
+
   it('stays out of the retry topics for topics that the group has not read', async (t) => {
     const { cli, client, redrive, system } = await setUp(t)
     for (const name of ['payments', '%DLQ%billing', '%RETRY%billing', '%RETRY%billing_payments'])

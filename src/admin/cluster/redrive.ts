@@ -73,40 +73,48 @@ interface RedriveRules {
 /**
  * Returns the selected dead letters, the oldest first in each queue. Messages that become dead
  * letters meanwhile are not included.
+ * @param taken how many of them count towards `choice.max` so far. Skipped ones do not, so that the next
+ *   run sends the next ones
  * @param countMax maximum number at a time
  */
 export async function* lettersOf(
   context: VerbContext,
   choice: LetterChoice,
   failover: Failover,
+  taken: () => number,
   countMax = LETTERS_PER_PULL,
 ): AsyncGenerator<Letters> {
   const { signal } = context
-  const { queues, total } = await queuesOf(context.cluster, choice)
-  const report = (count: number): void => {
-    if (!signal.aborted) context.progress(Math.min(count, total), total, 'dead letters')
+  const { max } = choice
+  const { queues, count: all } = await queuesOf(context.cluster, choice)
+  const isLimited = max < all && (choice.key ?? choice.id) === undefined
+  const total = isLimited ? max : all
+  const report = (seen: number): void => {
+    if (!signal.aborted) context.progress(Math.min(isLimited ? taken() : seen, total), total, 'dead letters')
   }
-  let [left, seen] = [choice.max, 0]
+  const isOver = (): boolean => signal.aborted || taken() >= max
+  let seen = 0
   report(0)
   for await (const { messages: pulled, place } of pullsOf(queues, failover)) {
-    const selected = pulled.filter((message) => isSelected(message, choice)).slice(0, left)
-    for (let at = 0; at < selected.length && !signal.aborted; at += countMax) {
-      yield { place, messages: selected.slice(at, at + countMax) }
-      report(seen + Math.min(at + countMax, selected.length))
+    const selected = pulled.filter((message) => isSelected(message, choice))
+    for (let at = 0; at < selected.length && !isOver(); ) {
+      const messages = selected.slice(at, at + Math.min(countMax, max - taken()))
+      yield { place, messages }
+      at += messages.length
+      report(seen + at)
     }
-    left -= selected.length
+    if (isOver()) break
     seen += pulled.length
-    if (signal.aborted || left === 0) break
     report(seen)
   }
-  report(total)
+  if (!signal.aborted) context.progress(total, total, 'dead letters')
 }
 
-/** The queues with dead letters, and how many of them a run reads at most. */
+/** The queues with dead letters, and their number. */
 async function queuesOf(
   cluster: Cluster,
-  { group, fromMs, toMs, key, id, max }: LetterChoice,
-): Promise<{ queues: LetterQueue[]; total: number }> {
+  { group, fromMs, toMs }: LetterChoice,
+): Promise<{ queues: LetterQueue[]; count: number }> {
   const { admin } = cluster.client
   const from = fromMs === undefined ? 'begin' : { timestampMs: fromMs }
   const queues = await mapTogether(
@@ -118,8 +126,7 @@ async function queuesOf(
         : admin.searchOffset(reader.queue, toMs)),
     }),
   )
-  const all = queues.reduce((sum, { reader, end }) => sum + Math.max(end - reader.offset, 0), 0)
-  return { queues, total: (key ?? id) === undefined ? Math.min(all, max) : all }
+  return { queues, count: queues.reduce((sum, { reader, end }) => sum + Math.max(end - reader.offset, 0), 0) }
 }
 
 /**
@@ -136,7 +143,8 @@ export async function redrive(
   const run = new Redrive(context, { ...rules, group: choice.group }, failover)
   // a low rate stays even: at most a tenth of a second's letters are sent together
   const countMax = rules.rate === undefined ? undefined : Math.ceil(rules.rate / 10)
-  for await (const letters of lettersOf(context, choice, failover, countMax))
+  const taken = (): number => run.counts.redriven + run.counts.failed - run.hopeless
+  for await (const letters of lettersOf(context, choice, failover, taken, countMax))
     if (!(await run.send(letters))) break
   return run
 }

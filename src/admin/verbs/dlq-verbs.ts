@@ -86,7 +86,7 @@ const send = verb('dlq', 'redrive', {
       redriveTargets,
       'retry: only to the group. origin: to the first topic, and so to all its groups',
     ),
-    max: integer(1_000_000_000, COUNT, 'maximum number of dead letters'),
+    max: integer(1_000_000_000, COUNT, 'maximum number of dead letters to send'),
     rate: optionalInteger(RATE, 'dead letters per second'),
     again: flag('also send those that were already sent'),
     dryRun: flag('only list them, and count those that would be sent'),
@@ -165,9 +165,10 @@ async function* checkedLetters(
   context: VerbContext,
   choice: LetterChoice,
   target: RedriveTarget,
+  taken: () => number,
 ): AsyncGenerator<{ found: FoundMessage; isSent: boolean }[]> {
   const failover = new Failover(context)
-  for await (const { messages, place } of lettersOf(context, choice, failover)) {
+  for await (const { messages, place } of lettersOf(context, choice, failover, taken)) {
     const checked = await failover.run(place, () => {
       const copies = new RedrivenCopies(context.cluster, choice.group)
       return mapTogether(messages, async (message) => {
@@ -188,7 +189,7 @@ async function dryRun(
   const { cluster, clock } = context
   const { group } = choice
   const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
-  for await (const part of checkedLetters(context, choice, target)) {
+  for await (const part of checkedLetters(context, choice, target, () => counts.wouldSend)) {
     for (const { found, isSent } of part) {
       counts.matched++
       if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
