@@ -92,6 +92,16 @@ it('commands read from the slave while the master is down, and those that change
   }
 })
 
+it('a change warns of a broker without a master, also in a pipe', async (t) => {
+  const system = await TestSystem.start(t, { settings: { brokerName: 'broker-a' } })
+  await system.startSlave()
+  await system.addBroker('broker-b')
+  await system.stopBroker()
+  const { error, exitCode } = await new TestCli(system).run('group', 'create', 'billing')
+  assert.match(error, /broker-a has no running master now, so this command leaves it out/)
+  assert.equal(exitCode, 0)
+})
+
 it('a message is sent to the chosen broker, and not at all if there is none of that name', async (t) => {
   const system = await TestSystem.start(t, { settings: { brokerName: 'broker-a' } })
   await system.addBroker('broker-b')

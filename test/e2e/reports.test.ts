@@ -476,6 +476,16 @@ describe('summaries', () => {
     assertRows(await problems(), [])
   })
 
+  it('name a broker that is closed, with the command that opens it', async (t) => {
+    const { cli, problems } = await setUp(t)
+    await cli.json('broker', 'set', 'brokerPermission', '4')
+    const found = await problems()
+    assertRows(found, [{ kind: 'brokerClosed' }])
+    assert.match(`${found[0]?.finding}`, /is closed for producers: /)
+    await cli.json(...`${found[0]?.command}`.split(' ').slice(1))
+    assertRows(await problems(), [])
+  })
+
   it('name a NameServer that is down', async (t) => {
     const { problems, system } = await setUp(t)
     const stop = await system.addNamesrv()

@@ -37,6 +37,7 @@ export const chinese = {
   Broker: 'Broker',
   'Broker {broker} ({address}) does not respond.': 'Broker {broker}（{address}）没有响应。',
   'Broker {broker} has no master.': 'Broker {broker} 没有主节点。',
+  'Broker {broker} is closed for clients.': 'Broker {broker} 已对客户端禁写或禁读。',
   'Broker {broker} refuses messages.': 'Broker {broker} 拒绝写入消息。',
   Brokers: 'Broker',
   'Brokers up': '在线 Broker',
@@ -286,6 +287,7 @@ export const chinese = {
   'Redriven: {count}. Skipped: {skipped}. Failed: {failed}.':
     '已重投 {count} 条，跳过 {skipped} 条，失败 {failed} 条。',
   Refresh: '刷新',
+  Refused: '被拒绝',
   Remove: '移除',
   Replication: '副本同步',
   Request: '请求',

@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Endpoint } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { Cluster, type Fields } from '../cluster/cluster.ts'
+import { Cluster, type Fields, type Hints } from '../cluster/cluster.ts'
 import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
 import type { Lines, Output, Row, VerbContext } from '../verb.ts'
 import { type Call, commandOf } from './call.ts'
@@ -81,7 +81,7 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
       command: commandOf(call),
     }
   } catch (error) {
-    throw await withCauseOfMissingTopic(new Cluster(context.client, () => undefined), error)
+    throw await withCauseOfMissingTopic(new Cluster(context.client), error)
   }
 }
 
@@ -168,8 +168,8 @@ class Collected {
 class PacedCluster extends Cluster {
   readonly #whenRead: () => Promise<void>
 
-  constructor(client: Client, whenRead: () => Promise<void>, notify: (hint: string) => void) {
-    super(client, notify)
+  constructor(client: Client, whenRead: () => Promise<void>, hints: Hints) {
+    super(client, hints)
     this.#whenRead = whenRead
   }
 
@@ -196,11 +196,12 @@ function verbContextOf(
     if (!isChange && context.signal.aborted) throw new MqError('closed', 'The call was aborted.')
   }
   const notify = (text: string): void => collected.note(text)
+  const warn = (text: string): void => collected.warn(text)
   const noFiles = (): never => {
     throw new MqError('noPermission', 'Only the command line can use files.')
   }
   return {
-    cluster: new PacedCluster(client, whenRead, notify),
+    cluster: new PacedCluster(client, whenRead, { notify, warn }),
     clock,
     user,
     reach,
@@ -219,7 +220,7 @@ function verbContextOf(
     whenRead: context.whenRead,
     redraw: () => undefined,
     notify,
-    warn: (text) => collected.warn(text),
+    warn,
     progress: (done, total, about) => onEvent?.({ type: 'progress', done, total, about }),
   }
 }

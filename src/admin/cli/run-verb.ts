@@ -69,7 +69,7 @@ export async function runVerb(
       printer.end(output)
       return exitCodeOf(output)
     } catch (error) {
-      throw client ? await withCauseOfMissingTopic(new Cluster(client, () => undefined), error) : error
+      throw client ? await withCauseOfMissingTopic(new Cluster(client), error) : error
     } finally {
       await client?.close()
     }
@@ -132,13 +132,14 @@ function contextOf(
   const notify = (text: string): void => {
     if (environment.isErrorTerminal) showError(environment, `${terminalMessage(text)}\n`)
   }
-  const cluster = client && new Cluster(client, notify)
+  const warn = notifier(environment)
+  const cluster = client && new Cluster(client, { notify, warn })
   return {
     clock,
     signal,
     isJson: printer.isJson,
     user: environment.variables.TERNMQ_ACCESS_KEY || undefined,
-    warn: notifier(environment),
+    warn,
     get store() {
       if (store) return store
       throw new MqError('internal', 'this verb has no store')

@@ -16,7 +16,7 @@ it('Cluster sends a request for all NameServers to each of them although the fir
     },
   }
   const client: Client = Object.create(null, { admin: { value: admin } })
-  const cluster = new Cluster(client, () => undefined)
+  const cluster = new Cluster(client)
   await assert.rejects(cluster.eachNamesrv(RequestCode.DELETE_TOPIC_IN_NAMESRV), { code: 'timeout' })
   assert.deepEqual(asked, admin.namesrvAddresses)
 })

@@ -22,16 +22,21 @@ export interface BrokerChoice {
   readonly broker?: string | undefined
 }
 
+/** How the user learns of brokers without a master. See `VerbContext`. */
+export interface Hints {
+  notify(text: string): void
+  warn(text: string): void
+}
+
 /** Access to the brokers and NameServers of a cluster. All methods throw ClientError. */
 export class Cluster implements Servers {
   readonly client: Client
-  readonly #notify: (hint: string) => void
+  readonly #hints: Hints | undefined
   readonly #told = new Set<string>()
 
-  /** @param notify gives the user a hint about brokers without a master */
-  constructor(client: Client, notify: (hint: string) => void) {
+  constructor(client: Client, hints?: Hints) {
     this.client = client
-    this.#notify = notify
+    this.#hints = hints
   }
 
   /** Sends a request to a NameServer. Undefined header fields are left out. */
@@ -143,7 +148,7 @@ export class Cluster implements Servers {
   }
 
   /**
-   * The selected masters, for requests that change something. Tells the user which brokers have none.
+   * The selected masters, for requests that change something. Warns of brokers that have none.
    * @throws ClientError notFound when there is none
    */
   async masters(choice: BrokerChoice = {}): Promise<BrokerAddress[]> {
@@ -210,7 +215,7 @@ export class Cluster implements Servers {
     const slaves = slavesWithoutMaster(brokers)
     if (masters.length === 0 && slaves.length > 0) throw await noMaster(this, slaves, brokers)
     for (const { brokerName } of slaves)
-      this.#tell(`${brokerName} has no running master now, so this command leaves it out.`)
+      this.#tell('warn', `${brokerName} has no running master now, so this command leaves it out.`)
     return masters
   }
 
@@ -220,6 +225,7 @@ export class Cluster implements Servers {
         if (isMaster(first)) return first
         const slave = await mostComplete(this, groupOf(first, brokers))
         this.#tell(
+          'notify',
           `${first.brokerName} has no running master now. Its slave ${slave.address} is read instead.`,
         )
         return slave
@@ -228,10 +234,10 @@ export class Cluster implements Servers {
   }
 
   /** Gives each hint once. */
-  #tell(hint: string): void {
+  #tell(how: keyof Hints, hint: string): void {
     if (this.#told.has(hint)) return
     this.#told.add(hint)
-    this.#notify(hint)
+    this.#hints?.[how](hint)
   }
 
   /** Settings of a topic on a broker. Undefined if it does not exist there. */

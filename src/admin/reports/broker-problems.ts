@@ -1,5 +1,7 @@
+import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
+import { isReadable, isWritable, PERMISSION_DEFAULT } from '../../protocol/model/permission.ts'
 import { type BrokerAddress, isSilence } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
@@ -26,6 +28,7 @@ export async function brokerProblems(survey: Survey, brokers: readonly BrokerSum
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
     ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
     ...brokers.flatMap(storeProblems),
+    ...brokers.flatMap(permissionProblems),
   ]
 }
 
@@ -80,6 +83,20 @@ function storeProblems(summary: BrokerSummary): Problem[] {
   return problems
 }
 
+/** Operators close a broker for its maintenance, and may forget to open it again. */
+function permissionProblems(summary: BrokerSummary): Problem[] {
+  const { address, group, info, isMaster } = summary
+  const permission = Number(info?.get(PERMISSION_INFO) ?? PERMISSION_DEFAULT)
+  const closed = [!isWritable(permission) && 'producers', !isReadable(permission) && 'consumers'].filter(
+    Boolean,
+  )
+  if (!isMaster || closed.length === 0) return []
+  const broker = group.brokerName
+  const finding = `${nameOf(summary)} is closed for ${closed.join(' and ')}: its brokerPermission is ${permission}.`
+  const command = ternmq('broker', 'set', 'brokerPermission', String(PERMISSION_DEFAULT), '--broker', broker)
+  return [{ severity: 'warning', kind: 'brokerClosed', broker, address, finding, command }]
+}
+
 /** The NameServers that do not respond. Clients use the others, so nothing else shows it. */
 export async function namesrvProblems(survey: Survey): Promise<Problem[]> {
   const { namesrvAddresses } = survey.client.admin
@@ -121,9 +138,10 @@ async function parkedAt(survey: Survey, address: string): Promise<number> {
   }
 }
 
-function nameOf({ address, group, id, isMaster, member }: BrokerSummary): string {
+function nameOf({ address, group, id, isMaster, member, role }: BrokerSummary): string {
   const at = address === undefined ? '' : ` at ${address}`
   if (member !== undefined) return `Member ${member} of ${group.brokerName}${at}`
+  if (role === 'REFUSED_MASTER') return `The former master of ${group.brokerName}${at}`
   return isMaster
     ? `Broker ${group.brokerName}${at}`
     : `Slave ${id ? `${id} ` : ''}of ${group.brokerName}${at}`

@@ -3,6 +3,7 @@ export const problemKinds = [
   'noMaster',
   'refusesMessages',
   'brokerDown',
+  'brokerClosed',
   'namesrvDown',
   'disk',
   'stuck',

@@ -42,7 +42,7 @@ export class Survey extends Cluster {
   #brokers: Promise<BrokerAddress[]> | undefined
 
   constructor({ clock, cluster, notify, warn }: Pick<VerbContext, 'clock' | 'cluster' | 'notify' | 'warn'>) {
-    super(cluster.client, notify)
+    super(cluster.client, { notify, warn })
     this.clock = clock
     this.#warn = warn
   }

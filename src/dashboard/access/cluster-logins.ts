@@ -62,7 +62,7 @@ export class ClusterLogins {
 /** A NameServer of RocketMQ never has users, and a separate one of TernMQ may have none. */
 async function guardedServers(unsigned: Client): Promise<string[]> {
   if (!(await isAccepted(unsigned, NAMESRV))) return [NAMESRV]
-  const addresses = (await new Cluster(unsigned, () => undefined).brokers()).map(({ address }) => address)
+  const addresses = (await new Cluster(unsigned).brokers()).map(({ address }) => address)
   const results = await Promise.allSettled(addresses.map((address) => isAccepted(unsigned, address)))
   return addresses.filter((_, index) => results[index]?.status === 'fulfilled' && !results[index].value)
 }

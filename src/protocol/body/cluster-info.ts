@@ -24,6 +24,9 @@ export const CLIENTS_INFO = 'clients:'
 /** Key in the runtime info of a TernMQ broker: `host:port` for 5.x clients. Missing if gRPC is off. */
 export const GRPC_ADDRESS_INFO = 'grpcAddress'
 
+/** Key in the runtime info of a TernMQ broker: its setting of this name. */
+export const PERMISSION_INFO = 'brokerPermission'
+
 /** Key in the runtime info of a TernMQ broker: its release. */
 export const TERNMQ_VERSION_INFO = 'ternmqVersion'
 

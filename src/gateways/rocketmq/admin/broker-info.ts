@@ -7,6 +7,7 @@ import { encodeBrokerStats } from '../../../protocol/body/broker-stats-data.ts'
 import {
   CLIENTS_INFO,
   EXTENDED_INFO,
+  PERMISSION_INFO,
   SAME_NAME_INFO,
   UNREGISTERED_INFO,
 } from '../../../protocol/body/cluster-info.ts'
@@ -62,10 +63,11 @@ export function brokerInfoHandlers(
 
 function extend(
   info: Map<string, string>,
-  { clients }: Broker,
+  { clients, settings }: Broker,
   facts: Readonly<Record<string, string>>,
 ): void {
   for (const [name, value] of Object.entries(facts)) info.set(name, value)
+  info.set(PERMISSION_INFO, String(settings.brokerPermission))
   for (const [kind, count] of clientCounts(clients)) info.set(CLIENTS_INFO + kind, String(count))
 }
 
