@@ -92,14 +92,26 @@ it('commands read from the slave while the master is down, and those that change
   }
 })
 
-it('a change warns of a broker without a master, also in a pipe', async (t) => {
+it('a change and its preview leave out a broker without a master, and warn also in a pipe', async (t) => {
   const system = await TestSystem.start(t, { settings: { brokerName: 'broker-a' } })
-  await system.startSlave()
+  const slave = await system.startSlave()
   await system.addBroker('broker-b')
+  const cli = new TestCli(system)
+  await cli.json('topic', 'create', 'orders', '--queues', '1')
+  await cli.json('group', 'create', 'billing')
+  await cli.json('message', 'send', 'orders', 'hi', '--broker', 'broker-b')
+  await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
+  await until(() => slave.broker.topics.get('orders') !== undefined)
   await system.stopBroker()
-  const { error, exitCode } = await new TestCli(system).run('group', 'create', 'billing')
-  assert.match(error, /broker-a has no running master now, so this command leaves it out/)
-  assert.equal(exitCode, 0)
+  for (const words of [
+    'group rescue billing orders --dry-run',
+    'offset reset billing orders --to latest --preview',
+    'offset reset billing orders --to latest',
+  ]) {
+    const { error, exitCode, out } = await cli.run(...words.split(' '))
+    assert.match(error, /broker-a has no running master now, so /, words)
+    assert.deepEqual([exitCode, out.includes('broker-a'), out.includes('broker-b')], [0, false, true], words)
+  }
 })
 
 it('a message is sent to the chosen broker, and not at all if there is none of that name', async (t) => {

@@ -228,6 +228,7 @@ export const chinese = {
   failed: '失败',
   Attempts: '尝试次数',
   'Not acknowledged': '未确认',
+  'Not in sync': '未同步',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':
     '尚未做任何更改。将重投 {count} 条死信，跳过此前已重投的 {skipped} 条。',

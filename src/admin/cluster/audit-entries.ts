@@ -14,7 +14,7 @@ import type { VerbContext } from '../verb.ts'
  * @throws ClientError
  */
 export async function auditEntriesAt(
-  { cluster, signal }: VerbContext,
+  { cluster, signal }: Pick<VerbContext, 'cluster' | 'signal'>,
   address: string,
   { kind, ...filter }: AuditFilter & { readonly kind?: AuditPart | undefined },
   countMax: number,

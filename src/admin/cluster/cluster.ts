@@ -189,6 +189,17 @@ export class Cluster implements Servers {
   }
 
   /**
+   * Returns those of the readable brokers that a change would reach, for its preview, and warns of the others.
+   * If there is no master, all stay: the change is refused then.
+   */
+  changeable(readable: readonly BrokerAddress[]): readonly BrokerAddress[] {
+    const masters = readable.filter(isMaster)
+    for (const { brokerName } of readable.filter((each) => !isMaster(each)))
+      this.#tell('warn', `${brokerName} has no running master now, so the change cannot be made there.`)
+    return masters.length > 0 ? masters : readable
+  }
+
+  /**
    * The readable queues that the brokers store. Those of a static topic are not the ones that clients use.
    * @throws ClientError topicNotExist
    */

@@ -8,8 +8,11 @@ import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { integer, moment, optionalOneOf, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
+import { Survey } from '../reports/survey.ts'
 import { JsonOnly, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
+
+type HistoryContext = Pick<VerbContext, 'clock' | 'cluster' | 'signal' | 'warn'>
 
 const needs = 'Only brokers of TernMQ have this. Those of RocketMQ write such events to their own log files.'
 
@@ -30,7 +33,8 @@ const audit = verb('broker', 'audit', {
     max: integer(200, { min: 1, max: 100_000 }, 'maximum number of entries'),
     ...choice,
   },
-  async run(context, { broker, cluster, from, grep, kind, max, request, to, user }) {
+  async run(given, { broker, cluster, from, grep, kind, max, request, to, user }) {
+    const context = impatient(given)
     const { clock } = context
     const filter = { user, kind, request, grep, ...windowOf({ from, to }, clock.nowMs()) }
     const namesrvs = (broker ?? cluster) === undefined ? context.cluster.client.admin.namesrvAddresses : []
@@ -38,7 +42,7 @@ const audit = verb('broker', 'audit', {
     const found = await askAll(
       context,
       await brokersOf(context, { broker, cluster }),
-      ({ address }) => auditEntriesAt(context, address, filter, max + 1),
+      ({ address }) => auditEntriesAt(namesrvs.includes(address) ? given : context, address, filter, max + 1),
       namesrvs.map((address) => ({ address, brokerName: 'NameServer' })),
     )
     const sorted = found.sort((one, other) => other.item.atMs - one.item.atMs)
@@ -68,7 +72,8 @@ const leaders = verb('broker', 'leaders', {
   empty: 'No master or leader has changed.',
   needs,
   options: choice,
-  async run(context, input) {
+  async run(given, input) {
+    const context = impatient(given)
     const brokers = await brokersOf(context, input)
     const found = await askAll(context, brokers, ({ address }) => leaderChangesAt(context.cluster, address))
     const changes = [...new Set(brokers.map(({ brokerName }) => brokerName))].flatMap((broker) =>
@@ -89,8 +94,14 @@ const leaders = verb('broker', 'leaders', {
 
 export const historyVerbs: readonly Verb[] = [audit, leaders]
 
+/** These lists are read when something is wrong, so a silent broker must not hold them up. */
+function impatient(context: VerbContext): HistoryContext {
+  const { clock, signal, warn } = context
+  return { clock, signal, warn, cluster: new Survey(context) }
+}
+
 /** The chosen brokers with their replicas, also those that are not registered now: each has its own history. */
-async function brokersOf({ cluster }: VerbContext, chosen: BrokerChoice): Promise<Server[]> {
+async function brokersOf({ cluster }: HistoryContext, chosen: BrokerChoice): Promise<Server[]> {
   const registered = await cluster.chosen(chosen)
   if (chosen.broker?.includes(':')) return registered
   const members = await mapTogether(registered, async ({ address, brokerName }) => {

@@ -69,7 +69,9 @@ const reset = verb('offset', 'reset', {
       throw new ClientError('invalidParameter', 'Missing --queue: each queue has its own offsets.')
     const timestampMs = to === undefined ? 0 : targetMs(to, clock.nowMs())
     const before = await offsetsOfGroup(cluster, group, topic)
-    const brokers = await (input.preview ? readableFor(cluster, input) : mastersFor(cluster, input))
+    const brokers = input.preview
+      ? cluster.changeable(await readableFor(cluster, input))
+      : await mastersFor(cluster, input)
     const fields = { topic, group, timestamp: timestampMs, queueId: queue ?? ALL_QUEUES, offset }
     const closed = await closedRows(cluster, before, { brokers, fields })
     if (!input.preview)

@@ -24,7 +24,8 @@ const move = verb('group', 'rescue', {
     const columns = ['broker', 'queue', 'from', 'to', 'moved', 'skipped']
     await mustExist(context.cluster, group, {})
     if (input.dryRun) {
-      const backlogs = await backlogsOf(context, input, await context.cluster.readableOf(topic))
+      const brokers = context.cluster.changeable(await context.cluster.readableOf(topic))
+      const backlogs = await backlogsOf(context, input, brokers)
       if (!force && (await clientCount(context.cluster, group, {})) > 0)
         context.warn(`consumers of ${group} are connected. The rescue needs them stopped, or --force`)
       return table(

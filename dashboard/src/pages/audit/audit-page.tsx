@@ -17,6 +17,7 @@ import { t } from '../../text/language.ts'
 interface Entry {
   readonly atMs: number
   readonly broker: string
+  readonly brokerAddress: string
   readonly user: Maybe<string>
   readonly address: string
   readonly via: Maybe<string>
@@ -95,11 +96,9 @@ function kinds(): { value: string; label: string }[] {
   ]
 }
 
-function requestOf({ request, broker, count }: Entry): ReactNode {
-  return linesOf(
-    request,
-    count > 1 ? `${broker}, ${t('{count} times', { count: numberText(count) })}` : broker,
-  )
+function requestOf({ request, broker, brokerAddress, count }: Entry): ReactNode {
+  const place = `${broker} ${brokerAddress}`
+  return linesOf(request, count > 1 ? `${place}, ${t('{count} times', { count: numberText(count) })}` : place)
 }
 
 function linesOf(first: Maybe<string>, second: Maybe<string>): ReactNode {

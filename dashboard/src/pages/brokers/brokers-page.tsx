@@ -7,6 +7,7 @@ import { Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { percentText } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { type BrokerLine, withMissingMasters } from './missing-masters.ts'
 import { Replication } from './replication.tsx'
 
 interface LeaderChange {
@@ -28,7 +29,7 @@ export function BrokersPage(): ReactNode {
             <DataTable
               label={t('Brokers')}
               empty={t('No broker is registered.')}
-              rows={rows}
+              rows={withMissingMasters(rows)}
               columns={[
                 { title: t('Broker'), key: 'broker' },
                 { title: t('State'), key: 'isUp', cell: stateOf },
@@ -65,7 +66,7 @@ export function BrokersPage(): ReactNode {
   )
 }
 
-function stateOf({ isUp, problem }: BrokerRow): ReactNode {
+function stateOf({ isUp, problem }: BrokerLine): ReactNode {
   if (!isUp) return <Pill tone="bad">{t('Down')}</Pill>
   return problem ? <Pill tone="warning">{t('Warning')}</Pill> : <Pill tone="good">{t('Up')}</Pill>
 }

@@ -56,11 +56,12 @@ export function Replication(): ReactNode {
   )
 }
 
-function stateOf({ isInSync, role }: Replica): ReactNode {
+function stateOf({ behind, isInSync, role }: Replica): ReactNode {
   if (role === 'DOWN' || !isKnown(role)) return <Pill tone="bad">{t('Down')}</Pill>
   if (role === 'REFUSED_MASTER') return <Pill tone="bad">{t('Refused')}</Pill>
   if (role === 'LEADER') return <Pill tone="plain">{t('Leader')}</Pill>
   if (role === 'SYNC_MASTER' || role === 'ASYNC_MASTER') return <Pill tone="plain">{t('Master')}</Pill>
   if (!isKnown(isInSync)) return undefined
-  return isInSync ? <Pill tone="good">{t('In sync')}</Pill> : <Pill tone="bad">{t('Behind')}</Pill>
+  if (isInSync) return <Pill tone="good">{t('In sync')}</Pill>
+  return <Pill tone="bad">{behind ? t('Behind') : t('Not in sync')}</Pill>
 }

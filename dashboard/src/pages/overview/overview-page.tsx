@@ -9,6 +9,7 @@ import { Figures, Page } from '../../parts/page.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { bytesText, isKnown, numberText, percentText, sumOf, UNKNOWN } from '../../text/format.ts'
 import { t } from '../../text/language.ts'
+import { withMissingMasters } from '../brokers/missing-masters.ts'
 import { LettersTable } from '../dead-letters/letters-table.tsx'
 import { GroupState } from '../groups/group-state.tsx'
 import { DoctorButton } from './doctor.tsx'
@@ -37,7 +38,7 @@ export function OverviewPage(): ReactNode {
           [t('Out per second'), numberText(now?.outPerSecond)],
           [t('Unread messages'), numberText(sumOf(groupRows?.map(({ lag }) => lag)))],
           lettersFigureOf(groupRows),
-          [t('Brokers up'), brokerRows ? `${upCount} / ${expectedCountOf(brokerRows)}` : UNKNOWN],
+          [t('Brokers up'), brokerRows ? `${upCount} / ${withMissingMasters(brokerRows).length}` : UNKNOWN],
         ]}
       />
       <SimpleGrid cols={{ base: 1, lg: 2 }}>
@@ -45,7 +46,9 @@ export function OverviewPage(): ReactNode {
           <Problems />
           <VerbPanel title={t('Disks')} query={brokers}>
             {(rows) =>
-              rows.map((row) => <Disk key={`${row.broker} ${row.id} ${row.address}`} broker={row} />)
+              rows
+                .filter(({ isUp }) => isUp)
+                .map((row) => <Disk key={`${row.broker} ${row.id} ${row.address}`} broker={row} />)
             }
           </VerbPanel>
         </Stack>
@@ -71,12 +74,6 @@ export function OverviewPage(): ReactNode {
       </SimpleGrid>
     </Page>
   )
-}
-
-/** A master that has stopped has no row, but its slaves show that it is missing. */
-function expectedCountOf(brokers: readonly BrokerRow[]): number {
-  const namesOf = (rows: readonly BrokerRow[]): number => new Set(rows.map(({ broker }) => broker)).size
-  return brokers.length + namesOf(brokers) - namesOf(brokers.filter(({ role }) => role !== 'SLAVE'))
 }
 
 /** Those that were not redriven, if all brokers know that. */
