@@ -2,8 +2,8 @@
 export const NODE_JS: ReadonlySet<string> = new Set(['HTTP', 'NODE_JS'])
 
 /**
- * Whether a client is a release for Node.js up to 1.0.8. The gateway makes up for two of their faults: with several
- * addresses, and with the delays of retries. Later releases may not have them.
+ * Whether a client is a release for Node.js up to 1.0.8. The gateway makes up for their faults with several
+ * addresses, with several topics, and with the delays of retries. Later releases may not have them.
  */
 export function isEarlyNodeClient(language: string, version: string): boolean {
   return NODE_JS.has(language) && /^1\.0\.[0-8]$/.test(version)

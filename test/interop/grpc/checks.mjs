@@ -134,6 +134,16 @@ export const openChecks = {
     },
   },
 
+  'push-topics': {
+    type: 'NORMAL',
+    needs: 'otherTopics',
+    async run(t) {
+      const otherTopics = ['normal', 'push', 'tags', 'sql'].map((name) => name + process.env.GRPC_SUFFIX)
+      const [consumer] = await Promise.all([t.push({ otherTopics }), t.send(numbered(1))])
+      await arrival(consumer, 1)
+    },
+  },
+
   tags: simpleFilter(byTags),
   sql: simpleFilter(bySql),
   'push-tags': pushFilter(byTags),

@@ -32,7 +32,7 @@ const clients = {
   node: {
     command: [process.execPath, inGrpc('node/driver.mjs')],
     install: (dir) => installPackages(dir, inGrpc('node')),
-    features: allFeatures,
+    features: [...allFeatures, 'otherTopics'],
     env: { GRPC_DEFAULT_SSL_ROOTS_FILE_PATH: caFile },
   },
   // its first build takes minutes

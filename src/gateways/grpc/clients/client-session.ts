@@ -1,3 +1,4 @@
+import type { Timer } from '../../../base/host.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Steps } from '../../../base/steps.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -14,7 +15,7 @@ import { groupOf, topicOf } from '../names.ts'
 import { subscriptionOf } from '../receive/filters.ts'
 import { OK, Refusal } from '../status.ts'
 import { ClientCommands } from './client-commands.ts'
-import { completedSettings } from './client-settings.ts'
+import { completedSettings, mayMissSettings } from './client-settings.ts'
 import type { TelemetryStream } from './telemetry-stream.ts'
 
 /** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
@@ -25,6 +26,9 @@ const TOPICS_MAX = 10_000
 
 /** Approximate memory of a topic of a client, here and in the broker's groups. */
 const TOPIC_BYTES = 512
+
+/** Pauses between the repeats of settings that a client may have missed. */
+const REPEATS_MS = [50, 250, 1000, 5000, 25_000]
 
 /** What all sessions share. */
 export interface SessionParts {
@@ -59,6 +63,7 @@ export class ClientSession {
   readonly #topics = new Set<string>()
   /** As the client has got them last. */
   #sent: Buffer | undefined
+  #repeat: Timer | undefined
 
   /** @param given.onExpired called when its heartbeats have stopped */
   constructor(
@@ -155,6 +160,7 @@ export class ClientSession {
   /** Responds to the settings of the client. */
   sendSettings(stream: TelemetryStream, given: Settings): void {
     const settings = completedSettings(given, this.#parts.broker, this.#parts.settings)
+    if (!this.#sent && mayMissSettings(given)) this.#repeatSettings(0)
     this.#sent = keptBytes(encode(Settings, settings))
     stream.send({ status: OK, settings })
   }
@@ -166,6 +172,21 @@ export class ClientSession {
     const given = decode(Settings, this.#sent)
     const now = encode(Settings, completedSettings(given, this.#parts.broker, this.#parts.settings))
     if (!now.equals(this.#sent)) this.sendSettings(stream, given)
+  }
+
+  close(): void {
+    this.#repeat?.cancel()
+    this.commands.close()
+  }
+
+  #repeatSettings(count: number): void {
+    const pauseMs = REPEATS_MS[count]
+    if (pauseMs === undefined) return
+    this.#repeat = this.#parts.broker.host.clock.after(pauseMs, () => {
+      if (!this.#stream || !this.#sent) return
+      this.#stream.send({ status: OK, settings: decode(Settings, this.#sent) })
+      this.#repeatSettings(count + 1)
+    })
   }
 
   get #stream(): TelemetryStream | undefined {

@@ -69,6 +69,17 @@ describe('the settings of a client', () => {
     assert.equal((await policyFor('1.1.0'))?.customizedBackoff?.next.length, 4)
   })
 
+  it('are repeated for an early client for Node.js with several topics, which may miss them', async (t) => {
+    const grpc = await TestGrpc.open(t)
+    const userAgent = { language: Language.NODE_JS, version: '1.0.8' }
+    const topics = [{ name: 'orders' }, { name: 'payments' }]
+    const settings = { clientType: ClientType.PRODUCER, publishing: { topics }, userAgent }
+    const { responses } = grpc.client.open('Telemetry').send({ settings })
+    await grpc.pass(100_000)
+    assert.equal(responses.length, 6)
+    assert.deepEqual(responses.at(-1), responses[0])
+  })
+
   it('are refused with a status and with an error of gRPC', async (t) => {
     const grpc = await TestGrpc.open(t)
     const call = await grpc.settled((await grpc.telemetry('ä %', 'g')).ended)

@@ -164,7 +164,7 @@ export class ClientSessions {
     if (!this.#isCurrent(session)) return
     this.#sessions.delete(session.caller.key)
     this.#detach(session)
-    session.commands.close()
+    session.close()
     this.#parts.broker.connectionClosed(session.id)
   }
 

@@ -13,9 +13,22 @@ import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from './backoff.ts'
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)
 const RETRY_TIMES = 16
 
+/**
+ * Whether a client may miss the response to its first settings. An early client for Node.js sends them after its
+ * first route, but listens only after its last one. Its start would then take five minutes.
+ */
+export function mayMissSettings(given: Settings): boolean {
+  const topics = given.subscription?.subscriptions ?? given.publishing?.topics ?? []
+  return topics.length > 1 && isOfEarlyNode(given)
+}
+
+function isOfEarlyNode({ userAgent }: Settings): boolean {
+  return userAgent?.language === Language.NODE_JS && isEarlyNodeClient('NODE_JS', userAgent.version)
+}
+
 /** Adds what the broker decides to the settings of a client. */
 export function completedSettings(given: Settings, broker: Broker, settings: GrpcSettings): Draft<Settings> {
-  const { publishing, subscription, userAgent } = given
+  const { publishing, subscription } = given
   const common = { ...given, metric: { on: false } }
   if (!subscription) {
     const limits = {
@@ -28,9 +41,7 @@ export function completedSettings(given: Settings, broker: Broker, settings: Grp
   const { consumeMessageOrderly: fifo, retryMaxTimes } =
     broker.groups.get(name) ?? subscriptionGroupConfig(name)
   const maxAttempts = Math.min((retryMaxTimes < 0 ? RETRY_TIMES : retryMaxTimes) + 1, 2 ** 31 - 1)
-  const isEarlyNode =
-    userAgent?.language === Language.NODE_JS && isEarlyNodeClient('NODE_JS', userAgent.version)
-  const policyOf = fifo && isEarlyNode ? earlyNodePolicyOf : retryPolicyOf
+  const policyOf = fifo && isOfEarlyNode(given) ? earlyNodePolicyOf : retryPolicyOf
   return {
     ...common,
     publishing: undefined,

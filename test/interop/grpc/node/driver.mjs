@@ -43,9 +43,12 @@ async function start(Client, { client, accessKey, secretKey }, options) {
   clients.set(client, started)
 }
 
-const subscription = ({ topic, group, filter, isSql }) => ({
+const subscription = ({ topic, otherTopics = [], group, filter, isSql }) => ({
   consumerGroup: group,
-  subscriptions: new Map([[topic, new FilterExpression(filter, isSql ? FilterType.SQL : FilterType.TAG)]]),
+  subscriptions: new Map([
+    [topic, new FilterExpression(filter, isSql ? FilterType.SQL : FilterType.TAG)],
+    ...otherTopics.map((other) => [other, new FilterExpression('no-such-tag')]),
+  ]),
 })
 
 const operations = {
