@@ -100,7 +100,7 @@ describe('dead letters', () => {
     assert.deepEqual(await run('--to', 'now-1h'), { matched: 0, redriven: 0, skipped: 0, failed: 0 })
     // like a run that was interrupted: the second one sends the rest
     const [some, rest] = [await run('--max', '3'), await run('--rate', '1000')]
-    assert.equal(some.redriven + some.skipped, 3)
+    assert.equal(some.redriven, 3)
     assert.equal(rest.matched, 5)
     assert.equal(1 + some.redriven + rest.redriven, 5)
     const got: string[] = []
@@ -253,6 +253,29 @@ describe('a backlog', () => {
     await cli.run('offset', 'reset', 'workers', 'jobs', '--to', 'earliest')
     assert.match(await rescue(), /All messages are already in jobs-rescue\. Subscribe workers/)
     await consume()
+  })
+
+  it('is not moved to the target of another group, nor to one with an unusable name', async (t) => {
+    const system = await TestSystem.start(t)
+    const cli = new TestCli(system)
+    await cli.json('topic', 'create', 'orders')
+    await cli.json('message', 'send', 'orders', 'm')
+    for (const group of ['billing', 'audit']) await cli.json('group', 'create', group)
+    const run = async (group: string, ...more: string[]) => {
+      const { error, exitCode } = await cli.run('group', 'rescue', group, 'orders', ...more)
+      return `${exitCode} ${error}`
+    }
+    for (let count = 0; count < 2; count++) assert.match(await run('billing'), /^0/)
+    for (const more of [[], ['--dry-run']]) {
+      assert.match(
+        await run('audit', ...more),
+        /^2.*billing reads orders-rescue too.*--into orders-rescue-audit/s,
+      )
+      assert.match(await run('audit', '--into', 'x'.repeat(128), ...more), /^2.*too long/s)
+      assert.match(await run('audit', '--into', 'orders', ...more), /^2.*another topic/s)
+    }
+    assert.match(await run('audit', '--into', 'orders-rescue', '--dry-run'), /^0.*billing reads/s)
+    assert.doesNotMatch(await run('audit', '--into', 'orders-rescue-audit'), /^[12]|billing/)
   })
 
   it('is not moved while the group has clients', async (t) => {

@@ -1,4 +1,3 @@
-import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { lastSegment } from '../../protocol/model/queue-mapping.ts'
 import {
@@ -10,6 +9,7 @@ import { attributeChanges } from '../cluster-file/file-entries.ts'
 import { groupsOfBroker } from './broker-tables.ts'
 import type { Cluster } from './cluster.ts'
 import type { StaticLayout } from './static-layout.ts'
+import { groupsOfTopic } from './topic-groups.ts'
 
 /**
  * Gives the brokers to which queues move the groups of a topic. A group with default settings is replaced
@@ -21,7 +21,7 @@ export async function copyGroups(
   layout: StaticLayout,
   targets: readonly string[],
 ): Promise<string[]> {
-  const groups = await groupsOfTopic(cluster, layout)
+  const groups = await groupConfigsOf(cluster, layout)
   const notes: string[] = []
   for (const broker of targets) {
     const { address } = await cluster.firstMaster({ broker })
@@ -43,16 +43,16 @@ export async function copyGroups(
 }
 
 /** The groups at the brokers that have the queues now, each with the first settings that are not the default. */
-async function groupsOfTopic(
+async function groupConfigsOf(
   cluster: Cluster,
   { queues, topic }: StaticLayout,
 ): Promise<Map<string, SubscriptionGroupConfig>> {
   const groups = new Map<string, SubscriptionGroupConfig>()
   for (const broker of new Set([...queues.values()].map((segments) => lastSegment(segments).bname))) {
     const { address } = await cluster.firstMaster({ broker })
-    const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
+    const names = await groupsOfTopic(cluster, address, topic)
     const configs = await groupsOfBroker(cluster, address)
-    for (const name of decodeGroupList(body)) {
+    for (const name of names) {
       const [first, config] = [groups.get(name), configs.get(name)]
       if (config && (!first || isDefault(first))) groups.set(name, config)
     }

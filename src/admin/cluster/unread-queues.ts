@@ -1,11 +1,11 @@
 import { highestOf } from '../../base/lists.ts'
-import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from './cluster.ts'
 import { consumeStatsOf } from './group-progress.ts'
 import { mapTogether, putInParts } from './many-requests.ts'
+import { groupsOfTopic } from './topic-groups.ts'
 
 /** Messages in the queues of a topic from a given queue id on. */
 interface Stored {
@@ -43,8 +43,7 @@ async function unreadOf(
   { address, topic, queueId }: { readonly address: string; readonly topic: string; readonly queueId: number },
 ): Promise<number> {
   if (stored === 0) return 0
-  const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
-  const lags = await mapTogether(decodeGroupList(body), async (consumerGroup) => {
+  const lags = await mapTogether(await groupsOfTopic(cluster, address, topic), async (consumerGroup) => {
     const stats = await consumeStatsOf(cluster, address, { consumerGroup, topic })
     const queues = [...(stats?.offsetTable ?? [])].filter(([queue]) => queue.queueId >= queueId)
     return queues.reduce((sum, [, each]) => sum + each.brokerOffset - each.consumerOffset, 0)

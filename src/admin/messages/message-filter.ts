@@ -51,15 +51,18 @@ export function filterOf({ tags, sql, grep, key }: Partial<InputOf<typeof filter
   }
 }
 
-/** The times of `windowOptions` in ms since 1970. */
+/**
+ * The times of `windowOptions` in ms since 1970.
+ * @throws MqError invalidParameter
+ */
 export function windowOf(
   { from, to }: InputOf<typeof windowOptions>,
   nowMs: number,
 ): { fromMs: number | undefined; toMs: number | undefined } {
-  return {
-    fromMs: from === undefined ? undefined : timeMs(from, nowMs),
-    toMs: to === undefined ? undefined : timeMs(to, nowMs),
-  }
+  const [fromMs, toMs] = [from, to].map((time) => (time === undefined ? undefined : timeMs(time, nowMs)))
+  if (fromMs !== undefined && toMs !== undefined && fromMs > toMs)
+    throw new MqError('invalidParameter', 'The time range ends before it begins. Swap the two times.')
+  return { fromMs, toMs }
 }
 
 function parsed<Result>(flag: string, parse: () => Result): Result {

@@ -6,10 +6,10 @@ import {
   type ReportDetail,
   type TopicReport,
 } from '../../protocol/body/reports.ts'
-import { decodeGroupList } from '../../protocol/body/topic-list.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type BrokerAddress, type Fields, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { groupsOfTopic } from '../cluster/topic-groups.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
 import { isLacking, type Scope, type Survey } from './survey.ts'
@@ -54,8 +54,7 @@ async function groupsOneByOne(
   topic: string,
   detail: ReportDetail,
 ): Promise<GroupReport[]> {
-  const { body } = await survey.broker(broker.address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
-  const reports = await mapTogether([...decodeGroupList(body)], async (group) => {
+  const reports = await mapTogether(await groupsOfTopic(survey, broker.address, topic), async (group) => {
     try {
       return await groupReportsAt(survey, broker, { group, topic }, detail)
     } catch (error) {

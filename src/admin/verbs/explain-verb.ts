@@ -1,10 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
-import { decodeGroupList } from '../../protocol/body/topic-list.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { groupsOfTopic } from '../cluster/topic-groups.ts'
 import { groupFactsOf } from '../messages/group-facts.ts'
 import { fateOf, type MessageFate } from '../messages/message-fate.ts'
 import { byPosition } from '../messages/message-lookup.ts'
@@ -68,10 +67,7 @@ function unlessForbidden(error: unknown): void {
 }
 
 async function groupsOf(cluster: Cluster, { address, message }: FoundMessage): Promise<string[]> {
-  const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, {
-    topic: message.topic,
-  })
-  return decodeGroupList(body)
+  return (await groupsOfTopic(cluster, address, message.topic))
     .filter((group) => !isSystemGroup(group))
     .sort()
 }

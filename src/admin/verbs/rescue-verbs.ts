@@ -1,5 +1,6 @@
 import { backlogsOf, rescue } from '../cluster/backlog-rescue.ts'
 import { clientCount, mustExist } from '../cluster/group-progress.ts'
+import { checkTarget } from '../cluster/rescue-target.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -23,8 +24,10 @@ const move = verb('group', 'rescue', {
     const { group, topic, into = `${topic}-rescue`, queues, rate, force } = input
     const columns = ['broker', 'queue', 'from', 'to', 'moved', 'skipped']
     await mustExist(context.cluster, group, {})
+    const readable = await context.cluster.readableOf(topic)
+    await checkTarget(context, { group, topic, into, isChosen: input.into !== undefined }, readable)
     if (input.dryRun) {
-      const brokers = context.cluster.changeable(await context.cluster.readableOf(topic))
+      const brokers = context.cluster.changeable(readable)
       const backlogs = await backlogsOf(context, input, brokers)
       if (!force && (await clientCount(context.cluster, group, {})) > 0)
         context.warn(`consumers of ${group} are connected. The rescue needs them stopped, or --force`)

@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { decodeGroupList, decodeTopicList } from '../../protocol/body/topic-list.ts'
+import { decodeTopicList } from '../../protocol/body/topic-list.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts'
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
@@ -23,6 +23,7 @@ import {
   queueListOf,
 } from '../cluster/queue-lists.ts'
 import { refuseStaticQueues } from '../cluster/static-mappings.ts'
+import { groupsOfTopic } from '../cluster/topic-groups.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import {
   flag,
@@ -451,9 +452,7 @@ export async function systemTopics(cluster: Cluster): Promise<Set<string>> {
 /** Groups that consume a topic on any of its brokers. */
 export async function groupsOf(cluster: Cluster, topic: string): Promise<string[]> {
   const groups = new Set<string>()
-  for (const { address } of await cluster.readableOf(topic)) {
-    const { body } = await cluster.broker(address, RequestCode.QUERY_TOPIC_CONSUME_BY_WHO, { topic })
-    for (const group of decodeGroupList(body)) groups.add(group)
-  }
+  for (const { address } of await cluster.readableOf(topic))
+    for (const group of await groupsOfTopic(cluster, address, topic)) groups.add(group)
   return [...groups].toSorted()
 }

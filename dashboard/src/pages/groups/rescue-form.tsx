@@ -40,7 +40,12 @@ export function RescueForm({
   return (
     <ChangeForm<Backlog>
       verb="group rescue"
-      input={{ ...values, group, into, force: values.force === 'true' || undefined }}
+      input={{
+        ...values,
+        group,
+        into: values.into.trim() || undefined,
+        force: values.force === 'true' || undefined,
+      }}
       action={t('Move the messages')}
       preview={({ result }) => <Plan backlogs={result?.rows ?? []} into={into} />}
       result={({ result }) => {
@@ -60,11 +65,12 @@ export function RescueForm({
       <Text size="sm">
         {t(
           'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.',
-        )}
+        )}{' '}
+        {t('Only messages with a message group or sharding key keep their order.')}
       </Text>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <NameInput kind="topic" names={topics} {...choice('topic')} />
-        <TextInput data-autofocus label={t('New topic')} placeholder={into} {...text('into')} />
+        <TextInput data-autofocus label={`${t('New topic')} (--into)`} placeholder={into} {...text('into')} />
         <TextInput label={t('Queues per broker')} type="number" min={1} {...text('queues')} />
         <TextInput
           label={t('Messages per second')}
@@ -74,7 +80,7 @@ export function RescueForm({
           {...text('rate')}
         />
       </SimpleGrid>
-      <Checkbox label={t('Continue although consumers are connected')} {...flag('force')} />
+      <Checkbox label={`${t('Continue although consumers are connected')} (--force)`} {...flag('force')} />
     </ChangeForm>
   )
 }
