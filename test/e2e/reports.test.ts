@@ -477,12 +477,15 @@ describe('summaries', () => {
   })
 
   it('name a broker that is closed, with the command that opens it', async (t) => {
-    const { cli, problems } = await setUp(t)
+    const { cli, client, problems } = await setUp(t)
     await cli.json('broker', 'set', 'brokerPermission', '4')
     const found = await problems()
     assertRows(found, [{ kind: 'brokerClosed' }])
     assert.match(`${found[0]?.finding}`, /is closed for producers: /)
+    const permission = async () => (await client.admin.route('orders')).queueDatas[0]?.perm
+    await until(async () => (await permission()) === 4, 10_000)
     await cli.json(...`${found[0]?.command}`.split(' ').slice(1))
+    await until(async () => (await permission()) === 6, 10_000)
     assertRows(await problems(), [])
   })
 

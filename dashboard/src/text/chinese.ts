@@ -37,7 +37,7 @@ export const chinese = {
   Broker: 'Broker',
   'Broker {broker} ({address}) does not respond.': 'Broker {broker}（{address}）没有响应。',
   'Broker {broker} has no master.': 'Broker {broker} 没有主节点。',
-  'Broker {broker} is closed for clients.': 'Broker {broker} 已对客户端禁写或禁读。',
+  'Broker {broker} is closed for producers or consumers.': 'Broker {broker} 已对客户端禁写或禁读。',
   'Broker {broker} refuses messages.': 'Broker {broker} 拒绝写入消息。',
   Brokers: 'Broker',
   'Brokers up': '在线 Broker',

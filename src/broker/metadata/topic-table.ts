@@ -298,6 +298,12 @@ export class TopicTable implements LargeMetadataTable {
     for (const callback of this.#followers) callback([config])
   }
 
+  /** Notifies the NameServers that `brokerPermission` has changed, which limits the permission of each topic. */
+  notifyPermissionChanged(): void {
+    this.renewDataVersion()
+    for (const callback of this.#followers) callback([])
+  }
+
   /** Increases the data version without a change, so that NameServers read the topics again. */
   renewDataVersion(): void {
     this.dataVersion = nextDataVersion(this.dataVersion, this.#clock.nowMs())

@@ -409,6 +409,10 @@ export class BrokerRegistration {
       if (this.#claim.isNameTaken(address)) upload.reset()
       // otherwise they go with the next part, or with all topics
       if (!upload.hasAll) continue
+      if (upload.isOutdated) {
+        this.#registerAgain(0)
+        continue
+      }
       this.#attempt(address, () => upload.sendChanged()).then((isDone) => {
         // clients wait for new topics, so do not wait for the whole period
         if (!isDone) this.#registerAgain(RETRY_INTERVAL_MS)

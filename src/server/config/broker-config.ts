@@ -124,8 +124,7 @@ export function brokerSettingsOf(
 /** Passes a broker the settings that it does not read by itself, now and after each change. */
 export function followConfig(config: LiveConfig, broker: Broker): void {
   config.onChange = (name) => {
-    // NameServers report the permission to clients, so they must read the topics again
-    if (name === 'brokerPermission') broker.topics.renewDataVersion()
+    if (name === 'brokerPermission') broker.topics.notifyPermissionChanged()
     if (name === 'quotas') broker.setQuotas(config.values.quotas)
   }
   config.onChange('quotas')
