@@ -101,8 +101,13 @@ it('a change and its preview leave out a broker without a master, and warn also 
   await cli.json('group', 'create', 'billing')
   await cli.json('message', 'send', 'orders', 'hi', '--broker', 'broker-b')
   await cli.json('offset', 'reset', 'billing', 'orders', '--to', 'earliest')
-  await until(() => slave.broker.topics.get('orders') !== undefined)
+  await (await system.client()).admin.createTopic({ topic: '%DLQ%billing', queueCount: 1 })
+  await until(() => slave.broker.topics.get('%DLQ%billing') !== undefined)
   await system.stopBroker()
+  assert.match(
+    (await cli.run('dlq', 'redrive', 'billing', '--dry-run')).error,
+    /broker-a has no running master/,
+  )
   for (const words of [
     'group rescue billing orders --dry-run',
     'offset reset billing orders --to latest --preview',

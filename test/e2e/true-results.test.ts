@@ -130,6 +130,44 @@ it('a terminal with 80 columns gets tables, and is asked before producers are st
   await expect(cli, 'namesrv wipe-write broker-a', 0, /To undo: ternmq namesrv add-write broker-a/)
 })
 
+for (const [has, lacks] of [
+  ['broker-a', 'broker-b'],
+  ['broker-b', 'broker-a'],
+])
+  it(`a user that only ${has} has can be changed, and created on the other broker`, async (t) => {
+    const settings = {
+      authenticationEnabled: 'true',
+      authorizationEnabled: 'true',
+      initAuthenticationUser: '{"username":"root","password":"root-secret"}',
+      innerClientAuthenticationCredentials: '{"accessKey":"root","secretKey":"root-secret"}',
+    }
+    const system = await TestSystem.start(t, { settings })
+    await system.addBroker('broker-b')
+    const cli = new TestCli(system)
+    cli.credentials = { accessKey: 'root', secretKey: 'root-secret' }
+    await cli.json('acl', 'create-user', 'shop', '--password', 'secret', '--broker', `${has}`)
+    const warned = async (words: string, warning: string, changed = has) => {
+      const { error, exitCode, out } = await cli.run(...words.split(' '))
+      assert.deepEqual(
+        [exitCode, error.includes(warning), out.includes(`on ${changed}.`)],
+        [0, true, true],
+        words + error,
+      )
+    }
+    await warned('acl grant User:shop Topic:orders Pub', `${lacks} was not changed`)
+    await warned('acl change User:shop Topic:orders Sub', `${lacks} was not changed`)
+    await warned('acl revoke User:shop --yes', '')
+    await warned('acl update-user shop --status disable', `${lacks} was not changed`)
+    await warned('acl create-user shop --password secret', `${has} has this user already`, lacks)
+    const users = await cli.json<Record<string, string>[]>('acl', 'users', '--username', 'shop')
+    assert.deepEqual(Object.fromEntries(users.map(({ broker, status }) => [broker, status])), {
+      [`${has}`]: 'disable',
+      [`${lacks}`]: 'enable',
+    })
+    await expect(cli, 'acl create-user shop --password secret', 1, /already exists/)
+    await expect(cli, 'acl update-user shp --status disable', 1, /does not exist/)
+  })
+
 it('a password comes from a file or a terminal, and only permissions that exist are revoked', async (t) => {
   const settings = {
     authenticationEnabled: 'true',

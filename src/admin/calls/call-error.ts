@@ -1,5 +1,6 @@
 import { type ErrorKind, MqError } from '../../base/errors.ts'
 import { reasonText } from '../cli/error-text.ts'
+import { HAS_USER, LACKS_USER } from '../cluster/namesrv-users.ts'
 import type { Call } from './call.ts'
 
 /** Why a call has failed. */
@@ -10,8 +11,9 @@ export interface CallError {
 
 /** Servers respond to these with NO_PERMISSION, as RocketMQ does, although no permission is missing. */
 const NO_MATTER_OF_RIGHTS: readonly (readonly [RegExp, ErrorKind])[] = [
-  [/the user is existed|can only be set at the start|cannot be changed at run time/i, 'refused'],
-  [/the (user|acl|subject of \S+) is not exist/i, 'notFound'],
+  [HAS_USER, 'refused'],
+  [/can only be set at the start|cannot be changed at run time/i, 'refused'],
+  [LACKS_USER, 'notFound'],
 ]
 
 function kindOf(error: unknown): ErrorKind {

@@ -1,4 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -16,16 +17,50 @@ export interface UserPlaces extends BrokerChoice {
   readonly withNamesrv: boolean
 }
 
+/** Remarks of RocketMQ and TernMQ, which have no response codes of their own. */
+export const HAS_USER = /the user is existed/i
+export const LACKS_USER = /the (user|acl|subject of \S+) is not exist/i
+
+/**
+ * Sends a request about a user to one broker after the other. A broker that was down during a change may lack the
+ * user, or have it already. It does not keep the request from the others.
+ * @param passed called for each such broker
+ * @throws ClientError of the first broker, if all are like that; any other error at once
+ */
+export async function askAboutUser(
+  masters: readonly BrokerAddress[],
+  ask: (master: BrokerAddress) => Promise<unknown>,
+  passed: (text: string) => void = () => undefined,
+): Promise<void> {
+  const refusals: (readonly [BrokerAddress, ClientError])[] = []
+  for (const master of masters) {
+    try {
+      await ask(master)
+    } catch (error) {
+      if (!(error instanceof ClientError) || ![HAS_USER, LACKS_USER].some((text) => text.test(error.message)))
+        throw error
+      refusals.push([master, error])
+    }
+  }
+  if (refusals[0] && refusals.length === masters.length) throw refusals[0][1]
+  for (const [{ brokerName }, { message }] of refusals)
+    passed(
+      HAS_USER.test(message)
+        ? `${brokerName} has this user already, and keeps its password and type. To make them the same, use ternmq acl update-user`
+        : `${brokerName} was not changed, as it lacks the user or its permissions. ternmq acl create-user and acl grant add them`,
+    )
+}
+
 /**
  * Changes users or permissions on brokers, and then on the NameServers that have their own: a user whom those do
  * not know gets no routes. A NameServer that fails causes a warning.
- * @returns the names of the changed servers
+ * @returns the names of the changed servers, and the number of brokers among them
  */
 export async function changeUsers(
   { cluster, warn }: VerbContext,
   { masters, places }: { readonly masters: readonly BrokerAddress[]; readonly places: UserPlaces },
   [code, fields, body]: readonly [code: number, fields: Fields, body?: Buffer | undefined],
-): Promise<string> {
+): Promise<{ readonly names: string; readonly brokers: number }> {
   const namesrvsWhere = async (
     addresses: readonly string[],
     succeeds: (address: string) => Promise<unknown>,
@@ -47,7 +82,15 @@ export async function changeUsers(
   const owners = places.withNamesrv ? await namesrvsWhere(asked, hasOwnUsers) : []
   // only for a hint, so a NameServer that fails is no error
   const others = places.withNamesrv ? [] : await Promise.allSettled(asked.map(hasOwnUsers))
-  for (const { address } of masters) await cluster.broker(address, code, fields, body)
+  const reached: BrokerAddress[] = []
+  const change = async (master: BrokerAddress): Promise<void> => {
+    await cluster.broker(master.address, code, fields, body)
+    reached.push(master)
+  }
+  await askAboutUser(masters, change, warn).catch((error: unknown) => {
+    if (reached.length > 0) warn(`the change was made only on ${namesOf(reached)}`)
+    throw error
+  })
   for (const [index, other] of others.entries())
     if (other.status === 'fulfilled' && other.value)
       warn(
@@ -55,5 +98,6 @@ export async function changeUsers(
           `repeat this command with --broker ${asked[index]}. --with-namesrv changes both at once`,
       )
   const changed = await namesrvsWhere(owners, (address) => cluster.broker(address, code, fields, body))
-  return [namesOf(masters), ...changed.map((address) => `NameServer ${address}`)].join(', ')
+  const names = [namesOf(reached), ...changed.map((address) => `NameServer ${address}`)].join(', ')
+  return { names, brokers: reached.length }
 }

@@ -278,6 +278,15 @@ export async function checkRetryTarget(context: VerbContext, group: string): Pro
     )
 }
 
+/** Warns of brokers with dead letters that have no master: a dry run reads them at a slave, but none can be sent. */
+export async function checkMasters({ cluster }: VerbContext, group: string): Promise<void> {
+  try {
+    cluster.changeable(await cluster.readableOf(dlqTopicOf(group)))
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'topicNotExist') throw error
+  }
+}
+
 function printFailure(
   context: VerbContext,
   message: MessageExt,

@@ -26,12 +26,12 @@ export async function onAll(
   },
 ): Promise<Output> {
   const masters = await context.cluster.masters(where)
-  const names = await changeUsers(context, { masters, places: where }, [
+  const { brokers, names } = await changeUsers(context, { masters, places: where }, [
     code,
     fields,
     body && fastJsonBytes(body),
   ])
-  return done(`${text} on ${names}.`, { brokers: masters.length })
+  return done(`${text} on ${names}.`, { brokers })
 }
 
 /** The entries of a list with commas. */

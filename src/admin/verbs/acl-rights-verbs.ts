@@ -5,7 +5,7 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
-import { changeUsers } from '../cluster/namesrv-users.ts'
+import { askAboutUser, changeUsers } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { joined, oneOf, required, text } from '../option.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
@@ -62,8 +62,9 @@ async function newResources(
   input: BrokerChoice & { readonly subject: string; readonly resources: string },
 ): Promise<string[]> {
   const held: Row[] = []
-  for (const master of await cluster.masters(input))
-    pushAll(held, await heldRights(cluster, master, input.subject))
+  await askAboutUser(await cluster.masters(input), async (master) =>
+    pushAll(held, await heldRights(cluster, master, input.subject)),
+  )
   return partsOf(input.resources).filter((resource) => !held.some((right) => isAbout(right, resource)))
 }
 
@@ -101,20 +102,18 @@ const revoke = verb('acl', 'revoke', {
     const { cluster } = context
     const fields = { subject: input.subject, resource: input.resource }
     const masters: BrokerAddress[] = []
-    for (const master of await cluster.masters(input)) {
+    await askAboutUser(await cluster.masters(input), async (master) => {
       const held = await heldRights(cluster, master, input.subject)
       if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
-    }
+    })
     const which = input.resource === undefined ? '' : ` for ${input.resource}`
     if (masters.length === 0)
       throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
-    const names = await changeUsers(context, { masters, places: input }, [
+    const { brokers, names } = await changeUsers(context, { masters, places: input }, [
       RequestCode.AUTH_DELETE_ACL,
       fields,
     ])
-    return done(`Removed permissions of ${input.subject} on ${names}.`, {
-      brokers: masters.length,
-    })
+    return done(`Removed permissions of ${input.subject} on ${names}.`, { brokers })
   },
 })
 

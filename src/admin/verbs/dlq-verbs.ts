@@ -4,7 +4,14 @@ import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mustExist } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { checkRetryTarget, isSelected, type LetterChoice, lettersOf, redrive } from '../cluster/redrive.ts'
+import {
+  checkMasters,
+  checkRetryTarget,
+  isSelected,
+  type LetterChoice,
+  lettersOf,
+  redrive,
+} from '../cluster/redrive.ts'
 import {
   originTopicOf,
   RedrivenCopies,
@@ -188,6 +195,7 @@ async function dryRun(
 ): Promise<Output> {
   const { cluster, clock } = context
   const { group } = choice
+  await checkMasters(context, group)
   const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
   for await (const part of checkedLetters(context, choice, target, () => counts.wouldSend)) {
     for (const { found, isSent } of part) {

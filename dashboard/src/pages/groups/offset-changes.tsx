@@ -3,6 +3,7 @@ import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import { DataTable } from '../../parts/data-table.tsx'
 import { ChangeButton } from '../../parts/dialog.tsx'
+import { Notices } from '../../parts/notice.tsx'
 import { VerbPanel } from '../../parts/panel.tsx'
 import { timeText } from '../../text/format.ts'
 import { type Phrase, t } from '../../text/language.ts'
@@ -32,7 +33,7 @@ export function OffsetChanges({ group }: { readonly group: string }): ReactNode 
   const query = useVerb<BrokerChange>('offset changes', { group })
   return (
     <VerbPanel title={t('Offset changes')} query={query}>
-      {(rows) => (
+      {(rows, { warnings }) => (
         <DataTable
           label={t('Offset changes')}
           empty={t('The offsets of this group were never reset.')}
@@ -55,7 +56,11 @@ export function OffsetChanges({ group }: { readonly group: string }): ReactNode 
               kind: 'number',
               cell: ({ parts }) => parts.reduce((sum, { queues }) => sum + queues, 0),
             },
-            { title: t('Actions'), kind: 'actions', cell: (change) => <UndoButton change={change} /> },
+            {
+              title: t('Actions'),
+              kind: 'actions',
+              cell: (change) => <UndoButton change={change} warnings={warnings} />,
+            },
           ]}
         />
       )}
@@ -63,7 +68,14 @@ export function OffsetChanges({ group }: { readonly group: string }): ReactNode 
   )
 }
 
-function UndoButton({ change: { atMs, parts, topic } }: { readonly change: Change }): ReactNode {
+/** @param props.warnings name the brokers whose part of the change is unknown */
+function UndoButton({
+  change: { atMs, parts, topic },
+  warnings,
+}: {
+  readonly change: Change
+  readonly warnings: readonly string[]
+}): ReactNode {
   return (
     <ChangeButton look="row" label={t('Undo')}>
       <Stack>
@@ -73,6 +85,7 @@ function UndoButton({ change: { atMs, parts, topic } }: { readonly change: Chang
             { topic, time: timeText(atMs) },
           )}
         </Text>
+        <Notices tone="warning" lines={warnings} />
         <Undo calls={parts.map(({ broker, id }) => ({ verb: 'offset undo', input: { broker, id } }))} />
       </Stack>
     </ChangeButton>
