@@ -105,7 +105,7 @@ function linesOf(first: Maybe<string>, second: Maybe<string>): ReactNode {
   return (
     <>
       {first || UNKNOWN}
-      <Text size="xs" c="dimmed">
+      <Text component="div" size="xs" c="dimmed">
         {second}
       </Text>
     </>
