@@ -158,6 +158,12 @@ for (const [has, lacks] of [
     await warned('acl change User:shop Topic:orders Sub', `${lacks} was not changed`)
     await warned('acl revoke User:shop --yes', '')
     await warned('acl update-user shop --status disable', `${lacks} was not changed`)
+    await cli.json('acl', 'create-user', 'late', '--password', 'secret', '--broker', `${has}`)
+    await cli.json('acl', 'create-user', 'early', '--password', 'secret')
+    await cli.json('acl', 'update-user', 'early', '--status', 'disable', '--broker', `${has}`)
+    await expect(cli, `acl copy-users ${has} ${lacks}`, 1, /does not return the secret/)
+    await expect(cli, `acl users --username early --broker ${lacks}`, 0, /enable/)
+    await warned('acl delete-user late --yes', `only ${has} had this user`, 'broker-a, broker-b')
     await warned('acl create-user shop --password secret', `${has} has this user already`, lacks)
     const users = await cli.json<Record<string, string>[]>('acl', 'users', '--username', 'shop')
     assert.deepEqual(Object.fromEntries(users.map(({ broker, status }) => [broker, status])), {

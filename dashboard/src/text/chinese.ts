@@ -231,6 +231,7 @@ export const chinese = {
   'Not in sync': '未同步',
   'Only messages with a message group or sharding key keep their order.':
     '只有带消息组或 Sharding Key 的消息才能保持顺序。',
+  'What you change here is saved on all brokers that run.': '此处的更改会保存到所有运行中的 Broker。',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':
     '尚未做任何更改。将重投 {count} 条死信，跳过此前已重投的 {skipped} 条。',

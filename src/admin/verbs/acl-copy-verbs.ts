@@ -108,7 +108,8 @@ async function copy(
   const target = (await cluster.firstMaster({ broker: to })).address
   const there = objectsOf((await cluster.broker(source, listing)).body, what)
   const wanted = names === undefined ? undefined : partsOf(names)
-  const rows: Row[] = []
+  // all are checked before the first one is changed
+  const copies: (Copied & { readonly name: string; readonly isThere: boolean })[] = []
   for (const listed of there) {
     const name = listed.text(key, '')
     if (wanted && !wanted.includes(name)) continue
@@ -119,6 +120,10 @@ async function copy(
         'notFound',
         `${from} does not return the secret of ${name}. Start it with superUsersReadSecrets=true and sign as a super user, or create the user on ${to} with ternmq acl create-user`,
       )
+    copies.push({ name, isThere, fields, lacksSecret })
+  }
+  const rows: Row[] = []
+  for (const { fields, isThere, lacksSecret, name } of copies) {
     const body = fastJsonBytes(fields.whole)
     await cluster.broker(target, isThere ? update : create, { [key]: name }, body)
     rows.push({

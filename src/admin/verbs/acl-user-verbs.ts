@@ -95,14 +95,16 @@ const deleteUser = verb('acl', 'delete-user', {
     const found = await Promise.all(
       masters.map(({ address }) => cluster.broker(address, RequestCode.AUTH_GET_USER, fields)),
     )
+    const holders = masters.filter((_, index) => found[index]?.body.length)
     const text = `Deleted user ${input.username}`
     // without the user, brokers may still have its permissions
     const output = await onAll(context, input, RequestCode.AUTH_DELETE_USER, { fields, text })
-    if (found.every(({ body }) => body.length === 0))
+    if (holders.length === 0)
       throw new NothingDeletedError(
         'notFound',
         `User ${input.username} does not exist on ${namesOf(masters)}.`,
       )
+    if (holders.length < masters.length) context.warn(`only ${namesOf(holders)} had this user`)
     return output
   },
 })

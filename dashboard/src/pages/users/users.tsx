@@ -1,4 +1,4 @@
-import { Checkbox, Group, TextInput } from '@mantine/core'
+import { Checkbox, Group, Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import { acrossBrokers } from '../../parts/across-brokers.ts'
@@ -33,6 +33,7 @@ export function Users(): ReactNode {
           empty={t('No users exist.')}
           rows={acrossBrokers(rows)}
           searched={['user']}
+          order={{ key: 'user', direction: 'ascending' }}
           keyOf={({ user, broker }) => `${user} ${broker}`}
           columns={[
             { title: t('User'), key: 'user', kind: 'long' },
@@ -87,11 +88,14 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
     isSuper: String(user?.type === 'Super'),
     isEnabled: String(user?.status !== 'disable'),
   })
+  const type = values.isSuper === 'true' ? 'Super' : 'Normal'
+  const status = values.isEnabled === 'true' ? 'enable' : 'disable'
+  // the row may be of a broker that has missed a change, so its other values must not reach the rest
   const input = {
     username: values.username.trim(),
     password: values.password,
-    type: values.isSuper === 'true' ? 'Super' : 'Normal',
-    ...(user && { status: values.isEnabled === 'true' ? 'enable' : 'disable' }),
+    ...(type !== user?.type && { type }),
+    ...(user && status !== user.status && { status }),
   }
   return (
     <ChangeForm
@@ -99,6 +103,7 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
       input={input}
       action={user ? t('Save') : t('Create')}
     >
+      {user && <Text size="sm">{t('What you change here is saved on all brokers that run.')}</Text>}
       {!user && (
         <TextInput data-autofocus label={t('Name')} required autoComplete="off" {...text('username')} />
       )}
