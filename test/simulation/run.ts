@@ -14,10 +14,17 @@ import { type Failure, type Report, runSchedules } from './schedules.ts'
 /** A part ends after this many failures. */
 const FAILURES_MAX = 5
 
+/** Share of the schedules that `--short` runs. */
+const SHORT_SHARE = 0.4
+
+/** With fewer schedules, some faults never occur. */
+const SHORT_COUNT_MIN = 150
+
 const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
   --count N      number of schedules per part
+  --short        run ${100 * SHORT_SHARE} % of the schedules of each part, at least ${SHORT_COUNT_MIN}; CI does
   --first        end a part after its first failure
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk
@@ -32,6 +39,7 @@ const { values } = parseArgs({
     only: { type: 'string', default: [...scheduleKinds.map(({ name }) => name), 'planted'].join(',') },
     seed: { type: 'string' },
     count: { type: 'string' },
+    short: { type: 'boolean', default: false },
     first: { type: 'boolean', default: false },
     bug: { type: 'string' },
     all: { type: 'boolean', default: false },
@@ -108,6 +116,7 @@ function schedulesOf(kind: ScheduleKind, failed: (failure: Failure) => boolean):
   const from = Number(values.seed ?? 0)
   if (values.seed !== undefined && values.count === undefined)
     return runSchedules(kind, { from, count: 1, step: 1 }, { failed, log: printed })
-  const count = Number(values.count ?? kind.count)
+  const short = Math.max(Math.round(kind.count * SHORT_SHARE), SHORT_COUNT_MIN)
+  const count = Number(values.count ?? (values.short ? short : kind.count))
   return runOnThreads(kind.name, { from, count }, { threads: availableParallelism(), failed })
 }
