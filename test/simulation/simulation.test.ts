@@ -15,12 +15,17 @@ const parts: readonly (readonly [ScheduleKind, number])[] = [
   [clusterSchedules, 4],
   [raftSchedules, 4],
 ]
-const reports: { kind: ScheduleKind; failures: readonly Failure[]; count: number }[] = []
-for (const [kind, count] of parts) {
-  const failures: Failure[] = []
-  const failed = (failure: Failure): boolean => failures.push(failure) < 3
-  const report = await runSchedules(kind, { from: 0, count, step: 1 }, { failed })
-  reports.push({ kind, failures, count: report.count })
+const reports = await runParts()
+
+async function runParts() {
+  const all: { kind: ScheduleKind; failures: readonly Failure[]; count: number }[] = []
+  for (const [kind, count] of parts) {
+    const failures: Failure[] = []
+    const failed = (failure: Failure): boolean => failures.push(failure) < 3
+    const report = await runSchedules(kind, { from: 0, count, step: 1 }, { failed })
+    all.push({ kind, failures, count: report.count })
+  }
+  return all
 }
 
 describe('Simulated faults', () => {
