@@ -8,7 +8,7 @@ import { buildAll, checkTools } from './runner/build.mjs'
 import { lies } from './runner/lies.mjs'
 import { killAll } from './runner/processes.mjs'
 import { print, Report } from './runner/report.mjs'
-import { suites } from './runner/suites.mjs'
+import { suites, variants } from './runner/suites.mjs'
 import { storeDirs, targetKinds } from './runner/targets.mjs'
 
 const RUN_MS_MAX = 60 * 60_000
@@ -17,6 +17,7 @@ const help = `npm run test:interop -- [options]
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq)
   --only a,b       run only these suites
   --check a,b      run only these checks
+  --short          leave out the variants of other suites, and stores that were stopped cleanly; CI does
   --jobs N         number of suites that run at the same time (default: 2)
   --lie NAME       put a proxy with this error in front of the target, to see which checks detect it
   --record         write the output of mqadmin to the transcripts instead of comparing it;
@@ -24,6 +25,7 @@ const help = `npm run test:interop -- [options]
   --keep           keep all files
 
 Suites: ${suites.map(({ name }) => name).join(' ')}
+Variants: ${variants.join(' ')}
 Errors for --lie: ${Object.keys(lies).join(' ')}
 Exit code: 0 all passed, 1 some failed, 2 the suite could not run.
 `
@@ -41,6 +43,7 @@ function optionsOf(args) {
         target: { type: 'string', default: 'ternmq' },
         only: { type: 'string', default: '' },
         check: { type: 'string', default: '' },
+        short: { type: 'boolean', default: false },
         jobs: { type: 'string', default: '2' },
         lie: { type: 'string' },
         record: { type: 'boolean', default: false },
@@ -87,7 +90,7 @@ async function main() {
 function choose() {
   const wanted = list(options.only)
   const chosen = suites.filter(({ name, isOptional }) =>
-    wanted.length === 0 ? !isOptional : wanted.includes(name),
+    wanted.length === 0 ? !isOptional && !(options.short && variants.includes(name)) : wanted.includes(name),
   )
   const checks = list(options.check)
   const checkNames = [...new Set(chosen.flatMap(({ names }) => names()))]
@@ -147,6 +150,7 @@ async function runSuite(suite, runDir, report) {
       checks,
       report,
       record: options.record,
+      isShort: options.short,
     })
   } catch (error) {
     report.notOk(suite.name, 'target', error.message)

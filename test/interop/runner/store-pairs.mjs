@@ -26,9 +26,9 @@ const ends = {
   killed: (target) => target.kill(),
 }
 
-export async function runStorePairs({ name, dir, kind, report }) {
+export async function runStorePairs({ name, dir, kind, isShort, report }) {
   for (const { writer, reader } of pairs[kind]) {
-    for (const end of Object.keys(ends)) {
+    for (const end of isShort ? ['killed'] : Object.keys(ends)) {
       const suite = `${name}-${writer}-${end}-${reader}`
       try {
         await runPair({ suite, dir: join(dir, suite), writer, reader, end, report })

@@ -196,6 +196,17 @@ export const suites = [
   { name: 'cpp', names: pythonNames, run: pythonSuite({ settings: featureSettings }), isOptional: true },
 ]
 
+/** Suites that `--short` leaves out. Each repeats another one with a different header, client or login. */
+export const variants = [
+  'java4-rocketmq',
+  'java5-json',
+  'tls4',
+  'proxy',
+  'grpc-go-acl',
+  'grpc-python-acl',
+  'grpc-node-acl',
+]
+
 function featuresSuite(module, serialization, settings = {}) {
   return javaSuite({
     module,
