@@ -6,6 +6,8 @@ import org.apache.rocketmq.common.TopicConfig;
 import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.tools.admin.DefaultMQAdminExt;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 
 /**
@@ -17,11 +19,15 @@ final class Admins implements AutoCloseable {
     private static final long ANSWER_MS_MAX = 10_000;
     private static DefaultMQAdminExt admin;
 
-    /** Keeps the shared connection of the producers open between checks. */
-    private final DefaultMQProducer keeper = Context.sharing(new DefaultMQProducer("keeper", AclChecks.hook()));
+    /** Keep the shared connections of the producers open between checks. */
+    private final List<DefaultMQProducer> keepers = new ArrayList<>();
 
     Admins() throws MQClientException {
-        keeper.start();
+        for (int connection = 0; connection < Context.SHARED_CONNECTIONS; connection++) {
+            var keeper = Context.sharing(new DefaultMQProducer("keeper", AclChecks.hook()), connection);
+            keepers.add(keeper);
+            keeper.start();
+        }
         admin = Context.configured(new DefaultMQAdminExt(AclChecks.hook(), ANSWER_MS_MAX));
         admin.start();
     }
@@ -108,6 +114,6 @@ final class Admins implements AutoCloseable {
     @Override
     public void close() {
         admin.shutdown();
-        keeper.shutdown();
+        keepers.forEach(DefaultMQProducer::shutdown);
     }
 }

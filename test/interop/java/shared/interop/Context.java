@@ -25,6 +25,13 @@ final class Context implements AutoCloseable {
      */
     private static final int ANSWER_MS_MAX = 8000;
 
+    /**
+     * The producers of all checks share this many connections. The client holds a lock while it
+     * updates the routes of a connection. With too many topics, a send on a busy machine gives up
+     * waiting for that lock, and uses the queues of the default topic, which its topic may lack.
+     */
+    static final int SHARED_CONNECTIONS = 4;
+
     private final String check;
     private final Deque<Runnable> ends = new ArrayDeque<>();
 
@@ -72,7 +79,7 @@ final class Context implements AutoCloseable {
     }
 
     private DefaultMQProducer owned(DefaultMQProducer producer) {
-        sharing(producer);
+        sharing(producer, Math.floorMod(check.hashCode(), SHARED_CONNECTIONS));
         producer.setSendMsgTimeout(SEND_MS_MAX);
         atEnd(producer::shutdown);
         return producer;
@@ -118,9 +125,9 @@ final class Context implements AutoCloseable {
         return consumer;
     }
 
-    /** The producers of all checks share one connection. */
-    static DefaultMQProducer sharing(DefaultMQProducer producer) {
-        configured(producer).setInstanceName("producers");
+    /** Makes a producer use one of the shared connections. */
+    static DefaultMQProducer sharing(DefaultMQProducer producer, int connection) {
+        configured(producer).setInstanceName("producers" + connection);
         return producer;
     }
 
