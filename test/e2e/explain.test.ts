@@ -94,6 +94,20 @@ describe('message explain', () => {
     )
   })
 
+  it('does not judge a new group by the filter of a deleted one with its name', async (t) => {
+    const { client, cli, reaches } = await scene(t)
+    const consumer = client.consumer({ group: 'billing', topic: 'orders', from: 'earliest', filter: 'A' })
+    void consumer.run(() => undefined)
+    await reaches('billing', 1, 'filtered')
+    await consumer.close()
+    await cli.json('group', 'delete', 'billing', '--offsets', '--yes')
+    await cli.json('group', 'create', 'billing')
+    await cli.json('offset', 'reset', 'billing', 'orders', '--to', '0')
+    const [fate] = await cli.json<Fate[]>('message', 'explain', 'orders', '--queue', '0', '--offset', '1')
+    assert.doesNotMatch(`${fate?.state} ${fate?.finding}`, /filter/)
+    assert.equal(fate?.group, 'billing')
+  })
+
   for (const kind of ['consumer', 'pop'] as const)
     it(`judges by the filter with which a ${kind} has passed the message`, async (t) => {
       const { system, client, cli, reaches } = await scene(t)

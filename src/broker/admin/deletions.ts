@@ -100,12 +100,14 @@ export class Deletions {
    * @returns undefined if it is done already
    */
   deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
-    const { groups, offsets, requestModes } = this.#broker
+    const { clients, groups, offsets, requestModes } = this.#broker
     groups.delete(group)
     requestModes.deleteGroup(group)
     const retryTopics = this.abandoned.finishedBy(group)
-    if (isOffsetsToo) offsets.deleteGroup(group)
-    else offsets.outdateGroup(group)
+    if (isOffsetsToo) {
+      offsets.deleteGroup(group)
+      clients.lastSubscriptions.forget(group)
+    } else offsets.outdateGroup(group)
     this.#onGroupDeleted()
     const pending = retryTopics.flatMap((name) => this.abandoned.delete(name) ?? [])
     return pending.length > 0 ? Promise.all(pending) : undefined

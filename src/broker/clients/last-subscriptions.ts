@@ -20,7 +20,7 @@ export class LastSubscriptions {
   }
 
   note({ name, subscriptions }: ConsumerGroup): void {
-    this.#forget(name)
+    this.forget(name)
     if (subscriptions.size > TOPICS_MAX) return
     const filters = new Map<string, Filter>()
     let length = ENTRY_LENGTH + name.length
@@ -33,11 +33,11 @@ export class LastSubscriptions {
     this.#length += length
     for (const oldest of this.#groups.keys()) {
       if (this.#length <= LENGTH_MAX) break
-      this.#forget(oldest)
+      this.forget(oldest)
     }
   }
 
-  #forget(group: string): void {
+  forget(group: string): void {
     this.#length -= this.#groups.get(group)?.length ?? 0
     this.#groups.delete(group)
   }
