@@ -14,17 +14,11 @@ import { type Failure, type Report, runSchedules } from './schedules.ts'
 /** A part ends after this many failures. */
 const FAILURES_MAX = 5
 
-/** Share of the schedules that `--short` runs. */
-const SHORT_SHARE = 0.4
-
-/** With fewer schedules, some faults never occur. */
-const SHORT_COUNT_MIN = 150
-
 const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
   --count N      number of schedules per part
-  --short        run ${100 * SHORT_SHARE} % of the schedules of each part, at least ${SHORT_COUNT_MIN}; CI does
+  --short        run fewer schedules of the store and of clusters; CI does
   --first        end a part after its first failure
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk
@@ -116,7 +110,6 @@ function schedulesOf(kind: ScheduleKind, failed: (failure: Failure) => boolean):
   const from = Number(values.seed ?? 0)
   if (values.seed !== undefined && values.count === undefined)
     return runSchedules(kind, { from, count: 1, step: 1 }, { failed, log: printed })
-  const short = Math.max(Math.round(kind.count * SHORT_SHARE), SHORT_COUNT_MIN)
-  const count = Number(values.count ?? (values.short ? short : kind.count))
+  const count = Number(values.count ?? (values.short ? kind.shortCount : undefined) ?? kind.count)
   return runOnThreads(kind.name, { from, count }, { threads: availableParallelism(), failed })
 }

@@ -16,6 +16,8 @@ export interface ScheduleKind {
   readonly about: string
   /** Number of schedules in a run. */
   readonly count: number
+  /** Number of schedules with `--short`. Default: `count`. */
+  readonly shortCount?: number
   /** Events that must happen at least once in a run. */
   readonly expected: readonly string[]
   /** @throws an error if an invariant is violated */
