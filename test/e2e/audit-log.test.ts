@@ -69,6 +69,22 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
     assert.match((await cli.run('broker', 'audit', '--max', '1')).out, /There are more entries/)
   })
 
+  it('names the topic and the group of an undo', async (t) => {
+    const system = await TestSystem.start(t)
+    const cli = new TestCli(system)
+    const client = await system.client()
+    await cli.json('topic', 'create', 'orders', '--queues', '1')
+    await untilTopic(client, 'orders')
+    await client.producer().send({ topic: 'orders', body: 'one' })
+    await cli.json('group', 'create', 'billing')
+    for (const to of ['earliest', 'latest'])
+      await cli.json('offset', 'reset', 'billing', 'orders', '--to', to)
+    await cli.json('offset', 'undo', '2')
+    assert.deepEqual(await lines(cli, ['subject', 'outcome'], '--request', 'undo'), [
+      'Topic:orders Group:billing | ok',
+    ])
+  })
+
   it('distinguishes mqadmin from applications by its requests, and names the topics of a long list', async (t) => {
     const system = await TestSystem.start(t)
     const client = await system.client()

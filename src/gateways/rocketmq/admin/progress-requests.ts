@@ -111,7 +111,12 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       return queuesResponse(broker, offsetChangesJson(changes))
     },
     [RequestCode.TERN_UNDO_OFFSET_CHANGE]: inSteps(broker, function* (request) {
-      return queuesResponse(broker, offsetChangesJson([yield* reset.undoing(request.integer('id'))]))
+      const change = yield* reset.undoing(request.integer('id'))
+      const extFields = { group: change.group, topic: change.topic }
+      return queuesResponse(broker, offsetChangesJson([change])).then((response) => ({
+        ...response,
+        extFields,
+      }))
     }),
   }
 }

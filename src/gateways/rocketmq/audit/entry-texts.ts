@@ -3,6 +3,7 @@
 import { type Access, decodeAcl, policyText } from '../../../auth/policy.ts'
 import type { AuditEntry } from '../../../protocol/body/audit-entries.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
+import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
@@ -42,8 +43,17 @@ export interface SeenRequest {
   readonly body: Buffer
 }
 
+/** Something that a request is about. */
+export type Named = Pick<Access, 'resource'>
+
+/** The topic and the group in the response to TERN_UNDO_OFFSET_CHANGE. */
+export function undoneBy({ extFields: { group, topic } = {} }: Response): Named[] {
+  if (group === undefined || topic === undefined) return []
+  return [{ resource: { type: 'Topic', name: topic } }, { resource: { type: 'Group', name: group } }]
+}
+
 /** `Topic:orders Group:billing` */
-export function subjectText({ fields }: SeenRequest, accesses: readonly Access[]): string {
+export function subjectText({ fields }: SeenRequest, accesses: readonly Named[]): string {
   const named = accesses
     .filter(({ resource }) => resource.type !== 'Cluster')
     .map(({ resource }) => `${resource.type}:${resource.name}`)

@@ -18,7 +18,14 @@ import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispat
 import { rightOf } from '../guard/rights.ts'
 import type { Sources } from '../guard/sources.ts'
 import { type AuditRule, auditRuleOf } from './audited.ts'
-import { bodyDetails, headerDetails, type SeenRequest, subjectText } from './entry-texts.ts'
+import {
+  bodyDetails,
+  headerDetails,
+  type Named,
+  type SeenRequest,
+  subjectText,
+  undoneBy,
+} from './entry-texts.ts'
 import { isPullOfTool, isSendOfTool } from './tool-marks.ts'
 
 const NO_BODY = Buffer.alloc(0)
@@ -109,6 +116,8 @@ class WatchedRequest implements Watch {
   /** Only a name that exists: another one may be a secret in the wrong field. */
   readonly #user: string | undefined
   #ofLargeBody: readonly Access[] = []
+  /** What an undo has changed. Its request has only an id. */
+  #undone: readonly Named[] = []
 
   constructor(parts: RequestAuditParts, connection: RemotingConnection, request: Watched) {
     this.#parts = parts
@@ -122,6 +131,7 @@ class WatchedRequest implements Watch {
   responded(response: Response): void {
     const { code = ResponseCode.SUCCESS, body, remark } = response
     const ignored = reasonIfIgnored(response)
+    if (this.#request.code === RequestCode.TERN_UNDO_OFFSET_CHANGE) this.#undone = undoneBy(response)
     if (this.#request.rule === 'secrets') {
       if (body?.includes('"password":')) this.#end('ok')
     } else if (ignored !== undefined) this.#end('failed', ignored)
@@ -164,7 +174,7 @@ class WatchedRequest implements Watch {
     auditLog.add(
       {
         ...{ user: user ?? '', address: ip, via: connection.origin?.via ?? '', request, outcome },
-        subject: subjectText(this.#request, resources),
+        subject: subjectText(this.#request, [...resources, ...this.#undone]),
         details: [...(reason === undefined ? [] : [`(${reason})`]), ...details].join(' '),
       },
       isChange ? 'changes' : 'messages',
