@@ -4,10 +4,11 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
-import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
-import { askAboutUser, changeUsers } from '../cluster/namesrv-users.ts'
+import { type BrokerAddress, type BrokerChoice, type Cluster, isForbidden } from '../cluster/cluster.ts'
+import { askAboutUser, changeUsers, type UserPlaces } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { joined, oneOf, required, text } from '../option.ts'
+import { ternmq } from '../output/shell-words.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
@@ -21,6 +22,14 @@ const rights = {
   decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
   sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
   ...places,
+}
+
+interface Rights extends UserPlaces {
+  readonly subject: string
+  readonly resources: string
+  readonly actions: string
+  readonly decision: string
+  readonly sourceIps: string | undefined
 }
 
 const aclFlags = {
@@ -40,32 +49,66 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
     positional: ['subject', 'resources', 'actions'],
     mqadmin: { name: mqadmin, flags: aclFlags },
     async run(context, input) {
-      const added = code === RequestCode.AUTH_UPDATE_ACL ? await newResources(context.cluster, input) : []
+      const resources = partsOf(input.resources)
+      const held = await heldOnAll(context.cluster, input)
+      const isNew = (resource: string): boolean => held?.every((right) => !isAbout(right, resource)) ?? false
+      const isChange = code === RequestCode.AUTH_UPDATE_ACL
+      const added = isChange ? resources.filter(isNew) : []
       const addition = `new permissions for ${added.join(', ')}`
       const changed = `Changed the permissions of ${input.subject}`
-      const isAllNew = added.length === partsOf(input.resources).length
+      const isAllNew = added.length === resources.length
       const both = isAllNew
         ? `Found nothing to change, and gave ${input.subject} ${addition}`
         : `${changed}, and added ${addition}`
-      return onAll(context, input, code, {
+      const output = await onAll(context, input, code, {
         fields: { subject: input.subject },
         body: aclOf(input),
         text: added.length === 0 ? changed : both,
       })
+      const replaced = (held ?? []).filter((right) => resources.some((each) => isAbout(right, each)))
+      if (!isChange) for (const text of replacementsOf(replaced, input)) context.warn(text)
+      return output
     },
   })
 }
 
-/** The resources for which the subject has no permissions on any of the brokers. */
-async function newResources(
+/** The permissions of the subject on the chosen brokers. Undefined if the caller may change them, but not read them. */
+async function heldOnAll(
   cluster: Cluster,
-  input: BrokerChoice & { readonly subject: string; readonly resources: string },
-): Promise<string[]> {
+  input: BrokerChoice & { readonly subject: string },
+): Promise<Row[] | undefined> {
   const held: Row[] = []
-  await askAboutUser(await cluster.masters(input), async (master) =>
-    pushAll(held, await heldRights(cluster, master, input.subject)),
-  )
-  return partsOf(input.resources).filter((resource) => !held.some((right) => isAbout(right, resource)))
+  try {
+    await askAboutUser(await cluster.masters(input), async (master) =>
+      pushAll(held, await heldRights(cluster, master, input.subject)),
+    )
+  } catch (error) {
+    if (!isForbidden(error)) throw error
+    return undefined
+  }
+  return held
+}
+
+/** A warning for each former permission that the new one does not contain. */
+function replacementsOf(replaced: readonly Row[], input: Rights): Set<string> {
+  const lowered = (list: unknown): string[] => partsOf(String(list ?? '').toLowerCase())
+  const actions = lowered(input.actions)
+  const isKept = (former: Row): boolean =>
+    former.decision === input.decision &&
+    String(lowered(former.from).sort()) === String(lowered(input.sourceIps).sort()) &&
+    (actions.includes('all') || lowered(former.actions).every((action) => actions.includes(action)))
+  const textOf = ({ actions, decision, from, resource }: Row): string => {
+    const flags = [
+      ...(decision === 'Deny' ? ['--decision', 'Deny'] : []),
+      ...(from ? ['--source-ips', String(from)] : []),
+      ...(input.cluster === undefined ? [] : ['--cluster', input.cluster]),
+      ...(input.broker === undefined ? [] : ['--broker', input.broker]),
+      ...(input.withNamesrv ? ['--with-namesrv'] : []),
+    ]
+    const command = ternmq('acl', 'change', input.subject, String(resource), String(actions), ...flags)
+    return `this has replaced "${decision} ${actions}" for ${resource}, as a user has one policy per resource. To undo: ${command}`
+  }
+  return new Set(replaced.filter((former) => !isKept(former)).map(textOf))
 }
 
 async function heldRights(
@@ -77,10 +120,14 @@ async function heldRights(
   return objectsOf(body, 'rights').flatMap((acl) => rightsOf(acl, brokerName))
 }
 
-const grant = rightsVerb('grant', 'allow or deny a user actions on resources', {
-  code: RequestCode.AUTH_CREATE_ACL,
-  mqadmin: 'createAcl',
-})
+const grant = rightsVerb(
+  'grant',
+  'allow or deny a user actions on resources, instead of its former policy for each of them',
+  {
+    code: RequestCode.AUTH_CREATE_ACL,
+    mqadmin: 'createAcl',
+  },
+)
 
 const change = rightsVerb('change', 'change the permissions of a user for these resources', {
   code: RequestCode.AUTH_UPDATE_ACL,
@@ -157,13 +204,7 @@ const list = verb('acl', 'list', {
 /** Verbs for the permissions of users. */
 export const aclRightsVerbs: readonly Verb[] = [grant, change, revoke, list]
 
-function aclOf(input: {
-  readonly subject: string
-  readonly resources: string
-  readonly actions: string
-  readonly decision: string
-  readonly sourceIps: string | undefined
-}): FastJsonObject {
+function aclOf(input: Rights): FastJsonObject {
   const { decision } = input
   const [actions, sourceIps] = [input.actions, input.sourceIps ?? ''].map(partsOf)
   const entries = partsOf(input.resources).map((resource) => {

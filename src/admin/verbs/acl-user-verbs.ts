@@ -5,7 +5,7 @@ import { objectsOf } from '../cluster-file/acl-file.ts'
 import { oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
-import { NothingDeletedError, table, type Verb, verb } from '../verb.ts'
+import { NothingDeletedError, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { brokerFlags, onAll, places } from './acl-common.ts'
 import { choice } from './topic-verbs.ts'
 
@@ -73,11 +73,13 @@ const updateUser = verb('acl', 'update-user', {
       ...(input.type !== undefined && { userType: input.type }),
       ...(input.status !== undefined && { userStatus: input.status }),
     }
-    return onAll(context, input, RequestCode.AUTH_UPDATE_USER, {
+    const output = await onAll(context, input, RequestCode.AUTH_UPDATE_USER, {
       fields: { username: input.username },
       body: user,
       text: `Changed user ${input.username}`,
     })
+    if (input.type === 'Normal' || input.status === 'disable') warnIfOwn(context, input.username)
+    return output
   },
 })
 
@@ -105,6 +107,7 @@ const deleteUser = verb('acl', 'delete-user', {
         `User ${input.username} does not exist on ${namesOf(masters)}.`,
       )
     if (holders.length < masters.length) context.warn(`only ${namesOf(holders)} had this user`)
+    warnIfOwn(context, input.username)
     return output
   },
 })
@@ -142,6 +145,13 @@ const users = verb('acl', 'users', {
     return { ...table(items, ['broker', 'user', 'type', 'status']), failure }
   },
 })
+
+function warnIfOwn({ user, warn }: VerbContext, username: string): void {
+  if (user === username)
+    warn(
+      `${user} is your own user. If no super user is left, restart the brokers with a new name in initAuthenticationUser`,
+    )
+}
 
 /** Verbs for users. */
 export const aclUserVerbs: readonly Verb[] = [createUser, updateUser, deleteUser, users]

@@ -1,5 +1,5 @@
 import { Checkbox, Group, NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
-import type { ReactNode } from 'react'
+import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import { acrossBrokers } from '../../parts/across-brokers.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
@@ -85,12 +85,21 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
     sourceIps: '',
   })
   const { user: name, ...policy } = values
+  const subject = `User:${name.trim()}`
+  const replaced = useReplaced(subject, values.resources)
+  // the consent is for these policies only
+  const [consent, setConsent] = useState('')
+  const isAgreed = consent === JSON.stringify(replaced)
+  const obstacle =
+    replaced.length > 0 && !isAgreed
+      ? t('A user has one policy per resource. Saving replaces the present one, also a denial.')
+      : undefined
   const decisions = [
     { value: 'Allow', label: t('Allowed') },
     { value: 'Deny', label: t('Denied') },
   ]
   return (
-    <ChangeForm verb="acl grant" input={{ ...policy, subject: `User:${name.trim()}` }} action={t('Save')}>
+    <ChangeForm verb="acl grant" input={{ ...policy, subject }} action={t('Save')} obstacle={obstacle}>
       <TextInput label={t('User')} required {...text('user')} />
       <TextInput
         data-autofocus
@@ -116,6 +125,27 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
         <NativeSelect label={t('Decision')} data={decisions} {...text('decision')} />
         <TextInput label={t('Source addresses')} placeholder={t('Any')} {...text('sourceIps')} />
       </SimpleGrid>
+      {replaced.length > 0 && (
+        <Checkbox
+          label={t('Replace the present policy')}
+          description={replaced.map(policyText).join('; ')}
+          checked={isAgreed}
+          onChange={({ target }) => setConsent(target.checked ? JSON.stringify(replaced) : '')}
+        />
+      )}
     </ChangeForm>
   )
+}
+
+/** The policies that the user has for these resources. Brokers accept their types in any letter case. */
+function useReplaced(subject: string, resources: string): Policy[] {
+  const keyOf = (resource: string): string => resource.trim().replace(/^\w+:/, (type) => type.toLowerCase())
+  const keys = resources.split(',').map(keyOf)
+  const rows = useVerb<Policy>('acl list').data?.rows ?? []
+  return acrossBrokers(rows.filter((row) => row.subject === subject && keys.includes(keyOf(row.resource))))
+}
+
+function policyText({ actions, decision, from, resource }: Policy): string {
+  const verdict = decision === 'Allow' ? t('Allowed') : t('Denied')
+  return `${resource}: ${verdict} ${actions}${from && ` (${from})`}`
 }

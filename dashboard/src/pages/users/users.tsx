@@ -1,6 +1,7 @@
 import { Checkbox, Group, Text, TextInput } from '@mantine/core'
 import type { ReactNode } from 'react'
 import { useVerb } from '../../api/queries.ts'
+import { useSession } from '../../api/session.ts'
 import { acrossBrokers } from '../../parts/across-brokers.ts'
 import { ChangeForm } from '../../parts/change-form.tsx'
 import { DataTable } from '../../parts/data-table.tsx'
@@ -74,10 +75,16 @@ function Actions({ user }: { readonly user: User }): ReactNode {
           <Notice tone="warning">
             {t('This deletes the user and its policies. Its clients are refused from now on.')}
           </Notice>
+          <OwnUserNotice name={name} />
         </ChangeForm>
       </ChangeButton>
     </Group>
   )
+}
+
+function OwnUserNotice({ name }: { readonly name: string }): ReactNode {
+  if (useSession().data?.user !== name) return null
+  return <Notice tone="warning">{t('This is your own user. You cannot undo this change yourself.')}</Notice>
 }
 
 /** Creates a user, or changes the given one. */
@@ -121,6 +128,7 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
         {...flag('isSuper')}
       />
       {user && <Checkbox label={t('Enabled')} {...flag('isEnabled')} />}
+      {user && (input.type === 'Normal' || input.status === 'disable') && <OwnUserNotice name={user.user} />}
     </ChangeForm>
   )
 }
