@@ -357,7 +357,11 @@ describe('summaries', () => {
     await until(async () => (await client.admin.queues('%DLQ%billing').catch(() => [])).length > 0)
     await cli.json('dlq', 'redrive', 'billing', '--max', '1')
     assertRows([await summary()], [{ deadLetters: 6, deadLettersOpen: 5, retryLag: 1 }])
-    assertRows(await problems(), [{ kind: 'deadLetters', count: 5 }])
+    await until(async () => (await summary()).state === 'noMembers')
+    assertRows(await problems(), [
+      { kind: 'noMembers', count: 1 },
+      { kind: 'deadLetters', count: 5 },
+    ])
     assertRows(await other.json('group', 'summary'), [{ deadLetters: 6, deadLettersOpen: undefined }])
     await system.stopBroker()
     await system.startBroker()

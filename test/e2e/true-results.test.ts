@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { savedForms } from '#ternmq/base/written/test-forms.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 import { RaftGroup } from './raft-group.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until, untilTopic } from './test-system.ts'
@@ -170,9 +171,42 @@ for (const [has, lacks] of [
       [`${has}`]: 'disable',
       [`${lacks}`]: 'enable',
     })
+    await cli.json('acl', 'create-user', 'lone', '--password', 'secret', '--broker', `${has}`)
+    const problems = await cli.json<Record<string, string>[]>('cluster', 'problems')
+    const findings = problems.filter(({ kind }) => kind === 'userDiffers')
+    assert.deepEqual(
+      findings.map(({ user }) => user),
+      ['early', 'lone', 'shop'],
+    )
+    assert.match(String(findings[0]?.finding), new RegExp(`a disabled normal user on ${has}`))
+    assert.match(String(findings[1]?.finding), new RegExp(`missing on ${lacks}`))
     await expect(cli, 'acl create-user shop --password secret', 1, /already exists/)
     await expect(cli, 'acl update-user shp --status disable', 1, /does not exist/)
   })
+
+it('acl grant names the policy that it replaces, and a user is warned about changes of itself', async (t) => {
+  const system = await TestSystem.start(t, { settings: GUARDED })
+  const cli = new TestCli(system)
+  cli.credentials = ROOT
+  const warningOf = async (line: string): Promise<string> => {
+    const { error, exitCode } = await cli.run(...line.split(' '), '--with-namesrv')
+    assert.equal(exitCode, 0, error)
+    return error
+  }
+  await warningOf('acl create-user shop --password secret')
+  assert.equal(await warningOf('acl grant User:shop Topic:orders Pub'), '')
+  assert.equal(await warningOf('acl grant User:shop Topic:orders Sub,pub'), '')
+  assert.match(await warningOf('acl grant User:shop topic:orders Get'), /replaced "Allow Sub,Pub"/)
+  await warningOf('acl grant User:shop Topic:pay Get,Sub --decision Deny --source-ips 10.0.0.1')
+  const before = await cli.json('acl', 'list')
+  const warning = await warningOf('acl grant User:shop Topic:new,Topic:pay Pub')
+  const [, undo = ''] = /replaced "Deny Get,Sub" for Topic:pay.*To undo: ternmq (.*)/.exec(warning) ?? []
+  await warningOf(undo.replaceAll("'", ''))
+  await warningOf('acl revoke User:shop --resource Topic:new --yes')
+  assert.deepEqual(await cli.json('acl', 'list'), before)
+  assert.equal(await warningOf('acl update-user shop --status disable'), '')
+  assert.match(await warningOf('acl update-user root --type Normal'), /root is your own user/)
+})
 
 it('a password comes from a file or a terminal, and only permissions that exist are revoked', async (t) => {
   const settings = {

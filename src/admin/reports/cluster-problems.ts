@@ -9,6 +9,7 @@ import { groupProblems } from './group-problems.ts'
 import { groupSummaries } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
 import type { Survey } from './survey.ts'
+import { userProblems } from './user-problems.ts'
 
 const OF_A_KIND_MAX = 20
 
@@ -26,11 +27,12 @@ export async function clusterProblems(
     return []
   }
   await survey.chosen(choice)
-  const [namesrvs, brokers, groups, parked] = await Promise.all([
+  const [namesrvs, brokers, groups, parked, users] = await Promise.all([
     namesrvProblems(survey),
     brokerSummaries(survey, choice),
     groupSummaries(survey, choice, 'ages').catch(orNone),
     survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
+    userProblems(survey, choice),
   ])
   const detailed = await mapTogether(groups, async (summary) => {
     if (stateOf(summary, stuckMs) !== 'stuck') return summary
@@ -42,6 +44,7 @@ export async function clusterProblems(
     ...(await brokerProblems(survey, brokers)),
     ...detailed.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
     ...parked.flatMap(({ reports }) => reports),
+    ...users,
   ].sort(worstFirst)
   const counts = new Map<string, number>()
   const problems = all.filter(({ kind }) => {

@@ -17,13 +17,16 @@ type GroupState = 'ok' | 'idle' | 'noMembers' | 'stuck' | 'behind' | 'disabled'
 
 /** Undefined if too little is known. */
 export function stateOf(
-  group: Backlog & Pick<GroupReport, 'isEnabled' | 'members' | 'inFlight' | 'inFlightMs'>,
+  group: Backlog &
+    Pick<GroupReport, 'isEnabled' | 'members' | 'inFlight' | 'inFlightMs'> & {
+      readonly retryLag?: number | undefined
+    },
   stuckMs: number,
 ): GroupState | undefined {
   const { ageMs, inFlight = 0, inFlightMs = 0, isEnabled, lag = 0, members, stalledMs = -1 } = group
   if (isEnabled === false) return 'disabled'
   if (!members) return undefined
-  if (members.length === 0) return lag + inFlight > 0 ? 'noMembers' : 'idle'
+  if (members.length === 0) return lag + inFlight + (group.retryLag ?? 0) > 0 ? 'noMembers' : 'idle'
   if (lag > 0 && stalledMs >= stuckMs) return 'stuck'
   if (inFlightMs >= BEHIND_MS) return 'behind'
   if (lag === 0) return 'ok'

@@ -12,6 +12,7 @@ import type { Problem } from './problem.ts'
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
   return [
     ...backlogProblems(summary, stuckMs),
+    ...retryProblems(summary, stuckMs),
     ...unsubscribedProblems(summary),
     ...memberProblems(summary),
     ...letterProblems(summary),
@@ -37,6 +38,15 @@ function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
     return [{ severity: 'critical', kind: 'noMembers', ...about, finding, command }]
   }
   return [{ kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs), command }]
+}
+
+/** Retries and redriven dead letters that nobody fetches. With a lag, the group has this problem already. */
+function retryProblems(summary: GroupSummary, stuckMs: number): Problem[] {
+  const { group, lag = 0, retryLag: count = 0 } = summary
+  if (lag > 0 || count === 0 || stateOf(summary, stuckMs) !== 'noMembers') return []
+  const finding = `No consumer of group ${group} is connected, and it has ${counted(count, 'unread message')} in its retry topic.`
+  const command = ternmq('group', 'queues', group)
+  return [{ severity: 'critical', kind: 'noMembers', group, count, finding, command }]
 }
 
 /** Where a stuck group stands still, and whether it moves elsewhere. */

@@ -12,6 +12,7 @@ export const problemKinds = [
   'contradiction',
   'slowMember',
   'replicaBehind',
+  'userDiffers',
   'groupDisabled',
   'deadLetters',
   'parkedTransactions',
@@ -27,6 +28,7 @@ export type Problem = {
   readonly queue?: number | undefined
   readonly address?: string | undefined
   readonly client?: string | undefined
+  readonly user?: string | undefined
   /** Its unit depends on the kind. */
   readonly count?: number | undefined
   /** One or two sentences. */

@@ -48,7 +48,7 @@ export function visitorOf(request: WebRequest, rules: AccessRules, isPage = fals
   if (rules.isTlsEnforced && !isTls && !isProxied)
     throw new Refusal('tlsRequired', `This server requires TLS. Use https://${host.host}.`)
   const { certificate, proxies } = rules.settingNames
-  const problem = `A login from another machine needs TLS. Use https with ${certificate}, or add a proxy that provides TLS to ${proxies}.`
+  const problem = `A login from another machine, through a proxy or under another name than localhost needs TLS. Use https with ${certificate}, or add a proxy that provides TLS to ${proxies}.`
   return {
     address: isProxied ? forwardedAddress(request) : isLocal ? peer : notLoopback(peer),
     isHttps: isTls || (isProxied && (isForwarded || !isLoopbackHost)),

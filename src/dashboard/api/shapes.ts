@@ -273,7 +273,7 @@ const brokerShapes = {
   }),
   Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
   Problem: objectOf({
-    ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'finding'), command },
+    ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'user', 'finding'), command },
     queue: count('for stuck: the queue that has made no progress for the longest time'),
     severity: text('critical or warning'),
     kind: text(problemKinds.join(', ')),

@@ -19,6 +19,7 @@ interface Problem {
   /** Of a group that makes progress in other queues. */
   readonly queue?: Maybe<number>
   readonly client?: Maybe<string>
+  readonly user?: Maybe<string>
   readonly count?: Maybe<number>
   readonly finding: string
   readonly command: Maybe<string>
@@ -70,6 +71,12 @@ const adviceByKind: Readonly<Record<string, Advice>> = {
   replicaBehind: { sentence: 'A replica of {broker} ({address}) is {bytes} behind.', ...toBrokers },
   disk: { sentence: 'The disk of {broker} is {count} % full.', ...toBrokers },
   refusesMessages: { sentence: 'Broker {broker} refuses messages.', ...toBrokers, hasCause: true },
+  userDiffers: {
+    sentence: 'User {user} is not the same on all brokers.',
+    button: 'Show the users',
+    page: 'users',
+    hasCause: true,
+  },
   parkedTransactions: {
     sentence: 'Transactions are parked at {broker}: {count}.',
     button: 'Show the transactions',
@@ -114,6 +121,7 @@ export function Problems(): ReactNode {
                   problem.group,
                   problem.topic,
                   problem.client,
+                  problem.user,
                   problem.broker,
                   problem.address,
                 ].join()}
@@ -155,6 +163,7 @@ function ProblemItem({ problem }: { readonly problem: Problem }): ReactNode {
     broker: broker ?? UNKNOWN,
     address: address ?? UNKNOWN,
     client: client ?? UNKNOWN,
+    user: problem.user ?? UNKNOWN,
   }
   return (
     <Stack component="li" className="problem" gap={4}>
