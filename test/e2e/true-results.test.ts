@@ -204,8 +204,38 @@ it('acl grant names the policy that it replaces, and a user is warned about chan
   await warningOf(undo.replaceAll("'", ''))
   await warningOf('acl revoke User:shop --resource Topic:new --yes')
   assert.deepEqual(await cli.json('acl', 'list'), before)
+
+  await warningOf('acl create-user keeper --password secret')
+  await warningOf('acl grant User:keeper Cluster:* Update')
+  cli.credentials = { accessKey: 'keeper', secretKey: 'secret' }
+  const { host, port } = system.brokerAddress
+  assert.match(
+    await warningOf(`acl grant User:shop Topic:pay Pub --broker ${host}:${port}`),
+    /replaced any former policy/,
+  )
+  cli.credentials = ROOT
   assert.equal(await warningOf('acl update-user shop --status disable'), '')
   assert.match(await warningOf('acl update-user root --type Normal'), /root is your own user/)
+})
+
+it('acl grant restores the policy of each broker if they differ', async (t) => {
+  const system = await TestSystem.start(t, { settings: GUARDED })
+  await system.addBroker('broker-b')
+  const cli = new TestCli(system)
+  cli.credentials = ROOT
+  const run = (line: string) => cli.run(...line.split(' '))
+  await run('acl create-user shop --password secret')
+  await run('acl grant User:shop Topic:same Get')
+  await run('acl grant User:shop Topic:pay Pub --broker broker-a --decision Deny')
+  await run('acl grant User:shop Topic:pay Pub --broker broker-b')
+  const before = await cli.json<unknown[]>('acl', 'list')
+  const { error } = await run('acl grant User:shop Topic:same,Topic:pay Sub')
+  const undos = Array.from(error.matchAll(/To undo: ternmq (.*)/g), ([, line = '']) =>
+    line.replaceAll("'", ''),
+  )
+  assert.deepEqual([before.length, undos.length], [4, 3])
+  for (const line of undos) await run(line)
+  assert.deepEqual(await cli.json('acl', 'list'), before)
 })
 
 it('a password comes from a file or a terminal, and only permissions that exist are revoked', async (t) => {

@@ -4,13 +4,13 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
-import { type BrokerAddress, type BrokerChoice, type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { askAboutUser, changeUsers, type UserPlaces } from '../cluster/namesrv-users.ts'
+import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
+import { askAboutUser, changeUsers } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { joined, oneOf, required, text } from '../option.ts'
-import { ternmq } from '../output/shell-words.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
+import { type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
 
 const subject = required('subject', 'user, as User:name')
@@ -22,14 +22,6 @@ const rights = {
   decision: oneOf('Allow', ['Allow', 'Deny'], 'Deny has precedence over Allow'),
   sourceIps: joined(',', 'addresses', 'only for these addresses or CIDR ranges, joined by commas'),
   ...places,
-}
-
-interface Rights extends UserPlaces {
-  readonly subject: string
-  readonly resources: string
-  readonly actions: string
-  readonly decision: string
-  readonly sourceIps: string | undefined
 }
 
 const aclFlags = {
@@ -50,7 +42,8 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
     mqadmin: { name: mqadmin, flags: aclFlags },
     async run(context, input) {
       const resources = partsOf(input.resources)
-      const held = await heldOnAll(context.cluster, input)
+      const masters = await context.cluster.masters(input)
+      const held = await heldOnAll(context.cluster, masters, input.subject)
       const isNew = (resource: string): boolean => held?.every((right) => !isAbout(right, resource)) ?? false
       const isChange = code === RequestCode.AUTH_UPDATE_ACL
       const added = isChange ? resources.filter(isNew) : []
@@ -65,8 +58,9 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
         body: aclOf(input),
         text: added.length === 0 ? changed : both,
       })
-      const replaced = (held ?? []).filter((right) => resources.some((each) => isAbout(right, each)))
-      if (!isChange) for (const text of replacementsOf(replaced, input)) context.warn(text)
+      if (isChange) return output
+      const replaced = held?.filter((right) => resources.some((each) => isAbout(right, each)))
+      for (const text of replacementWarnings(replaced, input, masters.length)) context.warn(text)
       return output
     },
   })
@@ -75,40 +69,17 @@ function rightsVerb(name: string, about: string, { code, mqadmin }: { code: numb
 /** The permissions of the subject on the chosen brokers. Undefined if the caller may change them, but not read them. */
 async function heldOnAll(
   cluster: Cluster,
-  input: BrokerChoice & { readonly subject: string },
+  masters: readonly BrokerAddress[],
+  subject: string,
 ): Promise<Row[] | undefined> {
   const held: Row[] = []
   try {
-    await askAboutUser(await cluster.masters(input), async (master) =>
-      pushAll(held, await heldRights(cluster, master, input.subject)),
-    )
+    await askAboutUser(masters, async (master) => pushAll(held, await heldRights(cluster, master, subject)))
   } catch (error) {
     if (!isForbidden(error)) throw error
     return undefined
   }
   return held
-}
-
-/** A warning for each former permission that the new one does not contain. */
-function replacementsOf(replaced: readonly Row[], input: Rights): Set<string> {
-  const lowered = (list: unknown): string[] => partsOf(String(list ?? '').toLowerCase())
-  const actions = lowered(input.actions)
-  const isKept = (former: Row): boolean =>
-    former.decision === input.decision &&
-    String(lowered(former.from).sort()) === String(lowered(input.sourceIps).sort()) &&
-    (actions.includes('all') || lowered(former.actions).every((action) => actions.includes(action)))
-  const textOf = ({ actions, decision, from, resource }: Row): string => {
-    const flags = [
-      ...(decision === 'Deny' ? ['--decision', 'Deny'] : []),
-      ...(from ? ['--source-ips', String(from)] : []),
-      ...(input.cluster === undefined ? [] : ['--cluster', input.cluster]),
-      ...(input.broker === undefined ? [] : ['--broker', input.broker]),
-      ...(input.withNamesrv ? ['--with-namesrv'] : []),
-    ]
-    const command = ternmq('acl', 'change', input.subject, String(resource), String(actions), ...flags)
-    return `this has replaced "${decision} ${actions}" for ${resource}, as a user has one policy per resource. To undo: ${command}`
-  }
-  return new Set(replaced.filter((former) => !isKept(former)).map(textOf))
 }
 
 async function heldRights(

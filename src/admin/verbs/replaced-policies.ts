@@ -1,0 +1,64 @@
+import type { UserPlaces } from '../cluster/namesrv-users.ts'
+import { ternmq } from '../output/shell-words.ts'
+import type { Row } from '../verb.ts'
+import { partsOf } from './acl-common.ts'
+
+const REASON = 'as a user has one policy per resource'
+
+/** The input of `acl grant` and `acl change`. */
+export interface Rights extends UserPlaces {
+  readonly subject: string
+  readonly resources: string
+  readonly actions: string
+  readonly decision: string
+  readonly sourceIps: string | undefined
+}
+
+/**
+ * A warning for each former policy that the new one does not contain, with the command that restores it.
+ * @param replaced rows of `acl list`. Undefined if the caller may not read them
+ * @param brokerCount number of brokers that were to be changed
+ */
+export function replacementWarnings(
+  replaced: readonly Row[] | undefined,
+  input: Rights,
+  brokerCount: number,
+): string[] {
+  if (!replaced)
+    return [
+      `this has replaced any former policy for these resources, ${REASON}. To see them, you need Get on the cluster`,
+    ]
+  const lost = replaced.filter((former) => !isKept(former, input))
+  const keyOf = (row: Row): string => JSON.stringify({ ...row, broker: '' })
+  const warnings = lost.map((former) => {
+    const isOnAll = lost.filter((other) => keyOf(other) === keyOf(former)).length === brokerCount
+    return warningOf(former, isOnAll ? input : { ...input, broker: String(former.broker) })
+  })
+  return [...new Set(warnings)]
+}
+
+function isKept(former: Row, input: Rights): boolean {
+  const lowered = (list: unknown): string[] => partsOf(String(list ?? '').toLowerCase()).sort()
+  const actions = lowered(input.actions)
+  return (
+    former.decision === input.decision &&
+    String(lowered(former.from)) === String(lowered(input.sourceIps)) &&
+    (actions.includes('all') || lowered(former.actions).every((action) => actions.includes(action)))
+  )
+}
+
+function warningOf(
+  { actions, decision, from, resource }: Row,
+  { broker, cluster, subject, withNamesrv }: Rights,
+): string {
+  const flags = [
+    ...(decision === 'Deny' ? ['--decision', 'Deny'] : []),
+    ...(from ? ['--source-ips', String(from)] : []),
+    ...(cluster === undefined ? [] : ['--cluster', cluster]),
+    ...(broker === undefined ? [] : ['--broker', broker]),
+    ...(withNamesrv && broker === undefined ? ['--with-namesrv'] : []),
+  ]
+  const command = ternmq('acl', 'change', subject, String(resource), String(actions), ...flags)
+  const place = broker === undefined ? '' : ` on ${broker}`
+  return `this has replaced "${decision} ${actions}" for ${resource}${place}, ${REASON}. To undo: ${command}`
+}
