@@ -263,6 +263,23 @@ export const promises: Checks = {
     }
   },
 
+  async 'user-who-differs'({ visitor, scene }) {
+    await scene.ternmq('acl', 'create-user', 'leaver', '--password', 'secret of leaver')
+    await scene.ternmq('acl', 'update-user', 'leaver', '--status', 'disable', '--broker', 'broker-a')
+    await visitor.page.reload()
+    await visitor.click('Show the users', visitor.panel('Problems'))
+    await visitor.click('Edit', visitor.rows('Users', /leaver.*Disabled/))
+    await visitor.sees('Save without a change')
+    await visitor.screenshot('user-who-differs')
+    await visitor.click('Save')
+    await visitor.click('Close')
+    const rows = await scene.ternmq<{ status: string }[]>('acl', 'users', '--username', 'leaver')
+    assert.deepEqual(
+      rows.map(({ status }) => status),
+      ['disable', 'disable'],
+    )
+  },
+
   async 'other-broker'({ another, scene }) {
     const visitor = await another(DESKTOP, scene.otherUrl)
     await visitor.logIn(scene)

@@ -401,6 +401,8 @@ export const chinese = {
   'This restores the offsets that the group had in {topic} before {time}. You can undo that, too.':
     '将消费组在 {topic} 上的位点恢复为 {time} 之前的值。此操作同样可以撤销。',
   'This topic exists. Open it to change its settings.': '此主题已存在。如需修改设置，请打开它。',
+  'This user is not the same on all brokers. Save without a change to give all of them this type and state.':
+    '该用户在各 Broker 上不一致。不做更改直接保存，会把此类型和状态应用到所有 Broker。',
   Time: '时间',
   'Time zone': '时区',
   'Time zone: {zone}': '时区：{zone}',

@@ -85,7 +85,7 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
     sourceIps: '',
   })
   const { user: name, ...policy } = values
-  const subject = `User:${name.trim()}`
+  const subject = `User:${name.trim().replace(/^User:/, '')}`
   const replaced = useReplaced(subject, values.resources)
   // the consent is for these policies only
   const [consent, setConsent] = useState('')
@@ -145,7 +145,7 @@ function useReplaced(subject: string, resources: string): Policy[] {
   return acrossBrokers(rows.filter((row) => row.subject === subject && keys.includes(keyOf(row.resource))))
 }
 
-function policyText({ actions, decision, from, resource }: Policy): string {
+function policyText({ actions, broker, decision, from, resource }: Policy): string {
   const verdict = decision === 'Allow' ? t('Allowed') : t('Denied')
-  return `${resource}: ${verdict} ${actions}${from && ` (${from})`}`
+  return `${resource}: ${verdict} ${actions}${from && ` (${from})`} · ${broker}`
 }

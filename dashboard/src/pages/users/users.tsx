@@ -97,12 +97,14 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
   })
   const type = values.isSuper === 'true' ? 'Super' : 'Normal'
   const status = values.isEnabled === 'true' ? 'enable' : 'disable'
-  // the row may be of a broker that has missed a change, so its other values must not reach the rest
+  const rows = acrossBrokers(useVerb<User>('acl users').data?.rows ?? [])
+  const differs = rows.filter((row) => row.user === user?.user).length > 1
+  const changes = changesOf(user, { type, status })
+  const isRepair = differs && values.password === '' && Object.keys(changes).length === 0
   const input = {
     username: values.username.trim(),
     password: values.password,
-    ...(type !== user?.type && { type }),
-    ...(user && status !== user.status && { status }),
+    ...(isRepair ? { type, status } : changes),
   }
   return (
     <ChangeForm
@@ -111,6 +113,13 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
       action={user ? t('Save') : t('Create')}
     >
       {user && <Text size="sm">{t('What you change here is saved on all brokers that run.')}</Text>}
+      {isRepair && (
+        <Notice tone="warning">
+          {t(
+            'This user is not the same on all brokers. Save without a change to give all of them this type and state.',
+          )}
+        </Notice>
+      )}
       {!user && (
         <TextInput data-autofocus label={t('Name')} required autoComplete="off" {...text('username')} />
       )}
@@ -131,4 +140,9 @@ function UserForm({ user }: { readonly user?: User }): ReactNode {
       {user && (input.type === 'Normal' || input.status === 'disable') && <OwnUserNotice name={user.user} />}
     </ChangeForm>
   )
+}
+
+/** The row may be of a broker that has missed a change, so its other values must not reach the rest. */
+function changesOf(user: User | undefined, { type, status }: Pick<User, 'type' | 'status'>): Partial<User> {
+  return { ...(type !== user?.type && { type }), ...(user && status !== user.status && { status }) }
 }
