@@ -229,7 +229,13 @@ it('acl grant restores the policy of each broker if they differ', async (t) => {
   await run('acl grant User:shop Topic:pay Pub --broker broker-a --decision Deny')
   await run('acl grant User:shop Topic:pay Pub --broker broker-b')
   const before = await cli.json<unknown[]>('acl', 'list')
+  const findings = async () =>
+    (await cli.json<Record<string, string>[]>('cluster', 'problems'))
+      .filter(({ user }) => user)
+      .map(({ finding }) => finding)
+  assert.match(String(await findings()), /^User shop has other policies on broker-a than on broker-b/)
   const { error } = await run('acl grant User:shop Topic:same,Topic:pay Sub')
+  assert.deepEqual(await findings(), [])
   const undos = Array.from(error.matchAll(/To undo: ternmq (.*)/g), ([, line = '']) =>
     line.replaceAll("'", ''),
   )
