@@ -278,6 +278,20 @@ export const promises: Checks = {
       rows.map(({ status }) => status),
       ['disable', 'disable'],
     )
+
+    const grant = ['acl', 'grant', 'User:leaver', 'Topic:orders', 'Sub', '--broker']
+    await scene.ternmq(...grant, 'broker-a')
+    await scene.ternmq(...grant, 'broker-b', '--decision', 'Deny')
+    await visitor.visit('users?tab=policies')
+    await visitor.page.reload()
+    await visitor.click('Remove', visitor.rows('Policies', /User:leaver.*Allowed/))
+    await visitor.sees('Topic:orders: Denied Sub · broker-b')
+    await visitor.screenshot('remove-policies')
+    await visitor.fill({ 'Type User:leaver to confirm': 'User:leaver' })
+    await visitor.click('Remove')
+    await visitor.page.locator('tr', { hasText: 'User:leaver' }).first().waitFor({ state: 'detached' })
+    await visitor.click('Close')
+    await visitor.page.locator('h1:focus').waitFor()
   },
 
   async 'other-broker'({ another, scene }) {

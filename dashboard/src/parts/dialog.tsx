@@ -1,6 +1,6 @@
 import { Button, Modal } from '@mantine/core'
 import { useMediaQuery, useWindowEvent } from '@mantine/hooks'
-import { createContext, type ReactNode, use, useState } from 'react'
+import { createContext, type ReactNode, use, useEffect, useRef, useState } from 'react'
 import { useSession } from '../api/session.ts'
 import { t } from '../text/language.ts'
 
@@ -34,10 +34,21 @@ export function DialogHost({ children }: { readonly children: ReactNode }): Reac
   const close = (): void => {
     if (!isBusy) setDialog(undefined)
   }
+  const opener = useRef<Element>(null)
+  const open = (next: Dialog): void => {
+    opener.current ??= document.activeElement
+    setDialog((old) => old ?? next)
+  }
+  useEffect(() => {
+    if (dialog) return
+    // the focus cannot return to a row that the change has removed
+    if (opener.current?.isConnected === false) document.querySelector<HTMLElement>('main h1')?.focus()
+    opener.current = null
+  }, [dialog])
   useWindowEvent('hashchange', close)
   useWindowEvent('beforeunload', (event) => isBusy && event.preventDefault())
   return (
-    <DialogContext value={{ open: (next) => setDialog((old) => old ?? next), close, setBusy }}>
+    <DialogContext value={{ open, close, setBusy }}>
       <div inert={dialog !== undefined}>{children}</div>
       <Modal.Root
         opened={dialog !== undefined}

@@ -295,6 +295,7 @@ export const chinese = {
   Refresh: '刷新',
   Refused: '被拒绝',
   Remove: '移除',
+  'Remove policy': '移除策略',
   'Replace the present policy': '替换现有策略',
   Replication: '副本同步',
   Request: '请求',
@@ -397,7 +398,8 @@ export const chinese = {
   'This is the start of the body. Download it to see all.': '这里只显示消息体的开头。完整内容请下载查看。',
   'This is your own user. You cannot undo this change yourself.': '这是你自己的用户。你无法自行撤销此更改。',
   'This page has failed. Load it again. {message}': '此页面出错，请重新加载。{message}',
-  'This removes the policy of {user} for {resource}.': '此操作会移除 {user} 对 {resource} 的权限策略。',
+  'This removes the policy of {user} for {resource} on all brokers:':
+    '此操作会在所有 Broker 上移除 {user} 对 {resource} 的权限策略：',
   'This restores the offsets that the group had in {topic} before {time}. You can undo that, too.':
     '将消费组在 {topic} 上的位点恢复为 {time} 之前的值。此操作同样可以撤销。',
   'This topic exists. Open it to change its settings.': '此主题已存在。如需修改设置，请打开它。',

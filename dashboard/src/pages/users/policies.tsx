@@ -1,4 +1,4 @@
-import { Checkbox, Group, NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
+import { Checkbox, Group, List, NativeSelect, SimpleGrid, TextInput } from '@mantine/core'
 import { type ReactNode, useState } from 'react'
 import { useVerb } from '../../api/queries.ts'
 import { acrossBrokers } from '../../parts/across-brokers.ts'
@@ -56,15 +56,28 @@ export function Decision({ isAllowed }: { readonly isAllowed: boolean }): ReactN
   return isAllowed ? <Pill tone="good">{t('Allowed')}</Pill> : <Pill tone="bad">{t('Denied')}</Pill>
 }
 
-function revokeButtonOf({ subject, resource }: Policy): ReactNode {
+function revokeButtonOf(policy: Policy): ReactNode {
   return (
-    <ChangeButton look="row" label={t('Remove')}>
-      <ChangeForm verb="acl revoke" input={{ subject, resource }} confirm={subject} action={t('Remove')}>
-        <Notice tone="warning">
-          {t('This removes the policy of {user} for {resource}.', { user: subject, resource })}
-        </Notice>
-      </ChangeForm>
+    <ChangeButton look="row" label={t('Remove')} title={t('Remove policy')}>
+      <RevokeForm policy={policy} />
     </ChangeButton>
+  )
+}
+
+/** Other brokers can have another policy for the resource, in another row. */
+function RevokeForm({ policy: { subject, resource } }: { readonly policy: Policy }): ReactNode {
+  const removed = usePolicies(subject, resource)
+  return (
+    <ChangeForm verb="acl revoke" input={{ subject, resource }} confirm={subject} action={t('Remove')}>
+      <Notice tone="warning">
+        {t('This removes the policy of {user} for {resource} on all brokers:', { user: subject, resource })}
+      </Notice>
+      <List size="sm">
+        {removed.map(policyText).map((line) => (
+          <List.Item key={line}>{line}</List.Item>
+        ))}
+      </List>
+    </ChangeForm>
   )
 }
 
@@ -86,7 +99,7 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
   })
   const { user: name, ...policy } = values
   const subject = `User:${name.trim().replace(/^User:/, '')}`
-  const replaced = useReplaced(subject, values.resources)
+  const replaced = usePolicies(subject, values.resources)
   // the consent is for these policies only
   const [consent, setConsent] = useState('')
   const isAgreed = consent === JSON.stringify(replaced)
@@ -138,7 +151,7 @@ function GrantForm({ user }: { readonly user: string }): ReactNode {
 }
 
 /** The policies that the user has for these resources. Brokers accept their types in any letter case. */
-function useReplaced(subject: string, resources: string): Policy[] {
+function usePolicies(subject: string, resources: string): Policy[] {
   const keyOf = (resource: string): string => resource.trim().replace(/^\w+:/, (type) => type.toLowerCase())
   const keys = resources.split(',').map(keyOf)
   const rows = useVerb<Policy>('acl list').data?.rows ?? []
