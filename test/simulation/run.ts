@@ -18,7 +18,7 @@ const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
   --count N      number of schedules per part
-  --short        run fewer schedules of the store and of clusters; CI does
+  --short        run 40 % of the schedules of each part but raft; CI does
   --first        end a part after its first failure
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk
