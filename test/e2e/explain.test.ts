@@ -108,6 +108,25 @@ describe('message explain', () => {
     assert.equal(fate?.group, 'billing')
   })
 
+  it('frees the last filters of a group that has left the table without a request, as on a slave', async (t) => {
+    const { system, client, cli, reaches } = await scene(t)
+    const broker = system.broker ?? assert.fail()
+    const filterOf = (group: string) => broker.clients.lastSubscriptions.get(group, 'orders')?.subString
+    for (const group of ['gone', 'kept']) {
+      const consumer = client.consumer({ group, topic: 'orders', from: 'earliest', filter: 'A' })
+      void consumer.run(() => undefined)
+      await reaches(group, 1, 'filtered')
+      await consumer.close()
+      await until(() => filterOf(group) === 'A')
+    }
+    broker.groups.delete('gone')
+    // a deletion starts a sweep
+    await cli.json('topic', 'create', 'other')
+    await cli.json('topic', 'delete', 'other', '--yes')
+    await until(() => filterOf('gone') === undefined)
+    assert.equal(filterOf('kept'), 'A')
+  })
+
   for (const kind of ['consumer', 'pop'] as const)
     it(`judges by the filter with which a ${kind} has passed the message`, async (t) => {
       const { system, client, cli, reaches } = await scene(t)

@@ -37,6 +37,11 @@ export class LastSubscriptions {
     }
   }
 
+  /** A slave learns of a deletion only from the table that it copies. */
+  forgetDeleted(exists: (group: string) => boolean): void {
+    for (const group of this.#groups.keys()) if (!exists(group)) this.forget(group)
+  }
+
   forget(group: string): void {
     this.#length -= this.#groups.get(group)?.length ?? 0
     this.#groups.delete(group)

@@ -75,7 +75,7 @@ export class Leftovers {
   }
 
   async #sweep(): Promise<void> {
-    const { clients, clock, consumerFilters, offsets, pops, stats, store, topics } = this.#parts
+    const { clients, clock, consumerFilters, groups, offsets, pops, stats, store, topics } = this.#parts
     const slices = new WorkSlices(clock, ENTRIES_PER_SLICE)
     for (const state of offsets.all()) {
       if (state.offsets.length === 0 && !isSystemGroup(state.group) && !this.#exist(state.group, state.topic))
@@ -88,6 +88,7 @@ export class Leftovers {
     }
     if (!this.#isRunning) return
     stats.forgetDeleted()
+    clients.lastSubscriptions.forgetDeleted((group) => groups.get(group) !== undefined)
     // a copy gets these changes from its master
     if (topics.isCopy) return
     pops.forgetDeleted()
