@@ -16,9 +16,11 @@ export interface BrokerSettings {
   readonly isRaftMember?: boolean
   /** Whether consumers may read from slaves. Default: false. */
   readonly slaveReadEnable?: boolean
-  /** Address that clients get (brokerIP1 and listenPort). */
+  /** Address that clients get (advertisedAddress, or brokerIP1 and listenPort). Tools and other brokers know the broker by it. */
   readonly advertised: Endpoint
-  /** The same address with an IP address instead of a host name. It is part of message ids. */
+  /** With advertisedAddress: the address in the broker's own network, with the port that it listens on. */
+  readonly direct?: Endpoint | undefined
+  /** `advertised` with an IP address instead of a host name. It is part of message ids. */
   readonly storeHost: Endpoint
   /** `Permission` bits of the whole broker. */
   readonly brokerPermission: number

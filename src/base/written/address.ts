@@ -12,6 +12,11 @@ export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host)
 }
 
+/** Whether a listener with this host listens on all addresses. Nobody can connect to it. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
+}
+
 /**
  * Parses `host:port`. An IPv6 address may have brackets.
  * @throws MqError invalidParameter

@@ -2,7 +2,8 @@ import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
-import { isLoopback } from '../../base/written/address.ts'
+import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
+import { raftPeersOf } from './raft-config.ts'
 import type { Config } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
@@ -22,10 +23,20 @@ export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Lo
 }
 
 /** Whether other machines reach the broker: directly, or through a load balancer on this one. */
-export function isOpenToOthers({ bindAddress, brokerIP1, proxyProtocolAddresses }: Config): boolean {
-  return (
-    !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && brokerIP1 !== '' && !isLoopback(brokerIP1))
+export function isOpenToOthers(config: Config): boolean {
+  const { bindAddress, proxyProtocolAddresses } = config
+  return !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && outerSettingOf(config) !== undefined)
+}
+
+type AddressName = 'advertisedAddress' | 'advertisedGrpcAddress' | 'brokerIP1'
+
+/** The first setting that names a host beyond loopback, as `brokerIP1 10.0.0.1`. */
+export function outerSettingOf(config: Pick<Config, AddressName>): string | undefined {
+  const name = (['advertisedAddress', 'advertisedGrpcAddress', 'brokerIP1'] as const).find(
+    (each) =>
+      config[each] !== '' && !isLoopback(each === 'brokerIP1' ? config[each] : endpointOf(config[each]).host),
   )
+  return name && `${name} ${config[name]}`
 }
 
 /**
@@ -34,21 +45,22 @@ export function isOpenToOthers({ bindAddress, brokerIP1, proxyProtocolAddresses 
  * @throws MqError badSetting with the settings to change
  */
 export function checkBindAddress(config: Config, isInsecureOpen: boolean): void {
-  const { bindAddress, brokerIP1, authenticationEnabled, authorizationEnabled, aclEnable } = config
+  const { bindAddress, authenticationEnabled, authorizationEnabled, aclEnable } = config
+  const outer = outerSettingOf(config)
   const isGuarded = authenticationEnabled ? authorizationEnabled : aclEnable
   const isOpen = isOpenToOthers(config)
   if (isOpen && !isInsecureOpen && !isGuarded) {
-    const place = isLoopback(bindAddress) ? `brokerIP1 ${brokerIP1}` : `bindAddress ${bindAddress}`
+    const place = isLoopback(bindAddress) ? outer : `bindAddress ${bindAddress}`
     throw new MqError(
       'badSetting',
       `${place} can be reached from other machines, and authentication is off: anyone who can connect could read, write and ` +
         'delete messages. Set authenticationEnabled and authorizationEnabled, or add --insecure-open to allow it',
     )
   }
-  if (!isOpen && brokerIP1 !== '' && !isLoopback(brokerIP1)) {
+  if (!isOpen && outer !== undefined) {
     throw new MqError(
       'badSetting',
-      `clients would connect to brokerIP1 ${brokerIP1}, but bindAddress ${bindAddress} can only be reached from this machine. ` +
+      `clients would connect to ${outer}, but bindAddress ${bindAddress} can only be reached from this machine. ` +
         'Set bindAddress too',
     )
   }
@@ -80,24 +92,38 @@ export function endpointText({ host, port }: Endpoint): string {
  * Address that clients use to connect to a listener. If it listens on all addresses, one of this
  * machine.
  */
-export function dialText({ host, port }: Endpoint, { brokerIP1 }: Config): string {
-  const isWildcard = host === '0.0.0.0' || host === '::'
-  return endpointText({ host: isWildcard ? brokerIP1 || (outerAddress() ?? '127.0.0.1') : host, port })
+export function dialText({ host, port }: Endpoint, config: Config): string {
+  return endpointText({
+    host: isWildcard(host) ? namedHost(config) || (outerAddress() ?? '127.0.0.1') : host,
+    port,
+  })
+}
+
+/** The host for clients that the settings name. Empty if they name none. */
+export function namedHost({ advertisedAddress, brokerIP1 }: Config): string {
+  return advertisedAddress === '' ? brokerIP1 : endpointOf(advertisedAddress).host
+}
+
+/** Host at which a process reaches the listeners of its own machine. */
+export function localHostOf(bindAddress: string): string {
+  return isWildcard(bindAddress) ? '127.0.0.1' : bindAddress
 }
 
 /**
  * Host that the broker registers for clients.
  * @throws MqError badSetting when none can be found
  */
-export function advertisedHost({ bindAddress, brokerIP1 }: Config): string {
-  if (brokerIP1 !== '') return brokerIP1
+export function advertisedHost(config: Config): string {
+  const { bindAddress } = config
+  const named = namedHost(config)
+  if (named !== '') return named
   if (bindAddress === 'localhost') return '127.0.0.1'
-  if (bindAddress !== '0.0.0.0' && bindAddress !== '::') return bindAddress
+  if (!isWildcard(bindAddress)) return bindAddress
   const outer = outerAddress()
   if (outer !== undefined) return outer
   throw new MqError(
     'badSetting',
-    `no address for clients was found for bindAddress ${bindAddress}: set brokerIP1`,
+    `no address for clients was found for bindAddress ${bindAddress}: set brokerIP1 or advertisedAddress`,
   )
 }
 
@@ -105,27 +131,63 @@ export function advertisedHost({ bindAddress, brokerIP1 }: Config): string {
 export interface Advertised extends Endpoint {
   /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
   readonly ip: string
+  /** See `BrokerSettings`. */
+  readonly direct?: Endpoint | undefined
 }
 
 /**
  * Returns the address of a broker, and looks up its host name.
+ * @param port the one that it listens on
  * @throws MqError badSetting
  */
 export async function advertisedOf(machine: Host, config: Config, port: number): Promise<Advertised> {
   const host = advertisedHost(config)
-  if (isIP(host) > 0) return { host, port, ip: host }
-  const { bindAddress } = config
-  const isWildcard = bindAddress === '0.0.0.0' || bindAddress === '::'
-  const own = (isWildcard ? outerAddress() : isIP(bindAddress) > 0 && bindAddress) || '127.0.0.1'
+  const ip = await ipOf(machine, config, host)
+  if (config.advertisedAddress === '') return { host, port, ip }
+  return { ...endpointOf(config.advertisedAddress), ip, direct: { host: directHostOf(config), port } }
+}
+
+/**
+ * An address of the machine is no default here: containers on two machines often have the same one.
+ * But members that clients reach through loopback share a machine, and so the network of `dLegerPeers`.
+ */
+function directHostOf(config: Config): string {
+  const { bindAddress, brokerIP1, dLegerSelfId, enableDLegerCommitLog } = config
+  if (brokerIP1 !== '') return brokerIP1
+  const isBesideOthers = enableDLegerCommitLog && isWildcard(bindAddress) && isLoopback(namedHost(config))
+  const asMember = isBesideOthers ? raftPeersOf(config).get(dLegerSelfId) : undefined
+  return asMember === undefined ? localHostOf(bindAddress) : endpointOf(asMember).host
+}
+
+/** The address that a master registers for its slaves. */
+export function haAddressOf(
+  { brokerIP2, haListenPort }: Config,
+  {
+    advertised,
+    direct = advertised,
+  }: { readonly advertised: Endpoint; readonly direct?: Endpoint | undefined },
+): Endpoint {
+  const { host, port } =
+    brokerIP2 === '' && isLoopback(direct.host) && !isLoopback(advertised.host) ? advertised : direct
+  return { host: brokerIP2 || host, port: haListenPort || port + 1 }
+}
+
+async function ipOf(
+  machine: Host,
+  { advertisedAddress, bindAddress }: Config,
+  host: string,
+): Promise<string> {
+  if (isIP(host) > 0) return host
+  const own = (isWildcard(bindAddress) ? outerAddress() : isIP(bindAddress) > 0 && bindAddress) || '127.0.0.1'
   try {
     const found = await lookUp(machine, host)
-    return { host, port, ip: found.find((each) => each === own) ?? found.find(isIPv4) ?? found[0] ?? own }
+    return found.find((each) => each === own) ?? found.find(isIPv4) ?? found[0] ?? own
   } catch (error) {
     machine.log.warn(
       { error: messageOf(error) },
-      `${host} has no address on this machine, so ids of messages contain ${own}. If tools cannot reach that, set brokerIP1 to an IP address`,
+      `${host} has no address on this machine, so ids of messages contain ${own}. If tools cannot reach that, set ${advertisedAddress === '' ? 'brokerIP1' : 'advertisedAddress'} to an IP address`,
     )
-    return { host, port, ip: own }
+    return own
   }
 }
 

@@ -28,7 +28,7 @@ const ROLL_WINDOW_SEC_MIN = 2400
 // biome-ignore lint/complexity/noExcessiveLinesPerFunction: one entry per setting
 export function brokerSettingsOf(
   config: Config,
-  { host, ip, port }: Advertised,
+  { direct, host, ip, port }: Advertised,
   isSlave = config.brokerRole === 'SLAVE',
 ): BrokerSettings {
   const [advertised, storeHost] = [
@@ -45,6 +45,7 @@ export function brokerSettingsOf(
       return config.slaveReadEnable
     },
     advertised,
+    direct,
     storeHost,
     get brokerPermission() {
       return config.brokerPermission

@@ -1,5 +1,6 @@
+import { isIPv6 } from 'node:net'
 import { MqError } from '../../base/errors.ts'
-import { addressesOf } from '../../base/written/address.ts'
+import { addressesOf, endpointOf, isWildcard } from '../../base/written/address.ts'
 import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
 import { booleanOf, wordOf } from '../../base/written/values.ts'
 
@@ -134,6 +135,25 @@ export function addresses(about: string, countMax: number): Setting<string> {
     throw refusal
   }
   return { ...text('', about), bounds, parse }
+}
+
+/** One `host:port` that others can connect to, or nothing. */
+export function dialedAddress(about: string, example: string): Setting<string> {
+  const setting = addresses(about, 1)
+  const parse = (name: string, given: string): string => {
+    const refusal = bad(name, `the host and port that clients connect to, such as ${example}`, given)
+    try {
+      const address = setting.parse(name, given)
+      if (address === '') return address
+      const { host, port } = endpointOf(address)
+      const isHost = /^[\w.-]+$/.test(host) || (isIPv6(host) && address.startsWith('['))
+      if (isHost && port > 0 && !isWildcard(host)) return address
+    } catch (cause) {
+      refusal.cause = cause
+    }
+    throw refusal
+  }
+  return { ...setting, parse }
 }
 
 /** The name of a file or folder. It may be empty if the default is. */

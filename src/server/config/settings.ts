@@ -7,6 +7,7 @@ import { messageRequestModes } from '../../protocol/body/message-request-mode.ts
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 import {
   addresses,
+  dialedAddress,
   dynamic,
   flag,
   integer,
@@ -79,8 +80,24 @@ export const settings = {
     'address to listen on. Addresses other than loopback require authentication or --insecure-open',
     address,
   ),
-  brokerIP1: text('', 'address that clients use to connect. Empty: bindAddress', address),
-  brokerIP2: text('', 'address that slaves use to connect to this master. Empty: that of clients', address),
+  advertisedAddress: dialedAddress(
+    'host:port that clients get for this broker, if a container or NAT maps its port. Empty: brokerIP1 and listenPort',
+    'localhost:20911',
+  ),
+  advertisedGrpcAddress: dialedAddress(
+    'host:port that 5.x clients get for this broker. Empty: the host that other clients get, and grpcServerPort',
+    'localhost:28081',
+  ),
+  brokerIP1: text(
+    '',
+    'address that other brokers use to connect, and clients too unless advertisedAddress is set. Empty: bindAddress',
+    address,
+  ),
+  brokerIP2: text(
+    '',
+    'address that slaves use to connect to this master. Empty: that of other brokers',
+    address,
+  ),
   listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
   httpPort: integer(
@@ -508,7 +525,7 @@ export const settings = {
   ),
   dashboardHosts: text(
     '',
-    'hosts by which browsers and scripts reach the dashboard, besides loopback, bindAddress and brokerIP1. Others are refused',
+    'hosts by which browsers and scripts reach the dashboard, besides loopback, bindAddress, brokerIP1 and the host of advertisedAddress. Others are refused',
     webHosts,
   ),
   dashboardTlsProxies: addressRanges(
@@ -603,6 +620,8 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'brokerClusterName',
   'brokerName',
   'bindAddress',
+  'advertisedAddress',
+  'advertisedGrpcAddress',
   'brokerIP1',
   'listenPort',
   'namesrvPort',

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Net, ServerTls } from '../../base/host.ts'
+import { endpointOf } from '../../base/written/address.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -32,12 +33,13 @@ export class GrpcPort {
    */
   async open(host: Host, config: Config, tls: ServerTls | undefined): Promise<void> {
     if (config.grpcServerMode === 'disabled') return
-    const clientsHost = advertisedHost(config)
+    const given = config.advertisedGrpcAddress === '' ? undefined : endpointOf(config.advertisedGrpcAddress)
+    const clientsHost = given?.host ?? advertisedHost(config)
     this.#certificate = new OwnCertificate(host, config.storePathRootDir, clientsHost)
     const net = securedNet(host.net, config, { server: grpcTlsOf(config, tls, this.#certificate) })
     try {
       this.#listener = await this.#listen(net, config)
-      this.advertised = { host: clientsHost, port: this.#listener.endpoint.port }
+      this.advertised = given ?? { host: clientsHost, port: this.#listener.endpoint.port }
       this.offReason = undefined
     } catch (error) {
       if (config.grpcServerMode === 'required' || !(error instanceof MqError)) throw error

@@ -16,13 +16,17 @@ interface Listed {
 
 /**
  * The gRPC address of a member in the list of its group. Clients accept several addresses only if these are IP
- * addresses. But a machine may know its own name only as a loopback address.
+ * addresses. But a machine may know its own name only as a loopback address. And a name that is given for clients
+ * beyond a port mapping may have another address there.
  */
 export function listedAddressOf(
-  { host, ip }: Advertised,
+  { direct, host, ip }: Advertised,
   { advertised }: Pick<GrpcPort, 'advertised'>,
 ): Endpoint | undefined {
-  return advertised && { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
+  if (advertised?.host === 'localhost' && (direct || host !== 'localhost'))
+    return { ...advertised, host: '127.0.0.1' }
+  if (direct || advertised?.host !== host) return advertised
+  return { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
 }
 
 /**

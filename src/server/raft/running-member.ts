@@ -149,7 +149,7 @@ export class RunningMember {
     const member = await this.#open()
     this.#member = member
     await this.#reservation.release()
-    for (const { port, ...use } of brokerPorts(listenPort, this.#advertised.port)) {
+    for (const { port, ...use } of brokerPorts(listenPort, ownPort)) {
       const at = { host: bindAddress, port }
       const endpoint = await listenFor(use, at, () => this.#port.server.listen(at))
       this.endpoint ??= endpoint

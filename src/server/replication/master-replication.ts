@@ -98,7 +98,7 @@ export class MasterReplication implements Replication {
     if (this.#start.isDecided || note.decision?.logEnd === end) note.decided({ epoch, logEnd: end })
     const { listenPort, haListenPort } = config
     if (haListenPort === 0 && listenPort === 0) return
-    const port = haListenPort || broker.settings.advertised.port + 1
+    const port = haListenPort || (broker.settings.direct ?? broker.settings.advertised).port + 1
     const at: Endpoint = { host: config.bindAddress, port }
     const use = { what: 'the listener for slaves', setting: 'haListenPort' } as const
     try {

@@ -1,6 +1,7 @@
 import { availableParallelism } from 'node:os'
 import { MqError } from '../../base/errors.ts'
-import { endpointText } from '../config/addresses.ts'
+import { endpointOf } from '../../base/written/address.ts'
+import { endpointText, localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
@@ -80,7 +81,14 @@ export function brokerPlans(
   // the brokers start at the same time, and gRPC must not take a port from one that starts later
   return plans.map((plan) =>
     plans.some((other) => needsPort(config, other, Number(plan.settings.grpcServerPort)))
-      ? { ...plan, settings: { ...plan.settings, grpcServerPort: '0' } }
+      ? {
+          ...plan,
+          settings: {
+            ...plan.settings,
+            grpcServerPort: '0',
+            ...(plan.settings.advertisedGrpcAddress && { advertisedGrpcAddress: '' }),
+          },
+        }
       : plan,
   )
 }
@@ -106,11 +114,6 @@ export function defaultMemberPort({ listenPort }: Config, index: number): number
 export function groupConfigs(config: Config, shards: number | undefined): Config[] {
   if (shards === undefined) return [config]
   return Array.from({ length: shards }, (_, shard) => withStoreOf(config, 'shard', shard))
-}
-
-/** Host at which the members of `--replicas` reach each other. */
-function memberHost({ bindAddress }: Config): string {
-  return bindAddress === '0.0.0.0' || bindAddress === '::' ? '127.0.0.1' : bindAddress
 }
 
 /** The settings with the store of a shard, or of a member of `--replicas`, in place of their own. */
@@ -150,7 +153,12 @@ function memberPlans(config: Config, shard: number | undefined, ports: readonly 
   const ofGroup = shard === undefined ? config : withStoreOf(config, 'shard', shard)
   const members = ports.map((port, number) => {
     const index = (shard ?? 0) * ports.length + number
-    return { index, number, name: `n${number}`, address: endpointText({ host: memberHost(config), port }) }
+    return {
+      index,
+      number,
+      name: `n${number}`,
+      address: endpointText({ host: localHostOf(config.bindAddress), port }),
+    }
   })
   return members.map(({ index, name, number }) => ({
     shard,
@@ -179,6 +187,20 @@ function portsOf(config: Config, index: number): Partial<Record<SettingName, str
       ? String(grpcServerPort)
       : portOf(listenPort, PORT_DISTANCE * index + GRPC_DISTANCE),
     grpcServerMode,
+    ...(index > 0 && advertisedPortsOf(config, index)),
+  }
+}
+
+/** The ports of the later brokers follow `listenPort`, so they are mapped by the same distance as that. */
+function advertisedPortsOf(config: Config, index: number): Partial<Record<SettingName, string>> {
+  const { advertisedAddress, advertisedGrpcAddress, grpcServerPort, listenPort } = config
+  if (advertisedAddress === '' && advertisedGrpcAddress === '') return {}
+  const first = advertisedAddress === '' ? listenPort : endpointOf(advertisedAddress).port
+  const { host } = endpointOf(advertisedGrpcAddress || advertisedAddress)
+  const port = first + PORT_DISTANCE * index + GRPC_DISTANCE
+  return {
+    advertisedAddress: advertisedAddress && addressOf(advertisedAddress, index),
+    advertisedGrpcAddress: listenPort === 0 || grpcServerPort === 0 ? '' : endpointText({ host, port }),
   }
 }
 

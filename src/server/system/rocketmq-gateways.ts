@@ -17,7 +17,7 @@ import {
 } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
-import { endpointText } from '../config/addresses.ts'
+import { endpointText, haAddressOf } from '../config/addresses.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
 import { type Config, isSettingName, settingNames, settingOf } from '../config/settings.ts'
 import type { Auth } from '../security/auth.ts'
@@ -40,14 +40,13 @@ function changeSettings({ broker, config }: GatewayParts, texts: ReadonlyMap<str
 /** RocketMQ's remoting protocol. Every broker has it. */
 export const rocketmqGateway = {
   ports: ({ broker, config }: GatewayParts): GatewayPort[] =>
-    brokerPorts(config.values.listenPort, broker.settings.advertised.port),
+    brokerPorts(config.values.listenPort, (broker.settings.direct ?? broker.settings.advertised).port),
 
   /** @param connections see `RocketmqGatewayParts` */
   make(parts: GatewayParts, connections?: ReadonlyMap<number, RemotingConnection>): RocketmqGateway {
     const { auth, broker, budget, config, mayChangeSettings, namesrvAddrs, onNameLost, onNameWanted, turn } =
       parts
-    const { advertised } = broker.settings
-    const { brokerIP2, haListenPort, registerNameServerPeriod } = config.values
+    const { registerNameServerPeriod } = config.values
     const audit = auditPartsOf(auth, parts.histories.brokerAudit)
     const gateway = new RocketmqGateway(broker, {
       audit,
@@ -74,10 +73,7 @@ export const rocketmqGateway = {
         namesrvAddrs,
         history: parts.registrationHistory,
         periodMs: registerNameServerPeriod,
-        haServerAddr: endpointText({
-          host: brokerIP2 || advertised.host,
-          port: haListenPort || advertised.port + 1,
-        }),
+        haServerAddr: endpointText(haAddressOf(config.values, broker.settings)),
       },
     })
     for (const family of authFamilies(parts)) gateway.add(family)

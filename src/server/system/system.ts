@@ -10,7 +10,7 @@ import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
-import { endpointText } from '../config/addresses.ts'
+import { endpointText, localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { GrpcPort } from '../grpc/grpc-port.ts'
@@ -368,8 +368,7 @@ export class System {
     const given = addressesOf(namesrvAddr)
     const own = this.namesrvEndpoint
     if (!own) return given
-    const host = own.host === '0.0.0.0' || own.host === '::' ? '127.0.0.1' : own.host
-    return [...new Set([endpointText({ host, port: own.port }), ...given])]
+    return [...new Set([endpointText({ host: localHostOf(own.host), port: own.port }), ...given])]
   }
 }
 
