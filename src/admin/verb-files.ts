@@ -33,7 +33,7 @@ export const shortcuts: Readonly<Record<string, string>> = {
   export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   diff: 'show what applying a file would change',
   apply: 'change the topics, groups, users and permissions of brokers to those of a file',
-  bench: 'measure latencies of sending and delivery at a constant rate',
+  bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
 }
 
 /** A file with verbs, and the words that call them. */

@@ -2,6 +2,7 @@ import type { ErrorKind } from '../base/errors.ts'
 import type { Clock, Endpoint } from '../base/host.ts'
 import type { WrittenFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
+import type { Machine } from './capacity/machine.ts'
 import type { Cluster } from './cluster/cluster.ts'
 import type { InputOf, OptionTable } from './option.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
@@ -81,6 +82,8 @@ export interface VerbContext {
   /** Not available in local verbs. */
   readonly cluster: Cluster
   readonly store: StoreTool
+  /** Loads what measures this machine. Only the command line has it. */
+  readonly machine?: (() => Promise<Machine>) | undefined
   readonly clock: Clock
   /** The user who signs the requests, if there is one. */
   readonly user: string | undefined

@@ -1,6 +1,7 @@
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
+import type { Machine } from '../capacity/machine.ts'
 import type { StoreTool } from '../store-tool.ts'
 
 /** The terminal, or what standard output is instead. */
@@ -56,6 +57,8 @@ export interface CliEnvironment extends Terminal {
   writeFile(path: string, content: string): void
   /** Loads what works in store directories. */
   storeTool(): Promise<StoreTool>
+  /** Loads what measures this machine. */
+  readonly machine?: () => Promise<Machine>
   connect(namesrv: string, origin: ToolOrigin | undefined): Promise<Client>
   /**
    * Opens a connection to an address, and closes it.

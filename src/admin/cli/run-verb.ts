@@ -156,6 +156,7 @@ function contextOf(
     reach: (to) => environment.reach(to),
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,
+    machine: environment.machine,
     redraw: (output) => printer.redraw(output),
     notify,
     progress: (done, total, about) => printer.progress(done, total, about),

@@ -1,16 +1,12 @@
-import { build, type Histogram } from 'hdr-histogram-js'
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Consumer, Producer, ReceivedMessage } from '../../client/index.ts'
-import { integer, required } from '../option.ts'
-import { pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { CapacityRun } from '../capacity/capacity.ts'
+import { capacityOptions, questionOf } from '../capacity/capacity-options.ts'
+import { capacityReport } from '../capacity/capacity-report.ts'
+import { Latencies } from '../capacity/latencies.ts'
+import { flag, flagOf, type InputOf, integer, text } from '../option.ts'
+import { type Output, pause, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 import { deleteGroup } from './group-verbs.ts'
-
-/** Latencies in microseconds, up to one minute, with three significant digits. */
-const HISTOGRAM = {
-  lowestDiscernibleValue: 1,
-  highestTrackableValue: 60_000_000,
-  numberOfSignificantValueDigits: 3,
-} as const
 
 /** Interval at which due messages are sent. */
 const TICK_MS = 1
@@ -24,31 +20,75 @@ const LATE_MS_MAX = 30_000
  */
 const DUE = 'BENCH_DUE_US'
 
+/** The highest rate that one process could send. A planned cluster can have more. */
+const RATE_MAX = 1_000_000
+
+const options = {
+  topic: text('topic', 'a topic for this test only. Its messages are not deleted. Not with --capacity'),
+  rate: integer(
+    1000,
+    { min: 1, max: 1e9 },
+    'messages per second, also while the cluster is slow. With --capacity: the average to plan for',
+  ),
+  seconds: integer(10, { min: 1, max: 3600, unit: 's' }, 'duration of the measurement'),
+  warmSeconds: integer(2, { min: 0, max: 600, unit: 's' }, 'seconds before the measurement starts'),
+  size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
+  inFlight: integer(
+    4096,
+    { min: 1, max: 100_000 },
+    'maximum number of sends in flight. Further messages wait, and the wait is part of their latency',
+  ),
+  consumers: integer(1, { min: 0, max: 64 }, 'consumers of the messages, all in one group'),
+  capacity: flag(
+    'measure this machine with temporary brokers, and calculate how many brokers --rate and --size need',
+  ),
+  ...capacityOptions,
+}
+
+type Input = InputOf<typeof options>
+
 const bench = verb('', 'bench', {
-  about: 'measure latencies of sending and delivery at a constant rate',
-  options: {
-    topic: required('topic', 'a topic for this test only. Its messages are not deleted'),
-    rate: integer(1000, { min: 1, max: 1_000_000 }, 'messages per second, also while the cluster is slow'),
-    seconds: integer(10, { min: 1, max: 3600, unit: 's' }, 'duration of the measurement'),
-    warmSeconds: integer(2, { min: 0, max: 600, unit: 's' }, 'seconds before the measurement starts'),
-    size: integer(128, { min: 1, max: 4_194_304, unit: 'bytes' }, 'bytes per message'),
-    inFlight: integer(
-      4096,
-      { min: 1, max: 100_000 },
-      'maximum number of sends in flight. Further messages wait, and the wait is part of their latency',
-    ),
-    consumers: integer(1, { min: 0, max: 64 }, 'consumers of the messages, all in one group'),
-  },
+  about: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
+  options,
   positional: ['topic'],
-  async run(context, input) {
-    const run = new BenchRun(context, input)
-    const rows = await run.go()
-    const columns = ['what', 'messages', 'rate', 'p50 ms', 'p90 ms', 'p99 ms', 'p99.9 ms', 'max ms']
-    return { ...table(rows, columns, run.note), failure: run.failure }
-  },
+  worksOffline: ({ capacity, topic }) => capacity || topic === undefined,
+  run: (context, input) =>
+    input.capacity ? measureCapacity(context, input) : measureLatencies(context, input),
 })
 
 export const benchVerbs: readonly Verb[] = [bench]
+
+async function measureLatencies(context: VerbContext, input: Input): Promise<Output> {
+  const { rate, topic } = input
+  const stray = Object.keys(capacityOptions).find((name) => input[name as keyof Input] !== undefined)
+  if (stray) throw new MqError('invalidParameter', `--${flagOf(stray)} requires --capacity.`)
+  if (topic === undefined)
+    throw new MqError(
+      'invalidParameter',
+      'Give a topic to measure a cluster, or --capacity to measure this machine.',
+    )
+  if (rate > RATE_MAX)
+    throw new MqError('invalidParameter', `--rate must be at most ${RATE_MAX} without --capacity.`)
+  const run = new BenchRun(context, { ...input, topic })
+  const rows = await run.go()
+  const columns = ['what', 'messages', 'rate', 'p50 ms', 'p90 ms', 'p99 ms', 'p99.9 ms', 'max ms']
+  return { ...table(rows, columns, run.note), failure: run.failure }
+}
+
+async function measureCapacity(context: VerbContext, input: Input): Promise<Output> {
+  const refuse = (text: string): never => {
+    throw new MqError('invalidParameter', text)
+  }
+  if (input.topic !== undefined)
+    refuse('--capacity measures this machine, not a cluster. Leave out the topic.')
+  if (input.consumers !== options.consumers.fallback)
+    refuse('With --capacity, use --groups instead of --consumers.')
+  if (input.inFlight !== options.inFlight.fallback)
+    refuse('With --capacity, use --producers instead of --in-flight.')
+  const question = questionOf(input)
+  const machine = (await context.machine?.()) ?? refuse('--capacity works only on the command line.')
+  return capacityReport(await new CapacityRun(context, machine, question).go())
+}
 
 interface BenchOptions {
   readonly topic: string
@@ -70,8 +110,8 @@ class BenchRun {
   readonly #producer: Producer
   readonly #group: string
   readonly #body: Buffer
-  readonly #sends = build(HISTOGRAM)
-  readonly #deliveries = build(HISTOGRAM)
+  readonly #sends = new Latencies()
+  readonly #deliveries = new Latencies()
   readonly #running: Promise<void>[] = []
   #countFromUs = 0
   #underWay = 0
@@ -130,7 +170,7 @@ class BenchRun {
   }
 
   get #isDelivered(): boolean {
-    return this.#deliveries.totalCount >= this.#sends.totalCount
+    return this.#deliveries.count >= this.#sends.count
   }
 
   async #send(beganUs: number, lastsUs: number): Promise<void> {
@@ -186,28 +226,24 @@ class BenchRun {
     return made
   }
 
-  #note(histogram: Histogram, dueUs: number): void {
-    if (dueUs < this.#countFromUs) return
-    const tookUs = Math.round(this.#nowUs() - dueUs)
-    histogram.recordValue(Math.min(Math.max(tookUs, 1), HISTOGRAM.highestTrackableValue))
+  #note(latencies: Latencies, dueUs: number): void {
+    if (dueUs >= this.#countFromUs) latencies.add(this.#nowUs() - dueUs)
   }
 
   #nowUs(): number {
     return this.#context.clock.monoMs() * 1000
   }
 
-  #row(what: string, histogram: Histogram): Row {
-    const ms = (us: number): number => Math.round(us) / 1000
-    const at = (percentile: number): number => ms(histogram.getValueAtPercentile(percentile))
+  #row(what: string, latencies: Latencies): Row {
     return {
       what,
-      messages: histogram.totalCount,
-      rate: Math.round(histogram.totalCount / this.#options.seconds),
-      'p50 ms': at(50),
-      'p90 ms': at(90),
-      'p99 ms': at(99),
-      'p99.9 ms': at(99.9),
-      'max ms': ms(histogram.maxValue),
+      messages: latencies.count,
+      rate: Math.round(latencies.count / this.#options.seconds),
+      'p50 ms': latencies.msAt(50),
+      'p90 ms': latencies.msAt(90),
+      'p99 ms': latencies.msAt(99),
+      'p99.9 ms': latencies.msAt(99.9),
+      'max ms': latencies.maxMs,
     }
   }
 }

@@ -14,6 +14,7 @@ const UNIT_BYTES: ReadonlyMap<string, number> = new Map([
   ['KiB', 1024],
   ['MiB', 1024 ** 2],
   ['GiB', 1024 ** 3],
+  ['TiB', 1024 ** 4],
 ])
 
 /** Milliseconds of `250ms`, `10s`, `10m`, `1.5h` or `3d`; undefined for any other text. */

@@ -337,7 +337,9 @@ function answerSupervisor(system: System): void {
   process.on('message', (message) => {
     if (message !== BROKER_QUESTION) return
     const isLeader = system.broker?.settings.isSlave === false
-    const state: BrokerState = { problem: problemOf(system) ?? '', isLeader }
+    const cpu = process.cpuUsage()
+    const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
+    const state: BrokerState = { problem: problemOf(system) ?? '', isLeader, usage }
     // an error means that the supervisor has ended: then `disconnect` stops this broker
     process.send?.(state, undefined, undefined, () => undefined)
   })

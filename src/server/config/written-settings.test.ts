@@ -106,7 +106,7 @@ describe('settings as people write them', () => {
       [config.maxMessageSize, config.fileReservedTime, config.syncFlushTimeout],
       [1_572_864, 168, 2000],
     )
-    await assert.rejects(read('maxMessageSize=4MB'), { message: /units B, KiB, MiB, GiB, got "4MB"/ })
+    await assert.rejects(read('maxMessageSize=4MB'), { message: /units B, KiB, MiB, GiB, TiB, got "4MB"/ })
     await assert.rejects(read('fileReservedTime=90m'), { message: /an integer from 0 to \d+ \(h\)/ })
     await assert.rejects(read('listenPort=1s'), { message: /an integer from 0 to 65535, got/ })
   })

@@ -12,6 +12,8 @@ export interface BrokerState {
   readonly problem: string
   /** Whether it is a master, or the leader of its group. */
   readonly isLeader: boolean
+  /** What its process has used, for `ternmq bench --capacity`. Only in answers. */
+  readonly usage?: { readonly cpuUs: number; readonly residentBytes: number }
 }
 
 /** Why clients cannot use a process that is not ready yet, or not any more. */

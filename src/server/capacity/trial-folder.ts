@@ -1,0 +1,36 @@
+import type { ChildProcess } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { constants } from 'node:os'
+import { resolve } from 'node:path'
+
+/** The command line handles SIGINT. */
+const SIGNALS = ['SIGTERM', 'SIGHUP'] as const
+
+/** A temporary folder, and the processes that write in it. A signal that ends this process removes them too. */
+export class TrialFolder {
+  readonly path: string
+  readonly #writers: ChildProcess[] = []
+  readonly #onSignal = (signal: (typeof SIGNALS)[number]): void => {
+    void this.remove().finally(() => process.exit(128 + constants.signals[signal]))
+  }
+
+  constructor(parent: string) {
+    this.path = mkdtempSync(resolve(parent, 'ternmq-capacity-'))
+    for (const signal of SIGNALS) process.on(signal, this.#onSignal)
+  }
+
+  addWriter(child: ChildProcess): void {
+    this.#writers.push(child)
+  }
+
+  async remove(): Promise<void> {
+    const running = this.#writers.filter(
+      ({ exitCode, pid, signalCode }) => pid !== undefined && exitCode === null && signalCode === null,
+    )
+    await Promise.all(
+      running.map((child) => new Promise((ended) => child.once('exit', ended).kill('SIGKILL'))),
+    )
+    rmSync(this.path, { recursive: true, force: true })
+    for (const signal of SIGNALS) process.off(signal, this.#onSignal)
+  }
+}
