@@ -96,6 +96,10 @@ const files: readonly VerbFile[] = [
     load: async () => (await import('./verbs/history-verbs.ts')).historyVerbs,
   },
   {
+    words: ['broker'],
+    load: async () => (await import('./verbs/alert-verbs.ts')).alertVerbs,
+  },
+  {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
   },

@@ -4,6 +4,7 @@ import { rocksdbVerbs } from './rocketmq-only/rocksdb-verbs.ts'
 import { unsupportedVerbs } from './rocketmq-only/unsupported-verbs.ts'
 import type { Verb } from './verb.ts'
 import { aclVerbs } from './verbs/acl-verbs.ts'
+import { alertVerbs } from './verbs/alert-verbs.ts'
 import { auditVerbs } from './verbs/audit-verbs.ts'
 import { benchVerbs } from './verbs/bench-verb.ts'
 import { brokerVerbs } from './verbs/broker-verbs.ts'
@@ -48,6 +49,7 @@ export const verbs: readonly Verb[] = [
   ...roleVerbs,
   ...memberVerbs,
   ...historyVerbs,
+  ...alertVerbs,
   ...clusterVerbs,
   ...reportVerbs,
   ...namesrvVerbs,

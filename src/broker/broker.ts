@@ -12,6 +12,8 @@ import { Deletions } from './admin/deletions.ts'
 import { MessageQuery } from './admin/message-query.ts'
 import type { RegistrationState } from './admin/registration-state.ts'
 import { StoreAdmin } from './admin/store-admin.ts'
+import { AlertTable } from './alerts/alert-table.ts'
+import type { Alerting } from './alerts/alerting.ts'
 import type { BrokerSettings } from './broker-settings.ts'
 import { ClientExpiry } from './clients/client-expiry.ts'
 import { ClientRegistry } from './clients/client-registry.ts'
@@ -124,6 +126,10 @@ export class Broker {
   readonly longRequests: LongRequests
   readonly announcedDeletions = new AnnouncedDeletions()
   readonly deletions: Deletions = new Deletions(this, () => this.#leftovers.sweepSoon())
+  readonly alerts = new AlertTable('shared')
+  readonly ownAlerts = new AlertTable('own')
+  /** Set if the process checks for alerts. */
+  alerting: Alerting | undefined
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
   /** Set by the gateway that registers the broker. */
@@ -353,6 +359,8 @@ export class Broker {
       this.requestModes,
       this.previousHolders,
       this.#ownCommits,
+      this.alerts,
+      this.ownAlerts,
       ...(this.settings.isRaftMember ? [this.announcedDeletions] : []),
     ]
   }

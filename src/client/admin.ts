@@ -28,6 +28,9 @@ const TIMEOUT_MS = 5000
 /** A group can have offsets in a hundred thousand queues, which the broker reads in slices. */
 const PROGRESS_TIMEOUT_MS = 15_000
 
+/** Requests with that timeout. For a test alert, the broker waits 10 s for its webhook. */
+const SLOW_CODES: readonly number[] = [RequestCode.GET_CONSUME_STATS, RequestCode.TERN_TEST_ALERT]
+
 /** An admin request: its code, header fields and body. */
 export type AdminRequest = Pick<CommandParts, 'code' | 'extFields' | 'body'>
 
@@ -133,7 +136,7 @@ export class Admin {
   async ask(address: string, request: AdminRequest, options?: AbortOptions): Promise<RemotingCommand> {
     const signal = signalOf(options)
     const kind = this.#instance.namesrv.addresses.includes(address) ? 'NameServer' : 'broker'
-    const timeoutMs = request.code === RequestCode.GET_CONSUME_STATS ? PROGRESS_TIMEOUT_MS : TIMEOUT_MS
+    const timeoutMs = SLOW_CODES.includes(request.code) ? PROGRESS_TIMEOUT_MS : TIMEOUT_MS
     return abortable(this.#instance.brokers.call(address, request, { kind, timeoutMs }), signal)
   }
 

@@ -60,6 +60,13 @@ export async function replicationGroups(
   )
 }
 
+/** A group as one of its brokers knows it. */
+export function groupSeenBy(broker: Registered): ReplicationGroup {
+  const { brokerName, cluster } = broker
+  const raft = raftGroupOf([broker])
+  return raft ? { cluster, brokerName, members: [], copiesNeeded: 1, raft } : groupOf([broker], undefined)
+}
+
 /** Adds the leader of members of a Raft group that were chosen without it. */
 async function withLeader(
   cluster: Cluster,

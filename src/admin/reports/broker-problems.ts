@@ -27,7 +27,7 @@ export async function brokerProblems(survey: Survey, brokers: readonly BrokerSum
     ...(await mapTogether(without, (group) => masterProblem(survey, group))),
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
     ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
-    ...brokers.flatMap(storeProblems),
+    ...brokers.flatMap((broker) => storeProblems(broker, DISK_PERCENT.warn)),
     ...brokers.flatMap(permissionProblems),
   ]
 }
@@ -45,7 +45,7 @@ async function masterProblem(
   return { severity: 'critical', kind: 'noMaster', broker, finding, command: replicationOf(broker) }
 }
 
-function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
+export function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
   const { address, failure, group, isUp, problem } = summary
   if (isUp) return []
   const { reason } = partsOfProblem(failure || problem)
@@ -54,7 +54,7 @@ function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {
   return [{ severity: hasMaster ? 'warning' : 'critical', kind: 'brokerDown', ...about }]
 }
 
-function copyProblems(summary: BrokerSummary): Problem[] {
+export function copyProblems(summary: BrokerSummary): Problem[] {
   const { address, group, isInSync, isMaster, isUp, lagBytes, lagMs = 0, problem } = summary
   const isLate = Boolean(lagBytes) && lagMs >= REPLICA_BEHIND_MS
   if (isMaster || !(isUp ? !isInSync || isLate : lagBytes)) return []
@@ -65,7 +65,8 @@ function copyProblems(summary: BrokerSummary): Problem[] {
   return [{ severity: 'warning', kind: 'replicaBehind', ...about, command: replicationOf(group.brokerName) }]
 }
 
-function storeProblems(summary: BrokerSummary): Problem[] {
+/** @param warnPercent disk usage from which the disk is a problem */
+export function storeProblems(summary: BrokerSummary, warnPercent: number): Problem[] {
   const { address, group, info } = summary
   if (!info || address === undefined) return []
   const about = { broker: group.brokerName, address, command: ternmq('doctor') }
@@ -75,7 +76,7 @@ function storeProblems(summary: BrokerSummary): Problem[] {
     const finding = `${nameOf(summary)} refuses messages: ${refusal}.`
     problems.push({ severity: 'critical', kind: 'refusesMessages', ...about, finding })
   }
-  if (percent >= DISK_PERCENT.warn) {
+  if (percent >= warnPercent) {
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
     const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
@@ -147,6 +148,6 @@ function nameOf({ address, group, id, isMaster, member, role }: BrokerSummary): 
     : `Slave ${id ? `${id} ` : ''}of ${group.brokerName}${at}`
 }
 
-function replicationOf(broker: string): string {
+export function replicationOf(broker: string): string {
   return ternmq('broker', 'replication', '--broker', broker)
 }

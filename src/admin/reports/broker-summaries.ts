@@ -11,11 +11,13 @@ import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import {
+  groupSeenBy,
   isRefusedMaster,
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
 } from '../cluster/replication-groups.ts'
+import type { Registered } from '../cluster/replication-report.ts'
 import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
 import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
@@ -72,6 +74,23 @@ export async function brokerSummaries(survey: Survey, choice: BrokerChoice): Pro
       summaries.push({ ...replica, ...(contact ?? { info: undefined, atMs: 0, failure: '' }), group, isUp })
     }
   return summaries
+}
+
+/**
+ * The brokers of a group as one of them knows them, without any request.
+ * @param info its own runtime info
+ */
+export function summariesSeenBy(
+  broker: Registered,
+  info: ReadonlyMap<string, string>,
+): { readonly all: readonly BrokerSummary[]; readonly self: BrokerSummary } {
+  const group = groupSeenBy(broker)
+  const all = replicasOf(group).map((replica, index): BrokerSummary => {
+    const isSelf = group.raft ? replica.member === group.raft.name : index === 0
+    const isUp = isSelf || isRunning(replica)
+    return { ...replica, info: isSelf ? info : undefined, atMs: 0, failure: '', group, isUp }
+  })
+  return { all, self: all.find((each) => each.info) as BrokerSummary }
 }
 
 /** @throws ClientError noPermission if no broker accepts the user */

@@ -12,7 +12,7 @@ import type { Problem } from './problem.ts'
 export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
   return [
     ...backlogProblems(summary, stuckMs),
-    ...retryProblems(summary, stuckMs),
+    ...noMembersProblems(summary),
     ...unsubscribedProblems(summary),
     ...memberProblems(summary),
     ...letterProblems(summary),
@@ -20,11 +20,10 @@ export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[]
 }
 
 function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
-  const { group, lag = 0, topics } = summary
+  const { group, lag = 0 } = summary
   const state = stateOf(summary, stuckMs)
-  if (lag === 0 || (state !== 'disabled' && state !== 'noMembers' && state !== 'stuck')) return []
-  const sizeOf = (each: Backlog): number => (state === 'stuck' ? each.stalledMs : each.lag) ?? 0
-  const topic = topics.toSorted((one, other) => sizeOf(other) - sizeOf(one))[0]?.topic
+  if (lag === 0 || (state !== 'disabled' && state !== 'stuck')) return []
+  const topic = worstTopicOf(summary, state === 'stuck' ? 'stalledMs' : 'lag')
   const about = { group, topic, count: lag }
   const unread = unreadText(summary)
   if (state === 'disabled') {
@@ -33,20 +32,22 @@ function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
     return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
   }
   const command = ternmq('group', 'queues', group)
-  if (state === 'noMembers') {
-    const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
-    return [{ severity: 'critical', kind: 'noMembers', ...about, finding, command }]
-  }
   return [{ kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs), command }]
 }
 
-/** Retries and redriven dead letters that nobody fetches. With a lag, the group has this problem already. */
-function retryProblems(summary: GroupSummary, stuckMs: number): Problem[] {
-  const { group, lag = 0, retryLag: count = 0 } = summary
-  if (lag > 0 || count === 0 || stateOf(summary, stuckMs) !== 'noMembers') return []
-  const finding = `No consumer of group ${group} is connected, and it has ${counted(count, 'unread message')} in its retry topic.`
+/** Messages that no consumer fetches: the lag, or else retries and redriven dead letters. */
+export function noMembersProblems(summary: GroupSummary): Problem[] {
+  const { group, lag = 0, retryLag = 0 } = summary
+  if (lag + retryLag === 0 || stateOf(summary, Number.POSITIVE_INFINITY) !== 'noMembers') return []
+  const unread = lag > 0 ? unreadText(summary) : `${counted(retryLag, 'unread message')} in its retry topic`
+  const finding = `No consumer of group ${group} is connected, and it has ${unread}.`
+  const about = lag > 0 ? { topic: worstTopicOf(summary, 'lag'), count: lag } : { count: retryLag }
   const command = ternmq('group', 'queues', group)
-  return [{ severity: 'critical', kind: 'noMembers', group, count, finding, command }]
+  return [{ severity: 'critical', kind: 'noMembers', group, ...about, finding, command }]
+}
+
+function worstTopicOf({ topics }: GroupSummary, by: 'lag' | 'stalledMs'): string | undefined {
+  return topics.toSorted((one, other) => (other[by] ?? 0) - (one[by] ?? 0))[0]?.topic
 }
 
 /** Where a stuck group stands still, and whether it moves elsewhere. */
@@ -99,7 +100,7 @@ function memberProblems({ contradictions = [], group, members = [] }: GroupSumma
   return [...problems, { severity: 'warning', kind: 'contradiction', group, finding, command }]
 }
 
-function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummary): Problem[] {
+export function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummary): Problem[] {
   const count = deadLettersOpen ?? deadLetters
   if (count === 0) return []
   const which = deadLettersOpen === undefined ? '' : ` that ${count === 1 ? 'was' : 'were'} not sent again`
@@ -108,6 +109,6 @@ function letterProblems({ deadLetters = 0, deadLettersOpen, group }: GroupSummar
   return [{ severity: 'warning', kind: 'deadLetters', group, count, finding, command }]
 }
 
-function unreadText({ ageMs, lag = 0 }: Backlog): string {
+export function unreadText({ ageMs, lag = 0 }: Backlog): string {
   return `${counted(lag, 'unread message')}${ageMs === undefined ? '' : `, the oldest from ${spanText(ageMs)} ago`}`
 }

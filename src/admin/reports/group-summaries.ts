@@ -67,7 +67,8 @@ export function queuesOf({
   )
 }
 
-function summaryOf(group: string, parts: readonly Placed<GroupReport>[]): GroupSummary {
+/** A group from the reports of its brokers. */
+export function summaryOf(group: string, parts: readonly Placed<GroupReport>[]): GroupSummary {
   const reports = parts.map(({ report }) => report)
   const isBroadcasting = reports.some((report) => report.isBroadcasting)
   // a broker without the members that broadcast can have offsets from an earlier time

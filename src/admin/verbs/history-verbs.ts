@@ -95,13 +95,13 @@ const leaders = verb('broker', 'leaders', {
 export const historyVerbs: readonly Verb[] = [audit, leaders]
 
 /** These lists are read when something is wrong, so a silent broker must not hold them up. */
-function impatient(context: VerbContext): HistoryContext {
+export function impatient(context: VerbContext): HistoryContext {
   const { clock, signal, warn } = context
   return { clock, signal, warn, cluster: new Survey(context) }
 }
 
 /** The chosen brokers with their replicas, also those that are not registered now: each has its own history. */
-async function brokersOf({ cluster }: HistoryContext, chosen: BrokerChoice): Promise<Server[]> {
+export async function brokersOf({ cluster }: HistoryContext, chosen: BrokerChoice): Promise<Server[]> {
   const registered = await cluster.chosen(chosen)
   if (chosen.broker?.includes(':')) return registered
   const members = await mapTogether(registered, async ({ address, brokerName }) => {

@@ -37,6 +37,11 @@ export function runtimeInfo(broker: Broker): Map<string, string> {
   ])
 }
 
+/** The part of `runtimeInfo` that tells how full the disk is, and whether the store refuses messages. */
+export function storeInfo(broker: Broker): Map<string, string> {
+  return new Map([...disk(broker), ...refusal(broker.refusal)])
+}
+
 type Pairs = readonly (readonly [string, string])[]
 
 function identity(broker: Broker): Pairs {

@@ -12,7 +12,7 @@ import {
   type TopicBacklog,
 } from '../../protocol/body/reports.ts'
 import { languageName } from '../../protocol/frame/language.ts'
-import { groupOfTopic, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
+import { groupOfTopic, isSystemGroup, poppedTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
 import type { SubscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
@@ -22,7 +22,7 @@ import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { firstUnread, hasLag, isSubscribed } from '../offsets/unread.ts'
 import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
-import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
+import { type ReportPage, ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
 const UNSUBSCRIBED_MAX = 20
@@ -48,9 +48,17 @@ interface Parts {
 
 /** Reports on the consumer groups of a broker (docs/protocol/requests.md#administration). */
 export class GroupReports {
+  static readonly #byBroker = new WeakMap<Broker, GroupReports>()
   readonly #parts: Omit<Parts, 'request'>
 
-  constructor(broker: Broker) {
+  /** A broker has one, because its sender reports copies of dead letters to one listener. */
+  static of(broker: Broker): GroupReports {
+    const reports = GroupReports.#byBroker.get(broker) ?? new GroupReports(broker)
+    GroupReports.#byBroker.set(broker, reports)
+    return reports
+  }
+
+  private constructor(broker: Broker) {
     this.#parts = { broker, times: new StoredTimes(broker.store), letters: new DeadLetterCounts(broker) }
   }
 
@@ -63,6 +71,19 @@ export class GroupReports {
       { items, seq: request.seq },
       async (config, slices) => config && new GroupReading(parts, config, slices).read(),
     )
+  }
+
+  /** The reports with ages of the groups of applications, read in slices, for callers in this process. */
+  async *each(isWanted: (group: string) => boolean): AsyncGenerator<GroupReport> {
+    const { broker } = this.#parts
+    const request = { group: undefined, topic: undefined, detail: 'ages', seq: 0 } as const
+    const [parts, slices] = [{ ...this.#parts, request }, new ReportSlices(broker)]
+    for (const config of broker.groups.configs()) {
+      if (slices.isDue()) await slices.pause()
+      if (isSystemGroup(config.groupName) || !isWanted(config.groupName)) continue
+      const report = await new GroupReading(parts, config, slices).read()
+      if (report) yield report
+    }
   }
 }
 

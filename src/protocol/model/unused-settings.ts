@@ -24,7 +24,7 @@ export const HIDDEN_VALUE = '(hidden)'
 
 /** Whether the value of an unknown key may be a secret. */
 export function maybeSecret(name: string): boolean {
-  return /password|passwd|secret|credential|token|access_?key/i.test(name)
+  return /password|passwd|secret|credential|token|access_?key|webhook/i.test(name)
 }
 
 /**

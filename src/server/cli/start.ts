@@ -169,6 +169,7 @@ async function startParts(all: Starting): Promise<void> {
     hasBroker,
     hasOwnBrokers: parts.hasBroker,
     hasGrpc: true,
+    hasAlerts: true,
     siblings,
     onFailed,
   })

@@ -5,6 +5,7 @@ import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
+import { alertSettings } from './alert-settings.ts'
 import {
   addresses,
   dialedAddress,
@@ -594,6 +595,7 @@ export const settings = {
     { min: 64 * MIB, max: 64 * GIB, unit: 'bytes' },
     'memory of all connections together for unfinished requests and unread responses. The default fits a container of 512 MB',
   ),
+  ...alertSettings,
   // operation
   logLevel: word('info', ['debug', 'info', 'warn', 'error', 'silent'], 'lowest level that is logged'),
   auditLogBytesMax: integer(
@@ -657,6 +659,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   tlsServerMode: 'TLS',
   dashboardMode: 'Dashboard',
   quotas: 'Limits',
+  alertWebhookUrl: 'Alerts',
   logLevel: 'Operation',
 }
 

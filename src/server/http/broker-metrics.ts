@@ -13,6 +13,7 @@ import {
   poppedTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
+import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { counter, distinct, gauge, type Metric, one, type Samples } from './metric.ts'
 import { raftMetrics } from './raft-metrics.ts'
@@ -244,6 +245,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
         .map(({ isRegistered, namesrv }) => ({ labels: { namesrv }, value: Number(isRegistered) })),
   ),
   ...replicationMetrics,
+  ...alertMetrics,
   ...raftMetrics,
 ]
 

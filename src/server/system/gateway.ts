@@ -2,6 +2,7 @@ import type { Authority } from '../../auth/authority.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { Turn } from '../../base/turn.ts'
+import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { RegistrationHistory } from '../../gateways/rocketmq/broker-registration.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -36,6 +37,8 @@ export interface SharedParts {
   readonly config: LiveConfig
   readonly auth: Auth
   readonly histories: Histories
+  /** Undefined if the process does not check for alerts. */
+  readonly alerting?: Alerting | undefined
   /** It is open before a broker starts, unless gRPC is off. */
   readonly grpcPort: GrpcPort
   /** Release of the program. */

@@ -1,5 +1,6 @@
 import type { Host } from '../../base/host.ts'
 import type { AuditLog } from '../../broker/audit/audit-log.ts'
+import { alertHandlers } from '../../gateways/rocketmq/admin/alert-requests.ts'
 import { permissionTestHandlers } from '../../gateways/rocketmq/admin/permission-test.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { leaderHistoryHandlers } from '../../gateways/rocketmq/audit/history-requests.ts'
@@ -79,6 +80,8 @@ export const rocketmqGateway = {
     for (const family of authFamilies(parts)) gateway.add(family)
     gateway.add(permissionTestHandlers(auth.authority, audit.sources))
     gateway.add(leaderHistoryHandlers(parts.histories.leaders))
+    broker.alerting = parts.alerting
+    gateway.add(alertHandlers(broker, mayChangeSettings))
     return gateway
   },
 } satisfies GatewayKind

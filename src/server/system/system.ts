@@ -10,6 +10,7 @@ import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
+import { LazyAlerts } from '../alerts/lazy-alerts.ts'
 import { endpointText, localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
@@ -38,6 +39,8 @@ export interface SystemOptions {
   readonly hasOwnBrokers?: boolean
   /** Whether the broker serves gRPC, if the settings allow it. Default: if grpcServerPort is set. */
   readonly hasGrpc?: boolean
+  /** Whether the broker checks for alerts. Default: false, as in tests. */
+  readonly hasAlerts?: boolean
   /** The other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
   /** Additional gateways of the broker, besides RocketMQ's. */
@@ -63,6 +66,7 @@ export class System {
   #storeDisk: LockedDisk | undefined
   #auth: Auth | undefined
   #histories: Histories | undefined
+  #alerts: LazyAlerts | undefined
   #running: RunningBroker | undefined
   /** Runs instead of `#running` in a Raft group. */
   #member: RunningMember | undefined
@@ -106,6 +110,7 @@ export class System {
       const isMember = this.#options.config.values.enableDLegerCommitLog
       if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
       this.#tls.watch()
+      this.#alerts?.start()
       this.#started()
     } catch (error) {
       await this.close()
@@ -184,6 +189,7 @@ export class System {
     this.#tls.stop()
     this.#isClosing = true
     this.#running?.recovery.stop()
+    if (this.#alerts) await this.#alerts.stop()
     // a member of a Raft group passes calls on for some time
     if (!this.#member) await this.grpcPort.close()
     await this.#restarting
@@ -346,8 +352,10 @@ export class System {
   }
 
   #sharedParts(auth: Auth): SharedParts {
-    const { config, host } = this.#options
+    const { config, hasAlerts, hasBroker, host } = this.#options
     this.#histories = new Histories(host, this.#turn, config.values)
+    const broker = (): Broker | undefined => (this.#restarting ? undefined : this.broker)
+    if (hasBroker && hasAlerts) this.#alerts = new LazyAlerts({ ...host, config: config.values, broker })
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,
@@ -355,6 +363,7 @@ export class System {
       config,
       auth,
       histories: this.#histories,
+      alerting: this.#alerts,
       grpcPort: this.grpcPort,
       version: this.#options.version,
       mayChangeSettings,

@@ -608,12 +608,14 @@ const checks = {
     const commands = [
       ['broker', 'audit'],
       ['broker', 'leaders'],
+      ['broker', 'alerts'],
       ['acl', 'test', accessKey, 'Topic:cli-any', 'Pub'],
     ]
     for (const words of commands) {
       if (isTernmq) assert.ok(Array.isArray(await cli.value(...words)))
       else assert.match((await cli.run(...words)).error, /does not support|TernMQ/)
     }
+    assert.match(await cli.fail('broker', 'test-alert'), /could not deliver|does not support|TernMQ/)
   },
 
   async errors() {

@@ -13,7 +13,7 @@ import { BODY_BYTES_MAX, tooLarge } from './whole-tables.ts'
 export function reportHandlers(broker: Broker): HandlerFamily {
   const [topics, groups, parked] = [
     new TopicReports(broker),
-    new GroupReports(broker),
+    GroupReports.of(broker),
     new ParkedCount(broker),
   ]
   return {

@@ -62,6 +62,8 @@ export const slaveRules = {
       'TERN_REPORT_TOPICS',
       'TERN_REPORT_GROUPS',
       'TERN_COUNT_PARKED',
+      'TERN_GET_ALERTS',
+      'TERN_TEST_ALERT',
       'TERN_GET_GRPC_ROUTE',
       'CLEAN_EXPIRED_CONSUMEQUEUE',
       'CLEAN_UNUSED_TOPIC',

@@ -25,6 +25,8 @@ const names: Readonly<Record<Exclude<RequestKind, 'table'>, readonly RequestCode
     'GET_BROKER_MEMBER_GROUP',
     'GET_BROKER_HA_STATUS',
     'TERN_GET_REPLICATION',
+    'TERN_GET_ALERTS',
+    'TERN_TEST_ALERT',
     'TERN_GET_AUDIT_LOG',
     'TERN_GET_LEADER_CHANGES',
     'CLEAN_EXPIRED_CONSUMEQUEUE',

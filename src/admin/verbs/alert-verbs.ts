@@ -1,0 +1,78 @@
+import { type AlertList, decodeAlertList } from '../../protocol/body/alerts.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { askAll, listOfAll } from '../cluster/ask-all.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { integer } from '../option.ts'
+import { counted, timeCells } from '../output/rows.ts'
+import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
+import { brokersOf, impatient } from './history-verbs.ts'
+import { choice } from './topic-verbs.ts'
+
+const needs = 'Only brokers of TernMQ have alerts.'
+
+const alerts = verb('broker', 'alerts', {
+  about: 'show the open alerts of brokers, the oldest first',
+  empty: 'No alert is open.',
+  needs,
+  options: { max: integer(1000, { min: 1, max: 10_000 }, 'maximum number of alerts per broker'), ...choice },
+  async run(given, { max, ...chosen }) {
+    const context = impatient(given)
+    const { failure, items } = await listOfAll(context, await brokersOf(context, chosen), async (server) => {
+      const list = await alertsAt(context.cluster, server.address, max)
+      const name = `${server.brokerName} at ${server.address}`
+      if (list.failure !== undefined) context.warn(`the last delivery of ${name} has failed: ${list.failure}`)
+      if (list.count > max) context.warn(`${name} has ${list.count} open alerts. Use --max`)
+      return list.alerts.map((alert) => ({ ...alert, ...server, hasWebhook: list.hasWebhook }))
+    })
+    const rows = items
+      .sort((one, other) => one.sinceMs - other.sinceMs)
+      .map(
+        (item): Row => ({
+          ...timeCells('since', item.sinceMs, context.clock),
+          severity: item.severity,
+          kind: item.kind,
+          broker: item.brokerName,
+          subject: item.subject,
+          isSent: item.hasWebhook ? item.isSent : undefined,
+          finding: item.finding,
+          command: new JsonOnly(item.command),
+          value: new JsonOnly(item.value),
+          limit: new JsonOnly(item.limit),
+          unit: new JsonOnly(item.unit),
+          brokerAddress: new JsonOnly(item.address),
+        }),
+      )
+    return { ...table(rows), spare: ['finding', 'isSent', 'broker'], failure }
+  },
+})
+
+const testAlert = verb('broker', 'test-alert', {
+  about: 'let brokers send a test alert to their webhook',
+  needs,
+  options: choice,
+  async run(context, chosen) {
+    const { cluster } = context
+    const brokers = await brokersOf(impatient(context), chosen)
+    const found = await askAll(context, brokers, async ({ address }) => [await testAt(cluster, address)])
+    const rows = found.map(({ item: problem, server: { address, brokerName } }) => ({
+      ...{ broker: brokerName, address, isDelivered: problem === undefined, problem },
+    }))
+    const missing = brokers.length - rows.filter(({ isDelivered }) => isDelivered).length
+    const failure =
+      missing > 0 ? `${counted(missing, 'broker')} could not deliver the test alert.` : undefined
+    return { ...table(rows), failure }
+  },
+})
+
+export const alertVerbs: readonly Verb[] = [alerts, testAlert]
+
+async function alertsAt(cluster: Cluster, address: string, max: number): Promise<AlertList> {
+  return decodeAlertList((await cluster.broker(address, RequestCode.TERN_GET_ALERTS, { max })).body)
+}
+
+/** @returns why the alert was not delivered; undefined if it was */
+async function testAt(cluster: Cluster, address: string): Promise<string | undefined> {
+  if (!(await alertsAt(cluster, address, 0)).hasWebhook)
+    return 'it has no webhook: set alertWebhookUrl in its file or environment, and restart it'
+  return (await cluster.broker(address, RequestCode.TERN_TEST_ALERT)).extFields.failure
+}

@@ -1,0 +1,33 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Peer } from '../../../base/peer.ts'
+import type { Alerting } from '../../../broker/alerts/alerting.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { encodeAlertList } from '../../../protocol/body/alerts.ts'
+import type { HandlerFamily } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+/** So many alerts fit into a frame. */
+const LISTED_MAX = 10_000
+
+/** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
+export function alertHandlers(broker: Broker, mayChange: (peer: Peer) => boolean): HandlerFamily {
+  const alerting = (): Alerting => {
+    if (broker.alerting) return broker.alerting
+    throw new MqError('invalidParameter', 'this broker runs inside of a test, and has no alerts')
+  }
+  return {
+    [RequestCode.TERN_GET_ALERTS]: async (request) => {
+      const countMax = Math.min(Math.max(request.optionalInteger('max', LISTED_MAX), 0), LISTED_MAX)
+      return { body: encodeAlertList(await alerting().list(countMax)) }
+    },
+    [RequestCode.TERN_TEST_ALERT]: async ({ peer }) => {
+      if (!mayChange(peer))
+        throw new MqError(
+          'noPermission',
+          'without authentication, only clients on the machine of the broker may send a test alert',
+        )
+      const failure = await alerting().test()
+      return failure === undefined ? {} : { extFields: { failure } }
+    },
+  }
+}

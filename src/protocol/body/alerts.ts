@@ -1,0 +1,89 @@
+// Alerts as brokers store them, and the response to TERN_GET_ALERTS (docs/alerts.md).
+
+import { JsonFields } from '../json/json-fields.ts'
+
+/** Except for `backlog`, these are kinds of `cluster problems`. */
+export const ALERT_KINDS = [
+  'noMaster',
+  'refusesMessages',
+  'brokerDown',
+  'disk',
+  'noMembers',
+  'backlog',
+  'replicaBehind',
+  'deadLetters',
+] as const
+
+export type AlertKind = (typeof ALERT_KINDS)[number]
+
+/** Why an alert has ended. `gone`: its group or replica does not exist any more. */
+const ALERT_ENDS = ['solved', 'gone', 'ignored'] as const
+
+export type AlertEnd = (typeof ALERT_ENDS)[number]
+
+/** One occurrence of a problem. Its figures are those of the moment at which it was raised. */
+export type Alert = {
+  /** An `AlertKind`, or a kind of a later version. */
+  readonly kind: string
+  /** The group, or the broker: its name in a Raft group, otherwise its address. */
+  readonly subject: string
+  readonly severity: 'critical' | 'warning'
+  readonly value?: number | undefined
+  readonly limit?: number | undefined
+  readonly unit?: string | undefined
+  readonly finding: string
+  readonly command: string
+  /** The brokerId of the slave that it is about. */
+  readonly slaveId?: number | undefined
+  /** When the problem was first seen. */
+  readonly sinceMs: number
+  /** Whether the webhook has accepted its start. */
+  readonly isSent: boolean
+  /** Both are undefined while it is open. */
+  readonly endedMs?: number | undefined
+  readonly end?: AlertEnd | undefined
+}
+
+/** The open alerts of a broker. */
+export interface AlertList {
+  /** At most as many as the request allows, the oldest first. */
+  readonly alerts: readonly Alert[]
+  readonly count: number
+  readonly hasWebhook: boolean
+  /** Why the last delivery has failed. Undefined if it has not. */
+  readonly failure: string | undefined
+}
+
+export function encodeAlertList(list: AlertList): Buffer {
+  return Buffer.from(JSON.stringify(list))
+}
+
+/** @throws MqError badBody */
+export function decodeAlertList(body: Buffer): AlertList {
+  const fields = JsonFields.ofBody(body, 'alerts')
+  return {
+    alerts: fields.objects('alerts', readAlert),
+    count: fields.integer('count'),
+    hasWebhook: fields.flag('hasWebhook'),
+    failure: fields.optionalText('failure'),
+  }
+}
+
+/** @throws MqError badBody */
+export function readAlert(fields: JsonFields): Alert {
+  return {
+    kind: fields.text('kind'),
+    subject: fields.text('subject'),
+    severity: fields.word('severity', ['critical', 'warning']),
+    value: fields.optionalInteger('value'),
+    limit: fields.optionalInteger('limit'),
+    unit: fields.optionalText('unit'),
+    finding: fields.text('finding'),
+    command: fields.text('command'),
+    slaveId: fields.optionalInteger('slaveId'),
+    sinceMs: fields.integer('sinceMs'),
+    isSent: fields.flag('isSent'),
+    endedMs: fields.optionalInteger('endedMs'),
+    end: fields.has('end') ? fields.word('end', ALERT_ENDS) : undefined,
+  }
+}
