@@ -78,3 +78,20 @@ describe('the checks of ternmq/client in test/interop/README.md', () => {
     )
   })
 })
+
+describe('the settings in docs/connectors.md', () => {
+  it('are those with which test/connectors runs', () => {
+    const folder = join(root, 'test/connectors')
+    const used = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+      .filter((name) => /\.(properties|yml|xml|java|mjs)$/.test(name))
+      .map((name) => withoutIndent(readFileSync(join(folder, name), 'utf8')))
+      .join('\n')
+    const page = readFileSync(join(root, 'docs/connectors.md'), 'utf8')
+    const blocks = [...page.matchAll(/^```(?:properties|yaml|xml|java|sql)\n(.*?)^```$/gms)]
+    assert.ok(blocks.length > 0)
+    assert.deepEqual(
+      blocks.map(([, block = '']) => block).filter((block) => !used.includes(withoutIndent(block))),
+      [],
+    )
+  })
+})

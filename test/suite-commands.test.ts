@@ -8,10 +8,12 @@ function run(...words: string[]): { status: number | null; stdout: string; stder
 }
 
 const INTEROP = 'test/interop/run.mjs'
+const CONNECTORS = 'test/connectors/run.mjs'
 
 describe('the commands that run test suites', () => {
   const helps = [
     { command: [INTEROP], names: ['--check', 'mqadmin'] },
+    { command: [CONNECTORS], names: ['debezium', '--jar', '5e13440'] },
     { command: ['scripts/suite.mjs', 'browser'], names: ['--size', 'create-topic'] },
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
@@ -36,6 +38,8 @@ describe('the commands that run test suites', () => {
       known: 'strict-many-files',
     },
     { command: [INTEROP, '--only', 'no-such-name'], known: 'java5-json' },
+    { command: [CONNECTORS, 'no-such-name'], known: 'debezium' },
+    { command: [CONNECTORS, 'flink', '--jar', 'no-such-name'], known: '5e13440' },
     { command: ['scripts/suite.mjs', 'crash', 'no-such-name'], known: 'replication' },
     { command: ['scripts/suite.mjs', 'faults', '--only', 'no-such-name'], known: 'full-disk' },
     { command: ['scripts/suite.mjs', 'faults', 'simulation', '--only', 'no-such-name'], known: 'planted' },

@@ -1,0 +1,66 @@
+// The checks that the connectors share, and their execution.
+import { print } from '../../interop/runner/report.mjs'
+
+/** Runs checks in order. Each needs the state that the last one left, so the first failure ends the run. */
+export async function runChecks(suite, checks, report) {
+  for (const [name, check] of Object.entries(checks)) {
+    const startMs = Date.now()
+    try {
+      const counts = await check()
+      report.ok(suite, `${name}: ${counts}`, Date.now() - startMs)
+    } catch (error) {
+      report.notOk(suite, name, error.message.replaceAll('\n', ' | '))
+      return print('# the remaining checks did not run')
+    }
+  }
+}
+
+/**
+ * Checks of a connector that promises each item at least once.
+ * @param brokerMissed what the connector prints when it cannot reach the broker
+ * @param produceInOutage gives it items while the broker is down
+ * @param afterOutage what an operator must do when the broker is back
+ * @param startAgain starts the connector after it was killed
+ */
+export function deliveryChecks({
+  broker,
+  service,
+  flow,
+  brokerMissed,
+  produceInOutage = () => flow.produce(),
+  afterOutage = () => undefined,
+  startAgain = () => service.start(),
+}) {
+  const outage = async (how) => {
+    service.forgetOutput()
+    await flow.produce()
+    await broker.end(how)
+    await produceInOutage()
+    await service.printed(brokerMissed)
+    await broker.startAgain()
+    await afterOutage()
+    await flow.produce()
+    return flow.expectAll()
+  }
+  return {
+    async content() {
+      for (let round = 0; round < 3; round++) await flow.produce()
+      return flow.expectAll({ once: true })
+    },
+    async 'broker-restarts-while-idle'() {
+      await broker.end('stop')
+      await broker.startAgain()
+      await flow.produce()
+      return flow.expectAll()
+    },
+    'broker-restarts': () => outage('stop'),
+    'broker-killed': () => outage('kill'),
+    async 'connector-killed'() {
+      await flow.produce()
+      await service.kill()
+      await flow.produce()
+      await startAgain()
+      return flow.expectAll()
+    },
+  }
+}

@@ -1,0 +1,66 @@
+// Downloads the jars of a connector, and compiles and starts the small programs that use them.
+
+import { existsSync } from 'node:fs'
+import { readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { runToEnd } from '../../interop/runner/processes.mjs'
+import { sourceOf } from './files.mjs'
+
+const STEP_MS_MAX = 1_800_000
+
+export const javaNeeds = ['java', 'javac', 'mvn']
+
+/** Folder with the downloads of a connector. */
+export function libOf(name) {
+  return sourceOf(name, 'target/lib')
+}
+
+/** Copies the dependencies in the pom.xml of a connector from Maven, unless that was done before. */
+export async function download(name, logDir) {
+  const stamp = sourceOf(name, 'target/downloaded.xml')
+  const pom = await readFile(sourceOf(name, 'pom.xml'), 'utf8')
+  if (existsSync(stamp) && (await readFile(stamp, 'utf8')) === pom) return
+  await rm(sourceOf(name, 'target'), { recursive: true, force: true })
+  await runToEnd({
+    name: 'mvn',
+    command: 'mvn',
+    args: [
+      ...['-B', '-q', 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies'],
+      ...[`-DoutputDirectory=${libOf(name)}`, '-DincludeScope=runtime'],
+    ],
+    cwd: sourceOf(name),
+    logFile: join(logDir, 'mvn.log'),
+    limitMs: STEP_MS_MAX,
+  })
+  await writeFile(stamp, pom)
+}
+
+/** Options of each JVM: small, and with the logs of RocketMQ's client in `dir`. */
+export function jvmOptions(dir) {
+  return [
+    ...['-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData'],
+    ...[`-Duser.home=${dir}`, `-Djava.io.tmpdir=${dir}`, '-Dfile.encoding=UTF-8'],
+  ]
+}
+
+/**
+ * Compiles the class `main` of a connector's folder into `dir`, which is on the class path.
+ * @param jars come before the downloaded ones
+ * @param opens packages of the JDK that the connector reads by reflection
+ * @returns the command that starts it
+ */
+export async function compile({ name, main, dir, jars = [], opens = [] }) {
+  const classPath = [dir, ...jars, `${libOf(name)}/*`].join(':')
+  await runToEnd({
+    name: 'javac',
+    command: 'javac',
+    args: [
+      ...jvmOptions(dir).map((option) => `-J${option}`),
+      ...['-proc:none', '-cp', classPath, '-d', dir, sourceOf(name, `${main}.java`)],
+    ],
+    logFile: join(dir, 'javac.log'),
+    limitMs: STEP_MS_MAX,
+  })
+  const opened = opens.map((each) => `--add-opens=java.base/${each}=ALL-UNNAMED`)
+  return { command: 'java', args: [...jvmOptions(dir), ...opened, '-cp', classPath, main], cwd: dir }
+}

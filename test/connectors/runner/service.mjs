@@ -1,0 +1,52 @@
+import { join } from 'node:path'
+import { Child } from '../../interop/runner/processes.mjs'
+import { eventually, FinalError } from './eventually.mjs'
+
+/** A connector or a database: a process that can be started again, and whose output can be awaited. */
+export class Service {
+  #options
+  #child
+  #output = ''
+
+  /** @param options of `Child`, with `dir` for the log, and `ready`: what it prints after its start */
+  constructor(options) {
+    this.#options = options
+  }
+
+  async start(moreArgs = []) {
+    const { name, dir, args, ready } = this.#options
+    this.forgetOutput()
+    this.#child = new Child({
+      ...this.#options,
+      args: [...args, ...moreArgs],
+      logFile: join(dir, `${name}.log`),
+      onOutput: (text) => {
+        this.#output += text
+      },
+    })
+    await this.printed(ready)
+  }
+
+  kill() {
+    return this.#child.stop('SIGKILL')
+  }
+
+  forgetOutput() {
+    this.#output = ''
+  }
+
+  /** Waits until the output since the start, or since `forgetOutput`, matches. */
+  printed(pattern) {
+    return eventually(async () => {
+      if (pattern.test(this.#output)) return
+      await this.requireRunning()
+      throw new Error(`${this.#child.name} did not print ${pattern}`)
+    })
+  }
+
+  async requireRunning() {
+    const child = this.#child
+    if (child.hasEnded)
+      throw new FinalError(`${child.name} ended with ${await child.ended}\n${await child.tail()}`)
+  }
+}
