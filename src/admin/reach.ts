@@ -1,9 +1,28 @@
-import type { Endpoint, Host } from '../base/host.ts'
+import type { Clock, Connection, Endpoint, Host } from '../base/host.ts'
 
-/** Time for a port to accept a connection. */
+/** Time for a port to accept a connection, and to react to a greeting. */
 const REACH_MS = 3000
 
-/** Returns the `reach` of `VerbContext`: it connects to a port, and closes the connection. */
-export function reachWith({ net }: Pick<Host, 'net'>, signal: AbortSignal): (to: Endpoint) => Promise<void> {
-  return async (to) => (await net.connect(to, REACH_MS, signal)).end()
+/** Returns the `reach` of `VerbContext`. */
+export function reachWith(
+  { clock, net }: Pick<Host, 'clock' | 'net'>,
+  signal: AbortSignal,
+): (to: Endpoint, greeting?: Buffer) => Promise<void> {
+  return async (to, greeting) => {
+    const connection = await net.connect(to, REACH_MS, signal)
+    if (greeting) await reaction(clock, connection, greeting)
+    connection.destroy()
+  }
+}
+
+function reaction(clock: Clock, connection: Connection, greeting: Buffer): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.after(REACH_MS, resolve)
+    const done = (): void => {
+      timer.cancel()
+      resolve()
+    }
+    connection.start({ data: done, drained: () => undefined, closed: done })
+    connection.write(greeting)
+  })
 }

@@ -121,9 +121,10 @@ export interface VerbContext {
   listenForQuit(): () => void
   /**
    * Opens a connection to an address, and closes it.
+   * @param greeting is sent first. The server gets some seconds to respond or to close the connection
    * @throws MqError connectionLost, timeout
    */
-  reach(to: Endpoint): Promise<void>
+  reach(to: Endpoint, greeting?: Buffer): Promise<void>
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */

@@ -1,9 +1,13 @@
+import type { Endpoint } from './host.ts'
+
 /** The client of a connection, as seen by request handlers. */
 export interface Peer {
   /** Unique among all connections accepted by the process, across protocols. */
   readonly id: number
   /** `ip:port` of the client. */
   readonly address: string
+  /** The address that it has connected to. Undefined if the gateway does not know it. */
+  readonly local?: Endpoint
   /** Whether the client runs on this machine. Undefined if the gateway does not know it. */
   readonly isLocal?: boolean
   /** Whether another member of a Raft group passes the requests on. Default: false. */

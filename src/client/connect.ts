@@ -18,6 +18,7 @@ import { Client } from './client.ts'
 import { ClientError, clientErrorOf } from './client-error.ts'
 import { ClientInstance } from './cluster/client-instance.ts'
 import { namesrvAddresses } from './cluster/namesrv-list.ts'
+import { toolConnections } from './cluster/tool-connections.ts'
 import type { ToolOrigin } from './cluster/tool-origin.ts'
 import type { Instrumentation } from './instrumentation/instrumentation.ts'
 import { MessageTrace } from './producer/message-trace.ts'
@@ -182,7 +183,9 @@ export async function connectAs(
       throw error
     })
     if (trace) instance.instruments.add(new MessageTrace(instance, trace === true ? undefined : trace))
-    return new Client(instance)
+    const client = new Client(instance)
+    if (origin) toolConnections.set(client, instance.remoting)
+    return client
   } catch (error) {
     if (checked.signal?.aborted && error === checked.signal.reason) throw error
     throw clientErrorOf(error)

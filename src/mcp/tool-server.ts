@@ -36,7 +36,7 @@ export interface ToolServerParts {
   readonly version: string
   readonly allowsChanges: boolean
   /** As in `VerbContext`. */
-  readonly reach: (to: Endpoint) => Promise<void>
+  readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
 }
 
 /** The tools of one process. The SDK needs a server of its own for each connection or HTTP request. */

@@ -11,6 +11,7 @@ import { KvConfig, makeDirectory, ORDER_TOPIC_CONFIG } from './kv-config.ts'
 import { kvHandlers } from './kv-handlers.ts'
 import { NamesrvConfig, type NamesrvSettings } from './namesrv-config.ts'
 import { brokerHandlers, type SendToPeer } from './routes/broker-handlers.ts'
+import { DirectRoutes } from './routes/direct-routes.ts'
 import { routeHandlers } from './routes/route-handlers.ts'
 import { type BrokerAddress, RouteTable } from './routes/route-table.ts'
 import { topicHandlers } from './routes/topic-handlers.ts'
@@ -30,6 +31,8 @@ export interface NameServerOptions {
   readonly mayChangeConfig: (peer: Peer) => boolean
   /** Whether brokers start with it. `needWaitForService` then has no effect, as clients can send at once. */
   readonly hasOwnBrokers?: boolean
+  /** Clients that connect to this port get the direct addresses of brokers. Default: there is none. */
+  readonly directPort?: number
   /** Settings that differ from RocketMQ's defaults. */
   readonly settings?: Partial<NamesrvSettings>
   /** Further read-only values to show with the settings, such as `listenPort`. */
@@ -77,18 +80,23 @@ export class NameServer {
    */
   handlers(sendToPeer: SendToPeer = unreachable): HandlerFamily {
     const [routes, kv, config] = [this.#routes, this.#kv, this.#config]
-    const { host, mayChangeConfig } = this.#options
+    const { directPort = 0, host, mayChangeConfig } = this.#options
+    const direct = new DirectRoutes({ membersOf: (name) => routes.membersOf(name), directPort })
     const { values: settings } = config
     const { log } = host
     return {
-      ...routeHandlers({
-        isReady: () => this.#isReady(),
-        routeOf: (topic) => routes.routeOf(topic),
-        orderTopicConf: (topic) =>
-          settings.orderMessageEnable ? kv.get(ORDER_TOPIC_CONFIG, topic) : undefined,
-      }),
+      ...routeHandlers(
+        {
+          isReady: () => this.#isReady(),
+          routeOf: (topic) => routes.routeOf(topic),
+          orderTopicConf: (topic) =>
+            settings.orderMessageEnable ? kv.get(ORDER_TOPIC_CONFIG, topic) : undefined,
+        },
+        direct,
+      ),
       ...brokerHandlers({
         routes,
+        direct,
         clock: host.clock,
         orderTopicConfs: () =>
           settings.returnOrderTopicConfigToBroker ? kv.list(ORDER_TOPIC_CONFIG) : undefined,

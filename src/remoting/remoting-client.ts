@@ -1,11 +1,12 @@
-import { MqError } from '../base/errors.ts'
-import type { Clock, Logger, Net, Timer } from '../base/host.ts'
+import { MqError, messageOf } from '../base/errors.ts'
+import type { Clock, Connection, Logger, Net, Timer } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import { endpointOf } from '../base/written/address.ts'
 import { HeaderScan } from '../protocol/frame/header-scan.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import { BufferPool } from '../transport/buffer-pool.ts'
+import type { DirectAddresses } from './direct-addresses.ts'
 import {
   CLIENT_LIMITS,
   type ConnectionLimits,
@@ -28,6 +29,8 @@ export interface RemotingClientOptions {
   readonly language?: number | undefined
   /** Signs all requests. Default: none. */
   readonly signer?: RequestSigner | undefined
+  /** Set for brokers and tools. Default: connections go to the addresses as they are given. */
+  readonly direct?: DirectAddresses | undefined
   /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
   readonly greet?: ((connection: RemotingConnection, address: string) => Promise<void>) | undefined
   /** Called for each new connection. */
@@ -49,6 +52,7 @@ export interface RemotingClientOptions {
  * has failed, TCP needs many minutes to notice that, or never does.
  */
 export class RemotingClient {
+  readonly direct: DirectAddresses | undefined
   readonly #net: Net
   readonly #parts: RemotingParts
   readonly #greet: RemotingClientOptions['greet']
@@ -67,6 +71,7 @@ export class RemotingClient {
 
   constructor(options: RemotingClientOptions) {
     const { clock, net, log, turn, dispatcher } = options
+    this.direct = options.direct
     this.#net = net
     this.#greet = options.greet
     this.#onSilentClosed = options.onSilentClosed ?? (() => undefined)
@@ -99,7 +104,34 @@ export class RemotingClient {
     // with an open connection, the request must be written before this function returns, to keep
     // the order
     const open = this.#isClosed ? undefined : this.connected(address)
-    return (open ?? (await this.connection(address))).invoke(command, timeoutMs)
+    const connection = open ?? (await this.connection(address))
+    return this.direct?.learnsFrom(command.code)
+      ? this.direct.invoke(connection, command, timeoutMs)
+      : connection.invoke(command, timeoutMs)
+  }
+
+  /**
+   * Sends a request over a connection of its own, which goes to this very address even if there is a direct one.
+   * @throws MqError connectionLost, timeout
+   */
+  async invokeAsListed(
+    address: string,
+    command: Omit<CommandParts, 'opaque'>,
+    timeoutMs: number,
+  ): Promise<RemotingCommand> {
+    const connection = await this.#dial(address, timeoutMs)
+    const remoting = new RemotingConnection({
+      ...this.#parts,
+      id: this.#nextId++,
+      connection,
+      onClosed: () => undefined,
+    })
+    try {
+      await this.#greet?.(remoting, address)
+      return await remoting.invoke(command, timeoutMs)
+    } finally {
+      remoting.destroy()
+    }
   }
 
   /**
@@ -139,8 +171,21 @@ export class RemotingClient {
     for (const connection of connections) if (connection.status === 'fulfilled') connection.value.end()
   }
 
+  #dial(address: string, timeoutMs: number): Promise<Connection> {
+    return this.#net.connect(endpointOf(address), timeoutMs, this.#closing.signal)
+  }
+
   async #connect(address: string): Promise<RemotingConnection> {
-    const connection = await this.#net.connect(endpointOf(address), CONNECT_TIMEOUT_MS, this.#closing.signal)
+    const [first, second] = this.direct?.waysTo(address) ?? [address]
+    const connection = await (second === undefined
+      ? this.#dial(first, CONNECT_TIMEOUT_MS)
+      : this.#dial(first, CONNECT_TIMEOUT_MS / 2).catch((error: unknown) => {
+          this.#parts.log.debug(
+            { address, error: messageOf(error) },
+            'cannot reach the direct address of a broker',
+          )
+          return this.#dial(second, CONNECT_TIMEOUT_MS / 2)
+        }))
     const onClosed = (): void => {
       this.#silent.get(remoting)?.cancel()
       if (this.#silent.delete(remoting)) this.#onSilentClosed(address)

@@ -90,14 +90,17 @@ describe('doctor with 5.x clients', () => {
 
   it('shows the address for gRPC, and fails if it is required and cannot be reached', async (t) => {
     const { cli, findings } = await setUp(t)
-    assert.match((await findings(/^gRPC/)).join(), /^ok: 127.0.0.1:\d+ accepts connections$/)
+    assert.match(
+      (await findings(/^gRPC/)).join(),
+      /^ok: 5.x clients get 127.0.0.1:\d+, .* leads to this broker$/,
+    )
     cli.isReaching = false
-    assert.match((await findings(/^gRPC/)).join(), /^NO: could not connect/)
+    assert.match((await findings(/^gRPC/)).join(), /^NO: .*could not connect/)
     const optional = await setUp(t, { grpcServerPort: '0', grpcServerMode: 'optional' })
     optional.cli.isReaching = false
     assert.match(
       (await optional.findings(/^gRPC/)).join(),
-      /^ok: could not connect.* Only 5.x clients need it/,
+      /^ok: .*could not connect.* Only 5.x clients need it/,
     )
   })
 

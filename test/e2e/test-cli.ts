@@ -2,10 +2,10 @@ import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '#ternmq/admin/cli/commands.ts'
 import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
+import { reachWith } from '#ternmq/admin/reach.ts'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
-import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
 import type { AdminRequest } from '#ternmq/client/index.ts'
@@ -46,10 +46,9 @@ export class TestCli {
     this.#variables = system ? { NAMESRV_ADDR: system.namesrv } : {}
   }
 
-  async #reach(to: Endpoint): Promise<void> {
+  async #reach(to: Endpoint, greeting?: Buffer): Promise<void> {
     if (!this.isReaching) throw new Error(`could not connect to ${to.host}:${to.port}`)
-    const connection = await new RealNet(new FaultLog()).connect(to, 10_000)
-    connection.destroy()
+    await reachWith(realHost(new FaultLog()), this.interruption.signal)(to, greeting)
   }
 
   async run(...words: readonly string[]): Promise<CliRun> {
@@ -77,7 +76,7 @@ export class TestCli {
       },
       askSecret: async () => (this.isTerminal ? this.typed : undefined),
       listenForQuit: () => () => undefined,
-      reach: (to) => this.#reach(to),
+      reach: (to, greeting) => this.#reach(to, greeting),
       readParts: (path) => Readable.from([Buffer.from(this.files.get(path) ?? raise(path))]),
       readFile: (path) => Buffer.from(this.files.get(path) ?? raise(path)),
       readFileIfThere: (path) => {

@@ -29,7 +29,7 @@ export interface CallContext {
   readonly clock: Clock
   readonly signal: AbortSignal
   /** As in `VerbContext`. */
-  readonly reach: (to: Endpoint) => Promise<void>
+  readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
   /** Without it, the rows that the verb prints while it runs are collected in the result. */
   readonly onEvent?: ((event: CallEvent) => void) | undefined
   /** Awaited before each request to a broker, so that a slow reader of the events holds up the verb. */

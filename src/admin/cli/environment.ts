@@ -64,5 +64,5 @@ export interface CliEnvironment extends Terminal {
    * Opens a connection to an address, and closes it.
    * @throws MqError connectionLost, timeout
    */
-  reach(to: Endpoint): Promise<void>
+  reach(to: Endpoint, greeting?: Buffer): Promise<void>
 }

@@ -142,5 +142,5 @@ function unreachableHint(error: ClientError, { hasTls, namesrv }: FailedCommand)
     return 'The server has closed the connection. If it requires TLS, set TERNMQ_TLS to true, or to a file with its CA certificate.'
   if (namesrv.split(';').some((address) => message.includes(address)))
     return `Is a NameServer running at ${namesrv}? Start one with ternmq start, or choose another with -n, --context or NAMESRV_ADDR.`
-  return 'Is that server running, and can this machine reach its address? Brokers register the address of brokerIP1. ternmq doctor checks all servers.'
+  return 'Is that server running, and can this machine reach its address? Brokers register advertisedAddress, or the address of brokerIP1. ternmq doctor checks all servers.'
 }

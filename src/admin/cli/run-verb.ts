@@ -153,7 +153,7 @@ function contextOf(
     readParts: (path) => readNamedParts(path, environment),
     askSecret: (question) => askSecret(environment, question),
     listenForQuit: () => environment.listenForQuit(),
-    reach: (to) => environment.reach(to),
+    reach: (to, greeting) => environment.reach(to, greeting),
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,
     machine: environment.machine,
@@ -322,6 +322,6 @@ function isResponse(error: MqError): boolean {
 }
 
 /** A benchmark connects as an application, so that it measures no audit log. */
-function originOf({ name, noun }: Verb): ToolOrigin | undefined {
-  return noun === '' && name === 'bench' ? undefined : { via: 'ternmq' }
+function originOf({ name, noun }: Verb): ToolOrigin {
+  return { via: 'ternmq', ...(noun === '' && name === 'bench' && { isUnstated: true }) }
 }

@@ -22,20 +22,14 @@ interface BrokerState {
   readonly isMember: boolean
 }
 
-/** Checks address, clock, disks, load and store of a broker by its runtime information. */
+/** Checks clock, disks, load and store of a broker by its runtime information. */
 export function checkBroker(
-  { brokerName, brokerId, address }: BrokerAddress,
+  { brokerName, brokerId }: BrokerAddress,
   state: BrokerState,
   report: Report,
 ): void {
   const { clock, info } = state
   const nowMs = clock.nowMs()
-  const host = address.slice(0, address.lastIndexOf(':'))
-  if (/^(127\.|localhost$|\[?::1)/.test(host))
-    report(
-      `address of ${brokerName}`,
-      `${host} can only be reached from this machine, which is enough if all clients run on it`,
-    )
   checkClock(brokerName, { brokerMs: brokerNowMs(info), nowMs }, report)
   const aheadMs = Number(info.get('storeTimeAheadMs') ?? 0)
   if (aheadMs > 0)

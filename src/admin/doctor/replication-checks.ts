@@ -98,7 +98,7 @@ function isSilent(problem: string): boolean {
 
 function todoFor({ masterHaAddress, problem }: GroupMember, masterAdvice: string | undefined): string {
   if (isSilent(problem))
-    return 'check that it is running, and that its brokerIP1 is an address that this machine can reach'
+    return 'check that it is running, and that its advertisedAddress or brokerIP1 is an address that this machine can reach'
   if (masterAdvice !== undefined) return masterAdvice
   const { advice } = partsOfProblem(problem)
   if (advice === undefined && /could not connect/.test(problem) && masterHaAddress !== '')

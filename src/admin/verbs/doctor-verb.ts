@@ -4,6 +4,7 @@ import { type BrokerAddress, isForbidden, isMaster } from '../cluster/cluster.ts
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { reportOf } from '../cluster/replication-report.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
+import { adviceForSilent, checkAddress } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkGrpc, checkGrpcEverywhere, type InformedBroker } from '../doctor/grpc-checks.ts'
@@ -15,7 +16,7 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
-import { type Report, SKIPPED } from '../doctor/report.ts'
+import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
 import { checkStaticTopics } from '../doctor/static-checks.ts'
 import { flag, text } from '../option.ts'
@@ -34,7 +35,7 @@ const doctor = verb('', 'doctor', {
   async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []
     const report: Report = (what, finding, todo = '') => {
-      const ok = todo === SKIPPED ? 'skipped' : todo === '' ? 'yes' : 'NO'
+      const ok = todo === SKIPPED || todo === OUTSIDE_ONLY ? 'skipped' : todo === '' ? 'yes' : 'NO'
       rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
     if (from === undefined) await checkCluster(context, { expect, isReadOnly: readOnly }, report)
@@ -80,7 +81,7 @@ async function checkCluster(
   const masters: BrokerAddress[] = []
   const informed: InformedBroker[] = []
   for (const broker of all)
-    if ((await checkAddress(context, broker, { known, informed }, report)) && isMaster(broker))
+    if ((await checkListed(context, broker, { known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkGrpcEverywhere(informed, report)
   await checkReplication(cluster, { all, clock }, report)
@@ -94,7 +95,7 @@ async function checkCluster(
  * Checks a broker at the address that clients get.
  * @returns whether it responds
  */
-async function checkAddress(
+async function checkListed(
   context: VerbContext,
   broker: BrokerAddress,
   { informed, known }: { readonly informed: InformedBroker[]; readonly known: Set<string> },
@@ -107,6 +108,7 @@ async function checkAddress(
   try {
     const info = await extendedInfo(cluster, address)
     const tookMs = (clock.monoMs() - beganMs).toFixed(1)
+    if (!(await checkAddress(cluster, { address, brokerName: name, info }, report))) return false
     report(`broker ${name}`, `${address} responds in ${tookMs} ms, ${info.get('brokerVersionDesc')}`)
     const out = info.get(SAME_NAME_INFO)
     if (out !== undefined) {
@@ -117,7 +119,7 @@ async function checkAddress(
     const isMember = (await reportOf(cluster, clock, broker)).status?.raft !== undefined
     checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
     informed.push({ ...broker, info })
-    await checkGrpc(context, { ...broker, brokerName: name, info }, report)
+    await checkGrpc(context, { ...broker, info }, name, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {
@@ -125,8 +127,7 @@ async function checkAddress(
       report(`broker ${name}`, `${address} responds, but does not show its state: ${error.message}`, todo)
       return true
     }
-    const todo =
-      'check that the broker is running, and that its brokerIP1 is an address that clients can reach'
+    const todo = adviceForSilent(cluster, address)
     report(`broker ${name}`, `${address} does not respond: ${messageOf(error)}`, todo)
     return false
   }

@@ -4,6 +4,7 @@ import { Turn } from '../../base/turn.ts'
 import { CLIENT_LANGUAGE } from '../../protocol/frame/language.ts'
 import { type Credentials, RequestSigner } from '../../protocol/frame/signature.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
+import { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { CLIENT_LIMITS } from '../../remoting/remoting-connection.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
@@ -230,7 +231,11 @@ class Network {
       limits: LIMITS,
       language: CLIENT_LANGUAGE,
       signer,
-      greet: origin && ((connection, address) => stateOrigin(connection, origin, namesrv.includes(address))),
+      direct: origin && new DirectAddresses(origin.home),
+      greet:
+        origin && !origin.isUnstated
+          ? (connection, address) => stateOrigin(connection, origin, namesrv.includes(address))
+          : undefined,
       onConnected: (address) => {
         events.emit('connected', { address })
         this.onConnected(address)

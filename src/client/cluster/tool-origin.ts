@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { originProof, originRequest } from '../../protocol/frame/origin.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { HomeBroker } from '../../remoting/direct-addresses.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
 const TIMEOUT_MS = 3000
@@ -15,6 +16,10 @@ export interface ToolOrigin {
   readonly key?: string | undefined
   /** Whether the rights of the user depend on the address. If so, brokers that ignore it are not used. */
   readonly isRequired?: boolean | undefined
+  /** Whether it is not sent, so that servers treat the tool as an application. */
+  readonly isUnstated?: boolean
+  /** Set if the tool runs in the process of a broker. */
+  readonly home?: HomeBroker | undefined
 }
 
 /**

@@ -1,10 +1,24 @@
 import type { Endpoint } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
 import type { Caller } from './call.ts'
 import type { BrokerRoute } from './grpc-parts.ts'
 import { isEarlyNodeClient, NODE_JS } from './node-client.ts'
 
 /** The client for C# uses only the first address. That for Rust also sends calls to an address that is down. */
 const WITHOUT_FAILOVER = new Set([...NODE_JS, 'DOTNET', 'DOT_NET', 'RUST'])
+
+/**
+ * Returns the ports of a broker that a client can reach. One that has not come through loopback would connect to
+ * itself there: it runs in another container.
+ * @param accessPoint the host with which the client is configured
+ */
+export function portsFor(
+  route: Pick<BrokerRoute, 'addresses' | 'direct' | 'running'>,
+  accessPoint: string | undefined,
+): Pick<BrokerRoute, 'addresses' | 'running'> {
+  if (!route.direct || !accessPoint || isLoopback(accessPoint.replace(/^ipv4:/, ''))) return route
+  return route.addresses.every(({ host }) => isLoopback(host)) ? route.direct : route
+}
 
 /** Returns the addresses of a broker in the form that a client can use. Only a Raft group has several. */
 export function addressesFor(

@@ -23,6 +23,8 @@ export interface BrokerRoute {
   readonly addresses: readonly Endpoint[]
   /** One of them whose process runs now. Default: the first. */
   readonly running?: Endpoint
+  /** The same ports in the network of the broker, if clients get them through a port mapping. */
+  readonly direct?: Pick<BrokerRoute, 'addresses' | 'running'> | undefined
   readonly readQueueNums: number
   readonly writeQueueNums: number
   /** See `protocol/model/permission.ts`. The permission of the broker is included. */

@@ -3,7 +3,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import type { Call, Caller } from './call.ts'
-import { addressesFor } from './client-addresses.ts'
+import { addressesFor, portsFor } from './client-addresses.ts'
 import type { Draft } from './codec/codec.ts'
 import {
   AddressScheme,
@@ -53,7 +53,7 @@ export class Routes {
     const messageQueues = (await this.require(topicOf(request.topic))).flatMap((route) => {
       const shared = {
         topic: request.topic,
-        broker: brokerOf(route, call.caller),
+        broker: brokerOf(route, call.caller, request.endpoints),
         acceptMessageTypes: acceptedTypesOf(route.messageType),
       }
       const length = Math.max(route.readQueueNums, route.writeQueueNums, 1)
@@ -80,7 +80,7 @@ export class Routes {
     const assignments = readable.flatMap((route) => {
       const shared = {
         topic: request.topic,
-        broker: brokerOf(route, call.caller),
+        broker: brokerOf(route, call.caller, request.endpoints),
         permission: permissionOf(route, 0),
       }
       const ids = isFifo
@@ -92,8 +92,13 @@ export class Routes {
   }
 }
 
-function brokerOf(route: BrokerRoute, caller: Caller): Draft<MessageQueue['broker']> {
-  return { name: route.brokerName, endpoints: endpointsOf(addressesFor(route, caller)) }
+function brokerOf(
+  route: BrokerRoute,
+  caller: Caller,
+  accessPoint: Endpoints | undefined,
+): Draft<MessageQueue['broker']> {
+  const ports = portsFor(route, accessPoint?.addresses[0]?.host)
+  return { name: route.brokerName, endpoints: endpointsOf(addressesFor(ports, caller)) }
 }
 
 function endpointsOf(addresses: readonly Endpoint[]): Draft<Endpoints> {

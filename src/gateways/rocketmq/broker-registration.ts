@@ -37,6 +37,10 @@ export interface RegistrationSettings {
   readonly periodMs: number
   /** Address of this broker for slaves, which get it from the NameServers. */
   readonly haServerAddr: string
+  /** Its address in its own network. Undefined if clients get that. */
+  readonly directAddr?: string | undefined
+  /** See `ListedBroker`. */
+  readonly startId?: string | undefined
   /** Shared by the brokers that a process runs one after the other, such as after an election. */
   readonly history: RegistrationHistory
 }
@@ -355,11 +359,14 @@ export class BrokerRegistration {
   ): Promise<boolean> {
     const body = encodeRegisterBrokerBody({ topics, filterServerList: [] }, false)
     const { formerHolder } = this.#claim
+    const { directAddr, startId } = this.#settings
     this.#lacksMessages = this.#isPoor
     const extFields = {
       ...this.#identity(),
       ...(formerHolder !== undefined && { formerHolder }),
       // for NameServers of TernMQ; others ignore it
+      ...(directAddr !== undefined && { directAddr }),
+      ...(startId !== undefined && { startId }),
       ...(this.#lacksMessages && { lacksMessages: 'true' }),
       ...(deleted.length > 0 && { deletedTopics: deleted.join(' ') }),
       haServerAddr: this.#settings.haServerAddr,

@@ -8,6 +8,7 @@ import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { RequestSigner } from '../../protocol/frame/signature.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
+import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { RemotingConnection, RequestSink } from '../../remoting/remoting-connection.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
@@ -88,6 +89,8 @@ export interface RocketmqGatewayParts {
   readonly budget: ConnectionBudget
   /** Signs requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
+  /** Where this broker reaches others. Default: at the addresses that clients get. */
+  readonly direct?: DirectAddresses
   /** Default: the broker registers with no NameServer. */
   readonly registration?: RegistrationSettings | undefined
   /** Called when another broker has the name of this one at all NameServers. */
@@ -142,6 +145,7 @@ export class RocketmqGateway {
     const dispatcher = new RequestDispatcher(log)
     this.#client = new RemotingClient({
       ...{ clock, net, log, turn, dispatcher, signer },
+      direct: parts.direct,
       onClosed: (address) => this.#registration?.connectionClosed(address),
       silentKeptMs: SILENT_KEPT_MS,
       // a late registration on that connection may have been the last one that the NameServer got

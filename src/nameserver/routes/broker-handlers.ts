@@ -9,6 +9,8 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { decodeDataVersion, encodeDataVersion, isSameVersion } from '../../protocol/model/data-version.ts'
 import type { TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { BrokerMember } from './broker-table.ts'
+import { directAddressOf } from './direct-address.ts'
+import type { DirectRoutes } from './direct-routes.ts'
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
 import type { BrokerAddress, RouteTable } from './route-table.ts'
 import {
@@ -21,6 +23,7 @@ import {
 /** Parts that the brokers' requests use. */
 export interface BrokerPort {
   readonly routes: RouteTable
+  readonly direct: DirectRoutes
   readonly clock: Clock
   /**
    * Order configuration of all topics; undefined if responses to registrations do not include it.
@@ -50,7 +53,7 @@ const SILENT_MS_MAX = 2000
 
 /** Handlers for registrations, heartbeats and the end of brokers. */
 export function brokerHandlers(port: BrokerPort): HandlerFamily {
-  const { routes, log } = port
+  const { direct, routes, log } = port
   /** The last registration of each connection that is in progress. Later ones must not overtake it. */
   const running = new Map<number, Promise<Response>>()
   return {
@@ -59,11 +62,11 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
       const form = formOf(request)
       const before = running.get(peer.id)
       if (!before && !isLargeRegistration(body, form))
-        return handleRegistration(registrationOf(request, decodeRegisterBrokerBody(body, form).topics), port)
+        return handleRequest(request, decodeRegisterBrokerBody(body, form).topics, port)
       const handle = async (): Promise<Response> => {
         const topics = await decodeInSlices(body, form, port.clock)
         if ('isClosed' in peer && peer.isClosed) throw new MqError('connectionLost', 'the broker is gone')
-        return handleRegistration(registrationOf(request, topics), port)
+        return handleRequest(request, topics, port)
       }
       const response: Promise<Response> = (before?.then(handle, handle) ?? handle()).finally(() => {
         if (running.get(peer.id) === response) running.delete(peer.id)
@@ -89,12 +92,32 @@ export function brokerHandlers(port: BrokerPort): HandlerFamily {
       const isChanged = ours === undefined || !isSameVersion(ours, received)
       return { extFields: { changed: String(isChanged) }, ...(ours && { body: encodeDataVersion(ours) }) }
     },
-    [RequestCode.GET_BROKER_CLUSTER_INFO]: () => ({ body: encodeClusterInfo(routes.clusterInfo()) }),
+    [RequestCode.GET_BROKER_CLUSTER_INFO]: (request) => {
+      const info = routes.clusterInfo()
+      const shown = [...info.brokerAddrTable].map(
+        ([name, broker]) => [name, direct.shown(request, broker)] as const,
+      )
+      const body = encodeClusterInfo({ ...info, brokerAddrTable: new Map(shown) })
+      return direct.withListing(request, info.brokerAddrTable.keys(), { body })
+    },
     [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
       const group = routes.memberGroup(request.text('clusterName'), request.text('brokerName'))
       return { body: encodeBrokerMemberGroup(group) }
     },
   }
+}
+
+/** The response lists the brokers of this name: a master sends requests to its slaves, and they to it. */
+function handleRequest(
+  request: Request,
+  topics: TopicConfigTable,
+  port: BrokerPort,
+): Response | Promise<Response> {
+  const registration = registrationOf(request, topics)
+  const listed = (response: Response): Response =>
+    port.direct.withListing(request, [registration.brokerName], response)
+  const response = handleRegistration(registration, port)
+  return response instanceof Promise ? response.then(listed) : listed(response)
 }
 
 function handleRegistration(registration: RegisteredBroker, port: BrokerPort): Response | Promise<Response> {
@@ -211,6 +234,8 @@ function registrationOf(request: Request, topics: TopicConfigTable): RegisteredB
     brokerId,
     brokerAddr: request.text('brokerAddr'),
     haServerAddr: request.text('haServerAddr'),
+    direct: directAddressOf(request),
+    startId: request.optionalText('startId'),
     formerHolder: request.optionalText('formerHolder'),
     lacksMessages: request.optionalText('lacksMessages') === 'true',
     deletedTopics: request.optionalText('deletedTopics')?.split(' '),

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
 import type { DataVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { DirectAddress } from './direct-address.ts'
 
 /**
  * Time after the last heartbeat until a broker is removed, unless it requested another time
@@ -26,6 +27,9 @@ export interface BrokerMember {
   readonly address: string
   /** Address from which its slaves replicate. */
   readonly haServerAddr: string
+  readonly direct?: DirectAddress | undefined
+  /** See `ListedBroker`. */
+  readonly startId?: string | undefined
   /** Version of its topics when they were last read. */
   readonly dataVersion: DataVersion
   /** Whether it lacks messages that others of its name have. */

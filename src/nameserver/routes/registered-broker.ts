@@ -1,4 +1,5 @@
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
+import type { DirectAddress } from './direct-address.ts'
 import { checkAddress, checkName } from './name-limits.ts'
 
 /** Data of a broker's registration. */
@@ -10,6 +11,9 @@ export interface RegisteredBroker {
   readonly brokerAddr: string
   /** Address from which its slaves replicate. */
   readonly haServerAddr: string
+  readonly direct?: DirectAddress | undefined
+  /** See `ListedBroker`. */
+  readonly startId?: string | undefined
   readonly zoneName: string | undefined
   /** Undefined for brokers before 5.0, which do not support acting masters. */
   readonly enableActingMaster: boolean | undefined
@@ -53,5 +57,6 @@ export function checkRegistration(registration: RegisteredBroker): void {
   checkName('broker', registration.brokerName)
   checkAddress(registration.brokerAddr)
   if (registration.haServerAddr !== '') checkName('HA address', registration.haServerAddr)
+  if (registration.startId !== undefined) checkName('start id', registration.startId)
   if (registration.zoneName) checkName('zone', registration.zoneName)
 }

@@ -7,6 +7,7 @@ import { ClientVersion } from '../../protocol/frame/client-version.ts'
 import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { DirectRoutes } from './direct-routes.ts'
 import { routeInZone } from './zone-route.ts'
 
 /** Parts that the route request uses. */
@@ -19,7 +20,7 @@ export interface RoutePort {
 }
 
 /** Handler that returns the route of a topic. Every client sends this request. */
-export function routeHandlers(routes: RoutePort): HandlerFamily {
+export function routeHandlers(routes: RoutePort, direct: DirectRoutes): HandlerFamily {
   return {
     [RequestCode.GET_ROUTEINFO_BY_TOPIC]: (request) => {
       const topic = request.text('topic')
@@ -32,7 +33,14 @@ export function routeHandlers(routes: RoutePort): HandlerFamily {
       }
       const orderTopicConf = routes.orderTopicConf(topic)
       const whole = orderTopicConf === undefined ? route : { ...route, orderTopicConf }
-      return { body: encodeTopicRouteData(inZoneOf(request, whole), dialectOf(request)) }
+      const inZone = inZoneOf(request, whole)
+      const brokerDatas = inZone.brokerDatas.map((broker) => direct.shown(request, broker))
+      const body = encodeTopicRouteData({ ...inZone, brokerDatas }, dialectOf(request))
+      return direct.withListing(
+        request,
+        brokerDatas.map(({ brokerName }) => brokerName),
+        { body },
+      )
     },
   }
 }

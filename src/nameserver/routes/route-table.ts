@@ -230,6 +230,10 @@ export class RouteTable {
     return { cluster, brokerName, brokerAddrs: this.#brokers.get(brokerName)?.addresses() ?? new Map() }
   }
 
+  membersOf(brokerName: string): Iterable<BrokerMember> {
+    return this.#brokers.get(brokerName)?.members.values() ?? []
+  }
+
   /** All topics. */
   topics(): TopicNames {
     return this.#topics.names()
@@ -326,6 +330,7 @@ export class RouteTable {
       brokerId,
       address: copiedString(brokerAddr),
       haServerAddr: copiedString(registration.haServerAddr),
+      ...listingOf(registration),
       // keep the previous version until the topics are stored: if they exceed a limit, the broker
       // sends them again
       dataVersion: isSame ? before.dataVersion : NO_VERSION,
@@ -447,4 +452,11 @@ function isUnit(topicSysFlag: number): boolean {
 
 function isUnitSub(topicSysFlag: number): boolean {
   return (topicSysFlag & TopicSysFlag.UNIT_SUB) !== 0
+}
+
+function listingOf({ direct, startId }: RegisteredBroker): Pick<BrokerMember, 'direct' | 'startId'> {
+  return {
+    ...(direct && { direct: { ...direct, address: copiedString(direct.address) } }),
+    ...(startId && { startId: copiedString(startId) }),
+  }
 }

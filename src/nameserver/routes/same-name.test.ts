@@ -9,6 +9,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { DATA_VERSION_ZERO } from '../../protocol/model/data-version.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { brokerHandlers } from './broker-handlers.ts'
+import { DirectRoutes } from './direct-routes.ts'
 import { RouteTable } from './route-table.ts'
 
 interface Registering {
@@ -27,6 +28,7 @@ class Trial {
   readonly asked: string[] = []
   readonly warnings: string[] = []
   readonly #register = brokerHandlers({
+    direct: new DirectRoutes({ membersOf: () => [], directPort: 0 }),
     routes: this.routes,
     clock: new VirtualClock(0),
     orderTopicConfs: () => undefined,

@@ -7,6 +7,8 @@ export interface GrpcPorts {
   readonly addresses: readonly Endpoint[]
   /** One of them whose process runs now. */
   readonly running: Endpoint
+  /** The same ports in the network of the broker, if clients get them through a port mapping. */
+  readonly direct?: Omit<GrpcPorts, 'direct'> | undefined
 }
 
 /** A topic on one broker. */
@@ -38,13 +40,11 @@ export function encodeGrpcRoute(route: GrpcRoute): Buffer {
 export function decodeGrpcRoute(body: Buffer): GrpcRoute {
   const fields = JsonFields.ofLimitedBody(body, 'gRPC route', SHORT_BODY)
   const ports = fields.optionalObject('ports')
+  const direct = ports?.optionalObject('direct')
   const topic = fields.optionalObject('topic')
   return {
     isSlave: fields.flag('isSlave'),
-    ports: ports && {
-      addresses: ports.objects('addresses', readEndpoint),
-      running: readEndpoint(ports.object('running')),
-    },
+    ports: ports && { ...readPorts(ports), ...(direct && { direct: readPorts(direct) }) },
     topic: topic && {
       readQueueNums: topic.int32('readQueueNums'),
       writeQueueNums: topic.int32('writeQueueNums'),
@@ -53,6 +53,13 @@ export function decodeGrpcRoute(body: Buffer): GrpcRoute {
       isStatic: topic.flag('isStatic'),
       isNew: topic.flag('isNew'),
     },
+  }
+}
+
+function readPorts(fields: JsonFields): GrpcPorts {
+  return {
+    addresses: fields.objects('addresses', readEndpoint),
+    running: readEndpoint(fields.object('running')),
   }
 }
 

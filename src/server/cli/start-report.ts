@@ -19,6 +19,7 @@ export function reportStart(started: Started, log: Logger, output: LogOutput): v
       dashboard: dashboardAddress(started),
       clients: clientsOf(namesrv, started),
     },
+    ...(started.advertised && { advertised: started.advertised }),
     ...(grpcEndpoints && { grpcEndpoints }),
     ...(broker && config.enableDLegerCommitLog && { group: config.dLegerGroup, member: config.dLegerSelfId }),
     ...{ store: config.storePathRootDir, startMs },

@@ -13,6 +13,7 @@ import { terminalLines } from '../../base/written/terminal-text.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
+import type { Config } from '../config/settings.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
 import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
@@ -241,12 +242,32 @@ async function announceStart(
   const grpcAddress = advertised ? endpointText(advertised) : ''
   const grpcEndpoints = running.supervisor?.grpcAddresses.join(';') ?? grpcAddress
   const grpcOffReason = broker && offReason
-  const servers = { namesrv, broker, http, grpc, grpcEndpoints, grpcOffReason, members }
+  const servers = {
+    advertised: advertisedText(values, system, plans),
+    namesrv,
+    broker,
+    http,
+    grpc,
+    grpcEndpoints,
+    grpcOffReason,
+    members,
+  }
   const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
   if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, http }, 'listening')
   else reportStart(started, log, output)
   if (process.connected) process.send?.({ grpcAddress } satisfies BrokerStarted)
+}
+
+/** The addresses that clients get. For several brokers, only if the settings name them. */
+function advertisedText(
+  { advertisedAddress }: Config,
+  { broker }: System,
+  plans: readonly BrokerPlan[],
+): string | undefined {
+  if (broker) return endpointText(broker.settings.advertised)
+  if (advertisedAddress === '') return undefined
+  return plans.map(({ settings }) => settings.advertisedAddress ?? advertisedAddress).join(';')
 }
 
 /** Lets `ternmq mqshutdown` find this process. A server also runs without that, as in a read-only container. */

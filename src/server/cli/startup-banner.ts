@@ -13,6 +13,8 @@ export interface Started {
   readonly namesrv: Endpoint | undefined
   readonly broker: Endpoint | undefined
   readonly http: Endpoint | undefined
+  /** `host:port` that clients get for each broker, joined by `;`. */
+  readonly advertised?: string | undefined
   /** The port for 5.x clients. */
   readonly grpc?: Endpoint | undefined
   /** What they connect to: `host:port` of each broker, joined by `;`. Empty if there is none. */
@@ -28,6 +30,7 @@ export interface Started {
 
 /** The text for a terminal after the start: addresses, and what to do next. */
 export function startupBanner({
+  advertised,
   broker,
   config,
   registrationProblem,
@@ -38,16 +41,12 @@ export function startupBanner({
   namesrv,
   startMs,
 }: Started): string {
-  const { brokerClusterName, brokerName, flushDiskType, storePathRootDir } = config
   const rows: (readonly [string, string])[] = []
   if (namesrv) rows.push(['NameServer', endpointText(namesrv)])
-  if (broker) {
-    const safety = config.enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
-    rows.push(['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`])
-    if (config.enableDLegerCommitLog) rows.push(['Raft group', groupText(config)])
-    rows.push(['store', storePathRootDir])
-  }
+  if (broker) pushAll(rows, brokerRows(broker, config))
   pushAll(rows, members.map(memberRow))
+  if (advertised && advertised !== (broker && endpointText(broker)))
+    rows.push(['advertised', `${advertised} (clients get this from the NameServer, and must reach it)`])
   if (grpcEndpoints) rows.push(['gRPC', `${grpcEndpoints} (for 5.x clients)`])
   else if (grpcOffReason) rows.push(['gRPC', `off: ${grpcOffReason}`])
   const dashboard = dashboardAddress({ config, http })
@@ -71,6 +70,16 @@ export function dashboardAddress({ config, http }: Pick<Started, 'config' | 'htt
   const hasTls = tlsServerCertPath !== '' && tlsServerMode !== 'disabled'
   const isHttps = tlsServerMode === 'enforcing' || (hasTls && !isLoopback(http.host))
   return `${isHttps ? 'https' : 'http'}://${dialText(http, config)}`
+}
+
+function brokerRows(broker: Endpoint, config: Config): (readonly [string, string])[] {
+  const { brokerClusterName, brokerName, enableDLegerCommitLog, flushDiskType, storePathRootDir } = config
+  const safety = enableDLegerCommitLog ? `raftAckFrom=${config.raftAckFrom}` : flushDiskType
+  return [
+    ['broker', `${endpointText(broker)} (${brokerName} of ${brokerClusterName}, ${safety})`],
+    ...(enableDLegerCommitLog ? [['Raft group', groupText(config)] as const] : []),
+    ['store', storePathRootDir],
+  ]
 }
 
 function groupText(config: Config): string {

@@ -9,7 +9,7 @@ import type { Config } from './settings.ts'
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
 
-const PORT_NAMES = ['listenPort', 'haListenPort', 'httpPort', 'grpcServerPort'] as const
+const PORT_NAMES = ['listenPort', 'haListenPort', 'namesrvDirectPort', 'httpPort', 'grpcServerPort'] as const
 type PortName = (typeof PORT_NAMES)[number]
 
 /** Warns if any client counts as a load balancer. */
@@ -132,7 +132,7 @@ export interface Advertised extends Endpoint {
   /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
   readonly ip: string
   /** See `BrokerSettings`. */
-  readonly direct?: Endpoint | undefined
+  readonly direct?: (Endpoint & { readonly ip: string }) | undefined
 }
 
 /**
@@ -144,7 +144,13 @@ export async function advertisedOf(machine: Host, config: Config, port: number):
   const host = advertisedHost(config)
   const ip = await ipOf(machine, config, host)
   if (config.advertisedAddress === '') return { host, port, ip }
-  return { ...endpointOf(config.advertisedAddress), ip, direct: { host: directHostOf(config), port } }
+  const own = directHostOf(config)
+  const direct = {
+    host: own,
+    port,
+    ip: config.enableDLegerCommitLog ? await ipOf(machine, config, own) : own,
+  }
+  return { ...endpointOf(config.advertisedAddress), ip, direct }
 }
 
 /**

@@ -45,7 +45,7 @@ export function brokerSettingsOf(
       return config.slaveReadEnable
     },
     advertised,
-    direct,
+    direct: direct && { host: direct.host, port: direct.port },
     storeHost,
     get brokerPermission() {
       return config.brokerPermission

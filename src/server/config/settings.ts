@@ -101,6 +101,11 @@ export const settings = {
   ),
   listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
+  namesrvDirectPort: integer(
+    0,
+    port,
+    'second port of the NameServer, for clients in the network of the brokers. They get brokerIP1 and listenPort instead of advertisedAddress. 0: none',
+  ),
   httpPort: integer(
     8082,
     port,

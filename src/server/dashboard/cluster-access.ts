@@ -17,6 +17,7 @@ export function clusterAccessOf(system: System, siblings: Siblings, caller?: Cal
     origin: {
       via: 'dashboard',
       key: system.originKey,
+      home: system.home,
       isRequired: caller !== undefined && needsAddress(system.users, caller),
     },
     security: {

@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Net, ServerTls } from '../../base/host.ts'
-import { endpointOf } from '../../base/written/address.ts'
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -11,6 +11,19 @@ import { grpcTlsOf } from './grpc-tls.ts'
 
 export const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
 
+/**
+ * The gRPC address of a broker in its own network. Undefined if it has none besides the one that clients get.
+ * @param direct see `BrokerSettings`
+ */
+export function directGrpcOf(
+  direct: Endpoint | undefined,
+  { endpoint }: Pick<GrpcPort, 'endpoint'>,
+): Endpoint | undefined {
+  return direct && endpoint && !isLoopback(direct.host)
+    ? { host: direct.host, port: endpoint.port }
+    : undefined
+}
+
 /** The port for 5.x clients. It stays open while the broker of the process is replaced. */
 export class GrpcPort {
   /** Takes each new connection, which has not been started. Without it, they are closed. */
@@ -19,6 +32,8 @@ export class GrpcPort {
   advertised: Endpoint | undefined
   /** Why gRPC is off. Undefined if the port is open. */
   offReason: string | undefined = 'grpcServerMode is disabled'
+  /** Connections since the start. `ternmq doctor` sees by it that an address leads here. */
+  acceptedCount = 0
   #listener: Listener | undefined
   #certificate: OwnCertificate | undefined
 
@@ -63,6 +78,7 @@ export class GrpcPort {
   }
 
   #accept(connection: Connection): void {
+    this.acceptedCount++
     if (this.onConnection) this.onConnection(connection)
     else connection.destroy()
   }

@@ -1,4 +1,4 @@
-import { isOpenToOthers } from '../config/addresses.ts'
+import { isOpenToOthers, outerSettingOf } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
 import { GRPC_PORT } from '../grpc/grpc-port.ts'
@@ -18,11 +18,11 @@ export function checkReach(
   isNamesrv: boolean,
 ): void {
   const open = isNamesrv ? OPEN : `${OPEN}. ${NO_NEW_TOPICS}`
-  const { aclEnable, authorizationEnabled, bindAddress, brokerIP1 } = values
+  const { aclEnable, authorizationEnabled, bindAddress } = values
   if (sources.get('bindAddress') === 'flag')
     report(
       'network',
-      `brokerIP1 is ${brokerIP1}, but TernMQ listens on this machine only, so the start is refused`,
+      `${outerSettingOf(values)?.replace(' ', ' is ')}, but TernMQ listens on this machine only, so the start is refused`,
       open,
     )
   else if (!isOpenToOthers(values))

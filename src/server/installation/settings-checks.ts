@@ -73,14 +73,23 @@ export async function checkSettings(
   report('settings', `${names.length - refused.length - unknown.length} of ${names.length} are used`)
   reportIgnored(examination, written, unknown)
   const isNamesrvOnly = isOfNamesrv(file, written)
-  const { bindAddress, brokerIP1 = '', proxyProtocolAddresses, storePathRootDir } = written.texts
+  const {
+    bindAddress,
+    brokerIP1 = '',
+    advertisedAddress,
+    advertisedGrpcAddress,
+    proxyProtocolAddresses,
+    storePathRootDir,
+  } = written.texts
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
     // reported with the network
     ...(bindAddress === undefined &&
       proxyProtocolAddresses === undefined &&
-      brokerIP1 !== '' &&
-      !isLoopback(brokerIP1) && { bindAddress: '0.0.0.0' }),
+      [
+        brokerIP1,
+        ...[advertisedAddress, advertisedGrpcAddress].map((each = '') => each.replace(/^\[|\]?:\d+$/g, '')),
+      ].some((host) => host !== '' && !isLoopback(host)) && { bindAddress: '0.0.0.0' }),
   }
   const line = {
     ...{ file, flags, environment: {}, leftOut: [...refused, ...unknown], isInsecureOpen: true },

@@ -4,7 +4,7 @@ import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { Advertised } from '../config/addresses.ts'
-import type { GrpcPort } from '../grpc/grpc-port.ts'
+import { directGrpcOf, type GrpcPort } from '../grpc/grpc-port.ts'
 
 /** A member with the address of its gRPC port. */
 interface Listed {
@@ -29,15 +29,34 @@ export function listedAddressOf(
   return { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
 }
 
+/** The same in the network of the members. Undefined if clients get that address anyway. */
+export function listedDirectOf(
+  { direct }: Advertised,
+  port: Pick<GrpcPort, 'endpoint'>,
+): Endpoint | undefined {
+  return direct && listedAddressOf(direct, { advertised: directGrpcOf(direct, port) })
+}
+
 /**
  * The gRPC ports of a group, as its leader sees them. Clients open new connections when the list changes. So a
  * member whose process has ended stays in it, and one that has fallen silent does not: clients would wait for it.
  * @param own the leader
  * @param peers the other members that have a seat
  */
-export function groupPortsOf(own: Omit<Listed, 'isRunning'>, peers: readonly Peer[]): GrpcPorts | undefined {
-  const others = peers.filter(({ hasFallenSilent }) => !hasFallenSilent).map(listedOf)
-  const members: Listed[] = [{ ...own, isRunning: true }, ...others]
+export function groupPortsOf(
+  own: Omit<Listed, 'isRunning'> & { readonly direct?: Endpoint | undefined },
+  peers: readonly Peer[],
+): GrpcPorts | undefined {
+  const others = peers.filter(({ hasFallenSilent }) => !hasFallenSilent)
+  const portsBy = (address: Endpoint | undefined, field: AddressField): GrpcPorts | undefined =>
+    portsOf([{ name: own.name, address, isRunning: true }, ...others.map((peer) => listedOf(peer, field))])
+  const [ports, direct] = [portsBy(own.address, 'grpcAddress'), portsBy(own.direct, 'directGrpcAddress')]
+  return ports && { ...ports, ...(direct && { direct }) }
+}
+
+type AddressField = 'grpcAddress' | 'directGrpcAddress'
+
+function portsOf(members: Listed[]): GrpcPorts | undefined {
   const running = members.find(({ address, isRunning }) => address && isRunning)?.address
   if (!running) return undefined
   const family = isIP(running.host)
@@ -48,10 +67,10 @@ export function groupPortsOf(own: Omit<Listed, 'isRunning'>, peers: readonly Pee
   return { addresses, running }
 }
 
-function listedOf({ isHeard, lastReport, name }: Peer): Listed {
+function listedOf({ isHeard, lastReport, name }: Peer, field: AddressField): Listed {
   return {
     name,
-    address: lastReport?.grpcAddress ? endpointOf(lastReport.grpcAddress) : undefined,
+    address: lastReport?.[field] ? endpointOf(lastReport[field]) : undefined,
     isRunning: isHeard,
   }
 }

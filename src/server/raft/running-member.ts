@@ -25,7 +25,7 @@ import { listenFor } from '../system/listening.ts'
 import { PortReservation } from '../system/port-reservation.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import { Entrance } from './entrance.ts'
-import { groupPortsOf, listedAddressOf } from './group-ports.ts'
+import { groupPortsOf, listedAddressOf, listedDirectOf } from './group-ports.ts'
 import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
 import { MemberBroker, type MemberParts } from './member-broker.ts'
@@ -202,6 +202,7 @@ export class RunningMember {
     const log = member?.broker.store.log
     const standing = standingOf(member)
     const grpcAddress = listedAddressOf(this.#advertised, grpcPort)
+    const directGrpc = listedDirectOf(this.#advertised, grpcPort)
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
       ...node,
@@ -209,6 +210,7 @@ export class RunningMember {
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       grpcAddress: grpcAddress ? endpointText(grpcAddress) : '',
+      directGrpcAddress: directGrpc ? endpointText(directGrpc) : '',
       hasGrpc: this.#hasGrpc,
       processId,
       problem: this.#trouble || this.#entrance.problem || memberProblem(member, isRemoved),
@@ -361,7 +363,11 @@ export class RunningMember {
     if (this.#hasGrpc) {
       const { broker, gateway: rocketmq } = member
       const { config, grpcPort } = this.#parts
-      const own = { name: config.values.dLegerSelfId, address: listedAddressOf(this.#advertised, grpcPort) }
+      const own = {
+        name: config.values.dLegerSelfId,
+        address: listedAddressOf(this.#advertised, grpcPort),
+        direct: listedDirectOf(this.#advertised, grpcPort),
+      }
       const ports = (): GrpcPorts | undefined =>
         groupPortsOf(
           own,

@@ -2,6 +2,7 @@ import type { Host, Timer } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { GroupRequests } from '../../gateways/rocketmq/group-requests.ts'
+import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import { type Epoch, Epochs, lastWritten } from '../../replication/epochs.ts'
@@ -24,6 +25,7 @@ interface Parts {
   readonly turn: Turn
   readonly config: Config
   readonly signer: Auth['signer']
+  readonly direct: DirectAddresses
   readonly namesrvAddrs: readonly string[]
   readonly note: GroupNote
 }
@@ -39,10 +41,10 @@ export class MasterSearch {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    const { config, host, signer, turn } = parts
+    const { config, direct, host, signer, turn } = parts
     const { clock, disk, log, net } = host
     const dispatcher = new RequestDispatcher(log)
-    this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer })
+    this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer, direct })
     this.#epochs = new Epochs(disk, config.storePathRootDir).list
   }
 

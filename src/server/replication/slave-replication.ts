@@ -203,7 +203,7 @@ export class SlaveReplication implements Replication {
     if (problem !== undefined && haMasterAddress === '') throw new MqError('connectionLost', problem)
     if (haMasterAddress === '') return found && { address: found.address, ha: endpointOf(found.haServerAddr) }
     const ha = endpointOf(haMasterAddress)
-    const own = this.#parts.broker.settings.advertised
+    const { advertised, direct: own = advertised } = this.#parts.broker.settings
     const isOwnHost = ha.host === own.host || (isLoopback(ha.host) && isLoopback(own.host))
     if (isOwnHost && ha.port === own.port)
       throw new MqError(
@@ -212,7 +212,7 @@ export class SlaveReplication implements Replication {
       )
     // the host can be a name, or another address of the same machine
     const portsOfMaster = found && [found.address, found.haServerAddr].map((text) => endpointOf(text).port)
-    if (found && portsOfMaster?.indexOf(ha.port) === 0)
+    if (found && portsOfMaster?.lastIndexOf(ha.port) === 0)
       throw new MqError(
         'badSetting',
         `haMasterAddress=${haMasterAddress} is the address of the master for clients. Set its address for slaves: ${found.haServerAddr}`,

@@ -5,6 +5,7 @@ import type { Turn } from '../../base/turn.ts'
 import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { RegistrationHistory } from '../../gateways/rocketmq/broker-registration.ts'
+import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
@@ -44,6 +45,10 @@ export interface SharedParts {
   /** Release of the program. */
   readonly version?: string | undefined
   readonly registrationHistory: RegistrationHistory
+  /** See `ListedBroker`. */
+  readonly startId: string
+  /** Where the broker reaches others. */
+  readonly direct: DirectAddresses
   /** Whether a client may change settings. */
   readonly mayChangeSettings: (peer: Peer) => boolean
 }

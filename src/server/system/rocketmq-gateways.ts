@@ -11,9 +11,12 @@ import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import {
+  ADVERTISED_INFO,
+  GRPC_ACCEPTED_INFO,
   GRPC_ADDRESS_INFO,
   GRPC_OFF_INFO,
   OWN_USERS_SETTING,
+  START_ID_INFO,
   TERNMQ_VERSION_INFO,
 } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
@@ -47,6 +50,7 @@ export const rocketmqGateway = {
   make(parts: GatewayParts, connections?: ReadonlyMap<number, RemotingConnection>): RocketmqGateway {
     const { auth, broker, budget, config, mayChangeSettings, namesrvAddrs, onNameLost, onNameWanted, turn } =
       parts
+    const { advertised, direct } = broker.settings
     const { registerNameServerPeriod } = config.values
     const audit = auditPartsOf(auth, parts.histories.brokerAudit)
     const gateway = new RocketmqGateway(broker, {
@@ -55,7 +59,13 @@ export const rocketmqGateway = {
       budget,
       connections,
       signer: auth.signer,
+      direct: parts.direct,
       extendedFacts: {
+        [ADVERTISED_INFO]: endpointText(advertised),
+        [START_ID_INFO]: parts.startId,
+        get [GRPC_ACCEPTED_INFO]() {
+          return String(parts.grpcPort.acceptedCount)
+        },
         ...grpcFactsOf(parts),
         ...(parts.version && { [TERNMQ_VERSION_INFO]: parts.version }),
       },
@@ -73,6 +83,8 @@ export const rocketmqGateway = {
       registration: {
         namesrvAddrs,
         history: parts.registrationHistory,
+        startId: parts.startId,
+        directAddr: direct && endpointText(direct),
         periodMs: registerNameServerPeriod,
         haServerAddr: endpointText(haAddressOf(config.values, broker.settings)),
       },
@@ -129,10 +141,11 @@ export function makeNamesrvGateway({
   readonly hasBroker: boolean
   readonly hasOwnBrokers: boolean
 }): NamesrvGateway {
-  const { bindAddress, brokerClusterName: clusterName, namesrvPort } = config.values
+  const { bindAddress, brokerClusterName: clusterName, namesrvDirectPort, namesrvPort } = config.values
   const nameServer = new NameServer({
     host,
     hasOwnBrokers,
+    directPort: namesrvDirectPort,
     kvConfigPath: kvConfigPathOf(host, config.values),
     settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
     settings: namesrvValuesOf(config.otherKeys),

@@ -13,6 +13,7 @@ import { allLogDirs } from '../../store/store-settings.ts'
 import { advertisedOf, endpointText } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
+import { directGrpcOf } from '../grpc/grpc-port.ts'
 import { grpcGatewayOf, type LazyGateway } from '../grpc/lazy-gateway.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { BrokerRoles } from '../replication/broker-roles.ts'
@@ -192,9 +193,9 @@ export class RunningBroker {
   }
 
   #searchFor(note: GroupNote): MasterSearch {
-    const { auth, config, host, namesrvAddrs, turn } = this.#parts
+    const { auth, config, direct, host, namesrvAddrs, turn } = this.#parts
     const { signer } = auth
-    this.#search = new MasterSearch({ host, turn, config: config.values, signer, namesrvAddrs, note })
+    this.#search = new MasterSearch({ host, turn, config: config.values, signer, direct, namesrvAddrs, note })
     return this.#search
   }
 
@@ -263,11 +264,13 @@ export class RunningBroker {
     const { grpcPort } = this.#parts
     const running = grpcPort.advertised
     if (!running) return
+    const at = directGrpcOf(broker.settings.direct, grpcPort)
+    const direct = at && { addresses: [at], running: at }
     const grpc = grpcGatewayOf({
       ...this.#parts,
       broker,
       rocketmq,
-      ports: () => ({ addresses: [running], running }),
+      ports: () => ({ addresses: [running], running, direct }),
     })
     this.#grpc = grpc
     grpcPort.onConnection = (connection) => grpc.accept(connection)

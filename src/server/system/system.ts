@@ -4,8 +4,9 @@ import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
-import { addressesOf, isLoopback } from '../../base/written/address.ts'
+import { addressesOf, endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
 import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -318,6 +319,9 @@ export class System {
     this.#namesrv = namesrv
     const use = { what: 'the NameServer', setting: 'namesrvPort', port: config.values.namesrvPort } as const
     this.namesrvEndpoint = await openPort(namesrv, config.values.bindAddress, use)
+    const port = config.values.namesrvDirectPort
+    if (port > 0)
+      await openPort(namesrv, config.values.bindAddress, { ...use, setting: 'namesrvDirectPort', port })
   }
 
   async #openGrpcPort(): Promise<void> {
@@ -368,6 +372,20 @@ export class System {
       version: this.#options.version,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },
+      startId: `${this.#options.processId}-${host.clock.nowMs()}`,
+      direct: new DirectAddresses({}),
+    }
+  }
+
+  /** The broker of this process, for its dashboard. Undefined if there is none. */
+  get home(): HomeBroker | undefined {
+    const [at, address] = [this.brokerEndpoint, this.#options.config.values.advertisedAddress]
+    if (!at || address === '') return at && {}
+    return {
+      own: {
+        address: endpointText(endpointOf(address)),
+        direct: endpointText({ host: localHostOf(at.host), port: at.port }),
+      },
     }
   }
 

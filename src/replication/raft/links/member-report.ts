@@ -16,6 +16,8 @@ export interface MemberReport {
   readonly address: string
   /** `host:port` for 5.x clients. Empty if it has no such port. */
   readonly grpcAddress: string
+  /** The same port in the network of the members, if clients get another address. Otherwise empty. */
+  readonly directGrpcAddress: string
   /** Whether it serves the 5.x clients of the others when it leads. Earlier releases do not. */
   readonly hasGrpc: boolean
   readonly processId: number
@@ -65,6 +67,7 @@ export const NO_NODE: Omit<
   | 'standing'
   | 'address'
   | 'grpcAddress'
+  | 'directGrpcAddress'
   | 'hasGrpc'
   | 'processId'
   | 'problem'
@@ -99,6 +102,7 @@ export function decodeReport(content: Buffer): MemberReport {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
     grpcAddress: fields.text('grpcAddress', ''),
+    directGrpcAddress: fields.text('directGrpcAddress', ''),
     hasGrpc: fields.flag('hasGrpc', false),
     processId: fields.integer('processId'),
     problem: fields.text('problem'),

@@ -1,0 +1,113 @@
+import { messageOf } from '../../base/errors.ts'
+import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import { toolConnections } from '../../client/cluster/tool-connections.ts'
+import { ADVERTISED_INFO, EXTENDED_INFO, START_ID_INFO } from '../../protocol/body/cluster-info.ts'
+import { decodeKvTable } from '../../protocol/body/kv-table.ts'
+import type { ListedBroker } from '../../protocol/frame/broker-listing.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { OUTSIDE_ONLY, type Report } from './report.ts'
+
+const TIMEOUT_MS = 3000
+
+type Info = ReadonlyMap<string, string>
+
+/** A broker that has responded. */
+interface Answered {
+  readonly address: string
+  /** With its id, if it is not the master. */
+  readonly brokerName: string
+  readonly info: Info
+}
+
+/** The address at which this command reaches a broker, if it is not the one that clients get. */
+export function directAddressOf(cluster: Cluster, address: string): string | undefined {
+  const direct = listedOf(cluster, address)?.direct
+  return direct === address ? undefined : direct
+}
+
+/**
+ * Reports the address that clients get for a broker, and who answers there.
+ * @returns false if `info` is that of another broker
+ */
+export async function checkAddress(cluster: Cluster, broker: Answered, report: Report): Promise<boolean> {
+  const { address, brokerName, info } = broker
+  const [what, gets] = [`address of ${brokerName}`, `clients get ${address}`]
+  const stranger = strangerIn(info, address, listedOf(cluster, address))
+  const direct = directAddressOf(cluster, address)
+  if (stranger !== undefined) {
+    const todo = direct === undefined ? adviceFor(cluster, address) : OWN_HOST
+    report(what, `${gets}, but ${stranger} answers ${direct === undefined ? 'there' : `at ${direct}`}`, todo)
+    return false
+  }
+  const problem = direct === undefined ? undefined : await problemAt(cluster, broker)
+  if (problem !== undefined)
+    report(
+      what,
+      `${gets}, which ${problem}. This command runs beside the broker, and uses ${direct}`,
+      OUTSIDE_ONLY,
+    )
+  else {
+    const who = info.has(START_ID_INFO) ? ' and leads to this broker' : ''
+    report(what, `${gets}, which connects from here${who}${loopbackNote(cluster, address)}`)
+  }
+  return true
+}
+
+const OWN_HOST =
+  'set brokerIP1 of this broker to its own name or address in the network of the brokers, and restart it'
+
+/** What to do about a broker that does not respond. */
+export function adviceForSilent(cluster: Cluster, address: string): string {
+  const isDirect = directAddressOf(cluster, address) !== undefined
+  return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
+}
+
+/** Names the setting for an address that is wrong from here. The host of the NameServer is known to work. */
+export function adviceFor(cluster: Cluster, address: string, setting = 'advertisedAddress'): string {
+  const known = cluster.client.admin.namesrvAddresses[0] ?? address
+  const value = known.slice(0, known.lastIndexOf(':')) + address.slice(address.lastIndexOf(':'))
+  const host = endpointOf(known).host
+  const example =
+    value === address
+      ? `${setting}=${address.slice(0, address.lastIndexOf(':'))}:PORT, with the port that its container publishes`
+      : `${setting}=${value}, if it runs on ${host} and publishes that port`
+  return `give it the host and port at which clients reach it: try ${example}${loopbackNote(cluster, address, true)}`
+}
+
+/** @param isWarningOnly whether to say nothing if this command may run on the machine of the broker */
+function loopbackNote(cluster: Cluster, address: string, isWarningOnly = false): string {
+  const { host } = endpointOf(address)
+  if (!isLoopback(host)) return ''
+  const isRemote =
+    directAddressOf(cluster, address) === undefined &&
+    cluster.client.admin.namesrvAddresses.every((each) => !isLoopback(endpointOf(each).host))
+  if (isRemote) return `. Warning: ${host} is loopback, so a client on another machine connects to itself`
+  return isWarningOnly
+    ? ''
+    : `. ${host} can only be reached from this machine, which is enough if all clients run on it`
+}
+
+function listedOf({ client }: Cluster, address: string): ListedBroker | undefined {
+  return toolConnections.get(client)?.direct?.listed(address)
+}
+
+/** Describes the broker of a runtime info if it is not the registered one. Only TernMQ's NameServers know processes. */
+function strangerIn(info: Info, address: string, listed: ListedBroker | undefined): string | undefined {
+  const [startId, advertised = address] = [info.get(START_ID_INFO), info.get(ADVERTISED_INFO)]
+  if (advertised !== address) return `the broker whose address is ${advertised}`
+  return listed?.startId === undefined || listed.startId === startId ? undefined : 'another broker'
+}
+
+/** Connects as an application does. @returns undefined if the broker answers there */
+async function problemAt({ client }: Cluster, { address, info }: Answered): Promise<string | undefined> {
+  const request = { code: RequestCode.GET_BROKER_RUNTIME_INFO, extFields: { [EXTENDED_INFO]: 'true' } }
+  try {
+    const response = await toolConnections.get(client)?.invokeAsListed(address, request, TIMEOUT_MS)
+    const startId = response?.code === ResponseCode.SUCCESS && decodeKvTable(response.body).get(START_ID_INFO)
+    return startId === info.get(START_ID_INFO) ? undefined : 'leads to another server from here'
+  } catch (error) {
+    return `does not connect from here: ${messageOf(error)}`
+  }
+}

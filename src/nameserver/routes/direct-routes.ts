@@ -1,0 +1,59 @@
+import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
+import {
+  ENDS_FIELD,
+  encodeListing,
+  FROM_BROKER_FIELD,
+  LISTING_FIELD,
+} from '../../protocol/frame/broker-listing.ts'
+import type { Request, Response } from '../../protocol/frame/request.ts'
+import type { BrokerMember } from './broker-table.ts'
+import { type DirectAddress, isOnSameMachine, isUnmapped } from './direct-address.ts'
+
+interface Parts {
+  readonly membersOf: (brokerName: string) => Iterable<BrokerMember>
+  /** See the setting namesrvDirectPort. 0: there is none. */
+  readonly directPort: number
+}
+
+/** Decides who gets the direct addresses of brokers (docs/addresses.md). */
+export class DirectRoutes {
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Adds the listing of these brokers to a response, if a broker or a tool has asked for it. */
+  withListing(request: Request, brokerNames: Iterable<string>, response: Response): Response {
+    if (request.optionalText(ENDS_FIELD) === undefined) return response
+    const brokers = [...brokerNames]
+      .flatMap((name) => [...this.#parts.membersOf(name)])
+      .map(({ address, direct, startId }) => ({ address, direct: this.#usable(request, direct), startId }))
+    return { ...response, extFields: { ...response.extFields, [LISTING_FIELD]: encodeListing(brokers) } }
+  }
+
+  /** Returns a broker as the body of a response has it. Those who ask for the listing get it unchanged. */
+  shown(request: Request, broker: BrokerData): BrokerData {
+    if (!this.#isAtDirectPort(request) || request.optionalText(ENDS_FIELD) !== undefined) return broker
+    const members = [...this.#parts.membersOf(broker.brokerName)]
+    const addresses = [...broker.brokerAddrs].map(([id, address]) => {
+      const direct = members.find((member) => member.address === address)?.direct
+      return [id, this.#usable(request, direct) ?? address] as const
+    })
+    return { ...broker, brokerAddrs: new Map(addresses) }
+  }
+
+  #isAtDirectPort({ peer }: Request): boolean {
+    return peer.local?.port === this.#parts.directPort
+  }
+
+  #usable(request: Request, direct: DirectAddress | undefined): string | undefined {
+    if (!direct) return undefined
+    if (direct.place === 'machine') return isOnSameMachine(request) ? direct.address : undefined
+    const isInside =
+      request.boolean(FROM_BROKER_FIELD) ||
+      this.#isAtDirectPort(request) ||
+      (direct.place === 'network' && isUnmapped(request))
+    return isInside ? direct.address : undefined
+  }
+}
