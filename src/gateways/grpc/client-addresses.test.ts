@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { addressesFor } from './client-addresses.ts'
+import { addressesFor, portsFor } from './client-addresses.ts'
 
 const at = (host: string): { host: string; port: number } => ({ host, port: 8081 })
 const GROUP = { addresses: [at('10.0.0.1'), at('10.0.0.2'), at('10.0.0.3')], running: at('10.0.0.2') }
@@ -29,5 +29,16 @@ describe('addressesFor', () => {
       hostsFor('HTTP', '1.0.8', '', { addresses: [at('10.0.0.1')], running: at('10.0.0.1') }),
       '10.0.0.1',
     )
+  })
+})
+
+describe('portsFor', () => {
+  it('returns direct addresses instead of loopback to a client that has come another way', () => {
+    const direct = { addresses: [{ host: 'n0', port: 8081 }] }
+    const hostOf = (host: string, accessPoint: string | undefined): string | undefined =>
+      portsFor({ addresses: [{ host, port: 1 }], direct }, accessPoint).addresses[0]?.host
+    assert.deepEqual([hostOf('localhost', 'n0'), hostOf('lb', 'n0')], ['n0', 'lb'])
+    for (const accessPoint of ['127.0.0.1', 'ipv4:127.0.0.1', undefined])
+      assert.equal(hostOf('localhost', accessPoint), 'localhost')
   })
 })

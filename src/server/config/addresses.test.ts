@@ -1,7 +1,16 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
-import { advertisedHost, dialText, endpointText, warnOfOpenProxyRange } from './addresses.ts'
+import {
+  advertisedHost,
+  advertisedOf,
+  checkBindAddress,
+  dialText,
+  endpointText,
+  haAddressOf,
+  warnOfOpenProxyRange,
+} from './addresses.ts'
 import { type Config, settingNames, settingOf } from './settings.ts'
 
 function configOf(given: Partial<Config>): Config {
@@ -41,5 +50,57 @@ describe('addresses', () => {
     assert.equal(advertisedHost(configOf({ bindAddress: '10.0.0.1' })), '10.0.0.1')
     assert.equal(advertisedHost(configOf({ bindAddress: 'localhost' })), '127.0.0.1')
     assert.equal(advertisedHost(configOf({ bindAddress: '0.0.0.0', brokerIP1: 'mq.example' })), 'mq.example')
+  })
+})
+
+describe('advertisedAddress', () => {
+  const OPEN = { bindAddress: '0.0.0.0', advertisedAddress: '192.0.2.1:20911' }
+
+  it('is one host with a port', () => {
+    const parse = (text: string): unknown => settingOf('advertisedAddress').parse('advertisedAddress', text)
+    for (const text of ['', 'localhost:1', 'mq_1.example:65535', '[fd00::1]:20911'])
+      assert.equal(parse(text), text)
+    for (const text of [
+      'mq',
+      ':1',
+      'mq:0',
+      'mq:65536',
+      '0.0.0.0:1',
+      '[::]:1',
+      'fd00::1',
+      'a:1;b:1',
+      'tcp://a:1',
+      '{a}:1',
+    ])
+      assert.throws(
+        () => parse(text),
+        /advertisedAddress must be the host and port that clients connect to/,
+        text,
+      )
+  })
+
+  it('is refused beyond loopback if the broker listens on loopback', () => {
+    for (const name of ['advertisedAddress', 'advertisedGrpcAddress']) {
+      assert.throws(
+        () => checkBindAddress(configOf({ [name]: 'mq:1' }), true),
+        new RegExp(`${name} mq:1, but bindAddress`),
+      )
+      checkBindAddress(configOf({ [name]: 'localhost:1' }), false)
+    }
+  })
+
+  it('leaves a direct address, and one for slaves', async () => {
+    const addressesOf = async (given: Partial<Config>): Promise<string> => {
+      const config = configOf({ ...OPEN, ...given })
+      const advertised = await advertisedOf({} as Host, config, 10_911)
+      const direct = advertised.direct ?? assert.fail()
+      return [direct, haAddressOf(config, { advertised, direct })].map(endpointText).join(' ')
+    }
+    assert.equal(await addressesOf({}), '127.0.0.1:10911 192.0.2.1:20912')
+    assert.equal(await addressesOf({ brokerIP1: 'mq' }), 'mq:10911 mq:10912')
+    assert.equal(await addressesOf({ brokerIP2: 'ha', haListenPort: 7 }), '127.0.0.1:10911 ha:7')
+    const member = { enableDLegerCommitLog: true, dLegerSelfId: 'n0', dLegerPeers: 'n0-10.0.0.5:40911' }
+    assert.match(await addressesOf({ ...member, advertisedAddress: '127.0.0.1:20911' }), /^10.0.0.5:10911 /)
+    assert.match(await addressesOf(member), /^127.0.0.1:10911 /)
   })
 })

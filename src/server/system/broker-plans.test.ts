@@ -12,6 +12,19 @@ function configOf(flags: Readonly<Record<string, string>>): Config {
 }
 
 describe('shardSettings', () => {
+  it('maps the ports of later shards by the same distance as that of the first', () => {
+    const addressesOf = (flags: Readonly<Record<string, string>>): unknown[] => {
+      const { advertisedAddress, advertisedGrpcAddress } = shardSettings(configOf(flags), 2)
+      return [advertisedAddress, advertisedGrpcAddress]
+    }
+    assert.deepEqual(addressesOf({ advertisedAddress: '[::1]:20911' }), ['[::1]:20931', '[::1]:20933'])
+    assert.deepEqual(addressesOf({ advertisedAddress: 'a:20911', advertisedGrpcAddress: 'b:1' }), [
+      'a:20931',
+      'b:20933',
+    ])
+    assert.deepEqual(addressesOf({ advertisedGrpcAddress: 'b:1' }), ['', 'b:10933'])
+  })
+
   it('gives each shard the ports for its slaves, or those of its master', () => {
     const ports = (flags: Readonly<Record<string, string>>): unknown[] =>
       [0, 2].map((index) => {

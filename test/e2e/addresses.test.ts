@@ -1,0 +1,138 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { pipeline } from 'node:stream'
+import { describe, it, type TestContext } from 'node:test'
+import { freePorts } from '../free-ports.ts'
+import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { TestCli } from './test-cli.ts'
+import { TestSystem, until, untilTopic } from './test-system.ts'
+
+/** A published port of a container. Until it has a target, it closes each connection, as Docker's proxy does. */
+interface Mapping {
+  readonly address: string
+  target: number | undefined
+}
+
+interface Finding {
+  readonly ok: string
+  readonly what: string
+  readonly finding: string
+  readonly todo: string
+}
+
+async function mapping(t: TestContext, target?: number): Promise<Mapping> {
+  const sockets = new Set<Socket>()
+  const server = createServer((client) => {
+    sockets.add(client)
+    if (made.target === undefined) client.destroy()
+    else pipeline(client, connect(made.target, '127.0.0.1'), client, () => undefined)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  })
+  const made: Mapping = { address: `127.0.0.1:${(server.address() as AddressInfo).port}`, target }
+  return made
+}
+
+/** An address at which nothing listens. */
+async function closedAddress(): Promise<string> {
+  return `127.0.0.1:${(await freePorts()).broker}`
+}
+
+/** The NameServer of a system, through a mapping. */
+async function outside(t: TestContext, system: TestSystem): Promise<{ namesrv: string }> {
+  return { namesrv: (await mapping(t, Number(system.namesrv.split(':')[1]))).address }
+}
+
+async function doctor(place: { namesrv: string }, what: string): Promise<string> {
+  const rows: Finding[] = JSON.parse((await new TestCli(place).run('doctor', '--read-only', '--json')).out)
+  const row = rows.find((each) => each.what === what) ?? assert.fail(JSON.stringify(rows))
+  return `${row.ok}: ${row.finding} | ${row.todo}`
+}
+
+describe('advertisedAddress', () => {
+  it('is in routes and in ids of messages, and commands beside the broker do not need it', async (t) => {
+    const front = await mapping(t)
+    const system = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
+    await new TestCli(system).json('topic', 'create', 'orders')
+    front.target = system.brokerAddress.port
+    const client = await system.client()
+    await untilTopic(client, 'orders')
+    const { brokerAddrTable } = await client.admin.clusterInfo()
+    assert.equal(brokerAddrTable.get('broker-a')?.brokerAddrs.get(0), front.address)
+    const { offsetMessageId } = await client.producer().send({ topic: 'orders', body: 'x' })
+    assert.equal(`127.0.0.1:${Number.parseInt(offsetMessageId.slice(8, 16), 16)}`, front.address)
+  })
+
+  it('need not be reachable for a slave, nor for a change of the master', async (t) => {
+    const [ofMaster, ofSlave] = [await closedAddress(), await closedAddress()]
+    const system = await TestSystem.start(t, { settings: { advertisedAddress: ofMaster } })
+    const cli = new TestCli(system)
+    await cli.json('topic', 'create', 'orders')
+    await cli.json('message', 'send', 'orders', 'x')
+    const { broker } = await system.startSlave({ advertisedAddress: ofSlave })
+    await until(() => broker.topics.get('orders') !== undefined && broker.store.log.end > 0)
+    await until(async () => (await doctor(system, 'slave 1 of broker-a')).startsWith('yes'))
+    await cli.json('broker', 'promote', ofSlave)
+    await until(async () => (await doctor(system, 'broker broker-a')).startsWith(`yes: ${ofSlave} `))
+  })
+
+  it('need not be reachable for the dashboard of a broker whose NameServer is elsewhere', async (t) => {
+    const { namesrv } = await outside(t, await TestSystem.start(t))
+    const address = await closedAddress()
+    const server = new ServerProcess(t, [
+      ...['broker', '-n', namesrv, ...FREE_PORTS.slice(2), '--broker-name', 'mapped'],
+      ...['--store-path-root-dir', testFolder(t), '--advertised-address', address],
+    ])
+    const { advertised, dashboard } = await server.logged('ready')
+    assert.equal(advertised, address)
+    const response = await fetch(`${dashboard}/api/v1/topic/create`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ topic: 'orders', broker: 'mapped' }),
+    })
+    assert.equal(response.status, 200, await response.text())
+    await server.stop('SIGTERM')
+  })
+})
+
+describe('doctor', () => {
+  it('tells whether the address of a broker leads to it', async (t) => {
+    const front = await mapping(t)
+    const system = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
+    const [far, what] = [await outside(t, system), 'address of broker-a']
+    assert.match(await doctor(far, 'broker broker-a'), /^NO: .* try advertisedAddress=127.0.0.1:PORT/)
+    assert.match(await doctor(system, what), /^skipped: clients get .* does not connect from here/)
+
+    const twin = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
+    front.target = twin.brokerAddress.port
+    assert.match(
+      await doctor(far, what),
+      /^NO: clients get .* but another broker answers there \| .*advertisedAddress=/,
+    )
+    assert.match(await doctor(system, what), /^skipped: .* leads to another server/)
+
+    front.target = system.brokerAddress.port
+    for (const place of [far, system])
+      assert.match(await doctor(place, what), /^yes: .* leads to this broker/)
+  })
+
+  it('tells whether the address for gRPC leads to the broker', async (t) => {
+    const [front, { http: port }] = [await mapping(t), await freePorts()]
+    const settings = { advertisedGrpcAddress: front.address, grpcServerPort: String(port) }
+    const system = await TestSystem.start(t, { settings })
+    const what = 'gRPC of broker-a'
+    assert.match(
+      await doctor(system, what),
+      /^NO: .* does not lead to this broker \| .*advertisedGrpcAddress=/,
+    )
+    front.target = port
+    assert.equal(
+      await doctor(system, what),
+      `yes: 5.x clients get ${front.address}, which connects from here and leads to this broker | `,
+    )
+  })
+})

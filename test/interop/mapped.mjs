@@ -1,0 +1,221 @@
+// `npm run test:addresses`: official clients, dashboard and commands with brokers behind port mappings.
+import assert from 'node:assert/strict'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { connect } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { Cleanup } from '../../dist/test/faults/cleanup.js'
+import { buildJava } from './runner/build.mjs'
+import { containerNetwork, publish, startClients, startServer, ternmq } from './runner/containers.mjs'
+import { print, Report } from './runner/report.mjs'
+
+const HELP = `npm run test:addresses
+Runs one broker and a Raft group in network namespaces with mapped ports, and uses them with the official Java clients.
+Requires Linux, root, iproute2, JDK 17 and Maven.`
+
+const WAIT_MS_MAX = 60_000
+const TOOLS = { ip: '-V', unshare: '-V', nsenter: '-V', java: '-version', mvn: '-v' }
+
+const report = new Report()
+const [option] = process.argv.slice(2)
+
+// as the first process of its namespace, it takes all others with it when it ends
+if (option === '--inside' && process.pid === 1) process.exit(await runInside())
+else if (option === undefined) process.exitCode = await enter()
+else {
+  print(HELP)
+  process.exitCode = option === '--help' ? 0 : 2
+}
+
+async function enter() {
+  const missing = Object.keys(TOOLS).filter((tool) => spawnSync(tool, [TOOLS[tool]]).error)
+  if (process.getuid?.() !== 0) missing.push('root')
+  if (missing.length > 0) {
+    print(`missing ${missing.join(', ')}\n${HELP}`)
+    return 2
+  }
+  const logDir = mkdtempSync(join(tmpdir(), 'ternmq-build-'))
+  await buildJava(logDir)
+  rmSync(logDir, { recursive: true })
+  const apart = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child']
+  const program = [process.execPath, fileURLToPath(import.meta.url), '--inside']
+  const child = spawn('unshare', [...apart, ...program], { stdio: 'inherit' })
+  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => child.kill('SIGKILL'))
+  return (await once(child, 'exit'))[0] ?? 130
+}
+
+async function runInside() {
+  const dir = mkdtempSync(join(tmpdir(), 'ternmq-mapped-'))
+  const network = containerNetwork(new Cleanup())
+  const scene = { dir, network, clients: startClients(undefined, dir) }
+  await Promise.all([oneContainer(scene), group(scene)])
+  if (report.failedCount === 0) rmSync(dir, { recursive: true, maxRetries: 5 })
+  else print(`# logs: ${dir}`)
+  report.close()
+  return report.failedCount === 0 ? 0 : 1
+}
+
+async function oneContainer({ clients, dir, network }) {
+  const machine = await network.add()
+  await publish(machine, { 29876: 9876, 20911: 10911, 28081: 8081, 28082: 8082 })
+  const server = startServer(machine, dir, {
+    TERNMQ_ADVERTISED_ADDRESS: 'localhost:20911',
+    TERNMQ_ADVERTISED_GRPC_ADDRESS: 'localhost:28081',
+  })
+  await checkAll('container', { starts: () => untilReady(28082) })
+  await checkAll('container', {
+    'listening port is out of reach': () =>
+      assert.rejects(once(connect(10911, machine.host), 'connect'), { code: 'ENETUNREACH' }),
+    'remoting: send, consume, viewMessage': async () =>
+      assert.equal(await clients('view', '127.0.0.1:29876', await topicAt(28082, 'one')), '127.0.0.1:20911'),
+    'gRPC: send, consume': async () => clients('grpc', '127.0.0.1:28081', await topicAt(28082, 'one-grpc')),
+    'doctor outside': async () =>
+      assert.deepEqual(await addressRows(undefined, dir, '127.0.0.1:29876'), ['yes', 'yes']),
+    'doctor inside': async () =>
+      assert.deepEqual(await addressRows(machine, dir, '127.0.0.1:9876'), ['skipped', 'skipped']),
+  })
+  await server.stop()
+}
+
+async function group({ clients, dir, network }) {
+  const members = await startMembers(network, dir)
+  const neighbours = startClients(await network.add(), dir)
+  await checkAll('group', { starts: () => Promise.all(members.map(({ http }) => untilReady(http))) })
+  const leader = await leaderOf(members)
+  const [follower, other] = members.filter((member) => member !== leader)
+  const topic = (name) => topicAt(follower.http, name)
+  const { host } = follower.machine
+  await checkAll('group', {
+    'remoting: send, consume, viewMessage': async () =>
+      assert.equal(await clients('view', follower.namesrv, await topic('group')), leader.address),
+    'gRPC at a follower': async () => clients('grpc', follower.grpc, await topic('group-grpc')),
+    'remoting from another container': async () => neighbours('send', `${host}:9877`, await topic('near')),
+    'gRPC from another container': async () => neighbours('grpc', `${host}:8081`, await topic('near-grpc')),
+    'doctor outside': async () =>
+      assert.deepEqual(await addressRows(undefined, dir, other.namesrv), Array(6).fill('yes')),
+    'doctor inside': async () => {
+      // 127.0.0.1:10911 and :8081 are the addresses of n0, but lead to n1 here
+      assert.deepEqual(await addressRows(members[1].machine, dir, '127.0.0.1:9876'), Array(6).fill('skipped'))
+    },
+  })
+  await leader.server.stop('SIGKILL')
+  await checkAll('group', {
+    'after a failover': async () => {
+      const next = await leaderOf([follower, other])
+      const [stored] = await Promise.all([
+        clients('view', other.namesrv, await topic('later')),
+        clients('grpc', other.grpc, await topic('later-grpc')),
+      ])
+      assert.equal(stored, next.address)
+    },
+  })
+  await Promise.all(members.map(({ server }) => server.stop('SIGKILL')))
+}
+
+async function startMembers(network, dir) {
+  const machines = [await network.add(), await network.add(), await network.add()]
+  const start = async (machine, index) => {
+    const [namesrv, broker, grpc, http] = [9876, 10911, 8081, 8082].map((port) => port + 10 * index)
+    await publish(machine, { [namesrv]: 9876, [broker]: 10911, [grpc]: 8081, [http]: 8082 })
+    const member = {
+      address: `127.0.0.1:${broker}`,
+      grpc: `127.0.0.1:${grpc}`,
+      namesrv: `127.0.0.1:${namesrv}`,
+    }
+    const server = startServer(machine, dir, {
+      TERNMQ_ADVERTISED_ADDRESS: member.address,
+      TERNMQ_ADVERTISED_GRPC_ADDRESS: member.grpc,
+      TERNMQ_BROKER_IP1: machine.host,
+      TERNMQ_NAMESRV_ADDR: machines.map(({ host }) => `${host}:9876`).join(';'),
+      TERNMQ_NAMESRV_DIRECT_PORT: '9877',
+      TERNMQ_ENABLE_DLEGER_COMMIT_LOG: 'true',
+      TERNMQ_DLEGER_PEERS: machines.map(({ host }, number) => `n${number}-${host}:40911`).join(';'),
+      TERNMQ_DLEGER_SELF_ID: `n${index}`,
+      TERNMQ_HA_SECRET: 'secret of this test',
+    })
+    return { ...member, http, machine, server }
+  }
+  return Promise.all(machines.map(start))
+}
+
+/** Runs checks side by side, and reports each. */
+function checkAll(suite, checks) {
+  const run = async ([name, check]) => {
+    const beganMs = performance.now()
+    try {
+      await check()
+      report.ok(suite, name, Math.round(performance.now() - beganMs))
+    } catch (error) {
+      report.notOk(suite, name, error.message)
+    }
+  }
+  return Promise.all(Object.entries(checks).map(run))
+}
+
+/** Repeats an attempt until it succeeds. */
+async function eventually(attempt) {
+  const deadlineMs = performance.now() + WAIT_MS_MAX
+  for (;;) {
+    try {
+      return await attempt()
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+    }
+    await pause(100)
+  }
+}
+
+async function call(port, path, input, limitMs = WAIT_MS_MAX) {
+  const post = {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(input),
+  }
+  const response = await fetch(`http://127.0.0.1:${port}${path}`, {
+    ...(input && post),
+    signal: AbortSignal.timeout(limitMs),
+  })
+  const text = await response.text()
+  assert.ok(response.ok, text)
+  return JSON.parse(text)
+}
+
+function untilReady(port) {
+  // fetch can miss that its first connection is closed at once
+  return eventually(() => call(port, '/readyz', undefined, 1000))
+}
+
+/** Creates a topic through the dashboard, which must reach the broker for that. */
+async function topicAt(port, topic) {
+  await call(port, '/api/v1/topic/create', { topic, queues: 1 })
+  return topic
+}
+
+/** Waits until the NameServers of these members list the same one of them as the master, and the others too. */
+function leaderOf(members) {
+  return eventually(async () => {
+    const lists = await Promise.all(members.map(({ http }) => call(http, '/api/v1/broker/list')))
+    const masters = lists.map(({ rows }) => {
+      assert.equal(rows.length, members.length)
+      return rows.find(({ id }) => id === 0)?.address
+    })
+    return (
+      members.find(({ address }) => masters.every((each) => each === address)) ?? assert.fail('no leader')
+    )
+  })
+}
+
+/** Runs `ternmq doctor`, which must pass. @returns the results of its rows about addresses */
+async function addressRows(machine, dir, namesrv) {
+  // two test messages at the same time would delete each other's topic
+  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv, ...(machine ? [] : ['--read-only'])])
+  assert.deepEqual(
+    rows.filter(({ isOk }) => !isOk),
+    [],
+  )
+  return rows.filter(({ what }) => /^(address|gRPC) of/.test(what)).map(({ ok }) => ok)
+}
