@@ -126,6 +126,8 @@ export interface Disk {
   listSync(path: string): string[]
   list(path: string): Promise<string[]>
   statSync(path: string): FileStat | undefined
+  /** Sets `FileStat.modifiedMs` of a file. Omitted by views of a disk that only a broker uses. */
+  setModifiedSync?(path: string, modifiedMs: number): void
   /**
    * Offset after the last non-zero byte of a file at or after `position`; `position` if only zeros
    * follow. Fast for sparse regions.

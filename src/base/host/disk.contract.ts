@@ -88,6 +88,14 @@ function namesContract(makeDisk: DiskMaker): void {
     assert.equal(errnoOf(thrownBy(() => disk.syncDirSync(`${root}/none`))), 'ENOENT')
   })
 
+  it('sets the time of the last change of a file', (t) => {
+    const { disk, root } = makeDisk(t)
+    writeText(disk, `${root}/f`, 'text')
+    disk.setModifiedSync?.(`${root}/f`, 1_700_000_000_123)
+    if (disk.setModifiedSync) assert.equal(disk.statSync(`${root}/f`)?.modifiedMs, 1_700_000_000_123)
+    assert.equal(readText(disk, `${root}/f`), 'text')
+  })
+
   it('returns total and free space', (t) => {
     const { disk, root } = makeDisk(t)
     const { totalBytes, freeBytes } = disk.space(root)

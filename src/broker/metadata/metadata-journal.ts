@@ -371,7 +371,7 @@ export function* encodeLine(prefix: string, json: Buffer): Steps<Buffer> {
 }
 
 /** Returns the texts of a journal up to its first invalid line. */
-function* textsOf(content: Buffer): Generator<Buffer> {
+export function* textsOf(content: Buffer): Generator<Buffer> {
   for (let at = 0; at < content.length; ) {
     const feed = content.indexOf(LINE_FEED, at)
     const end = feed < 0 ? content.length : feed

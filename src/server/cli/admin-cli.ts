@@ -15,6 +15,7 @@ import { writtenText } from '../../base/written/text.ts'
 import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
+import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { homeDir } from './home-dir.ts'
 import { addMcpCommand } from './mcp-command.ts'
@@ -42,6 +43,7 @@ export async function addAdminCli(
   if (isAlone) return
   for (const addCommand of [addDashboardCommand, addMcpCommand])
     addCommand(program, environment, () => securityOf(process.env))
+  addBackupCommands(program, environment)
 }
 
 function processEnvironment(): CliEnvironment {

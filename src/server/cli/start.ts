@@ -10,6 +10,7 @@ import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
+import { refuseUnfinishedRestore } from '../backup/restore-mark.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
@@ -108,6 +109,7 @@ export async function start(
       throw error
     })
     output.setFormat(config.values.logFormat)
+    refuseUnfinishedRestore(host.disk, config.values.storePathRootDir)
     log.level = config.values.logLevel
     const { brokerName, dLegerSelfId, enableDLegerCommitLog } = config.values
     // the brokers of a supervisor write to one output, so each adds its name

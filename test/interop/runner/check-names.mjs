@@ -15,6 +15,7 @@ const javaClasses = {
   static: /StaticChecks/,
   gateways: /GatewayChecks/,
   balancer: /BalancerChecks/,
+  backup: /BackupChecks/,
   features: /(Transaction|Retry|Delay|Timer|Filter|Request|Query|Live|Broker)Checks/,
 }
 

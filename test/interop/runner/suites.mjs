@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { copyFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { runBackup } from './backup.mjs'
 import { goProgram } from './build.mjs'
 import { goNames, javaNames, mqadminNames, nodeNames, pythonNames } from './check-names.mjs'
 import { examples, popExamples } from './examples.mjs'
@@ -115,6 +116,7 @@ export const suites = [
   { name: 'tls5', names: () => javaNames('client5'), run: tlsSuite('client5') },
   { name: 'gateways', names: () => javaNames('client5', 'gateways'), run: runGateways },
   { name: 'static', names: () => javaNames('client5', 'static'), run: runStatic },
+  { name: 'backup', names: () => javaNames('client5', 'backup'), run: runBackup },
   { name: 'go', names: () => goNames('all'), run: goSuite({}) },
   {
     name: 'go-features',

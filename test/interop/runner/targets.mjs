@@ -194,6 +194,12 @@ export class Target {
     await Promise.all(this.#children.splice(0).map((child) => child.stop('SIGKILL')))
   }
 
+  /** Lets the next start use another store. */
+  moveStore(storeDir) {
+    this.#storeDir = storeDir
+    storeDirs.add(storeDir)
+  }
+
   /** Starts after a stop or kill, on the same store and ports, with other settings. */
   async startAs(settings) {
     this.#settings = settings

@@ -82,6 +82,12 @@ export class RealDisk implements Disk {
     )
   }
 
+  setModifiedSync(path: string, modifiedMs: number): void {
+    // half a millisecond keeps the rounding of seconds from taking one away
+    const seconds = (modifiedMs + 0.5) / 1000
+    fs.utimesSync(path, seconds, seconds)
+  }
+
   dataEndSync(path: string, position: number, isCached = false): number {
     return isCached ? dataEndThroughCache(path, position) : dataEndOf(path, position)
   }

@@ -232,6 +232,10 @@ export class FaultyDisk implements Disk {
     return this.#faults.perform({ kind: 'stat', path }, () => this.#live.statSync(path))
   }
 
+  setModifiedSync(path: string, modifiedMs: number): void {
+    this.#faults.perform({ kind: 'stat', path }, () => this.#live.setModifiedSync(path, modifiedMs))
+  }
+
   dataEndSync(path: string, position: number, isCached = false): number {
     return this.#faults.perform({ kind: 'read', path }, () => {
       const node = this.#live.tree.find(path, 'open')

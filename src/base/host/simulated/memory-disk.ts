@@ -78,6 +78,12 @@ export class MemoryDisk implements Disk {
     return node && { sizeBytes: node.image.sizeBytes, modifiedMs: node.modifiedMs, isDirectory: false }
   }
 
+  setModifiedSync(path: string, modifiedMs: number): void {
+    const node = this.tree.find(path, 'utime')
+    if (!node) throw errnoError('ENOENT', 'utime', path)
+    if (node instanceof FileNode) node.modifiedMs = modifiedMs
+  }
+
   dataEndSync(path: string, position: number): number {
     const node = this.tree.find(path, 'open')
     if (!(node instanceof FileNode)) throw errnoError(node ? 'EISDIR' : 'ENOENT', 'open', path)

@@ -68,7 +68,7 @@ final class DelayChecks {
         Expect.equal("order", List.copyOf(due.keySet()), ids);
     }
 
-    private static Claim over(Context before) throws Exception {
+    static Claim over(Context before) throws Exception {
         var topic = before.topic(2);
         var due = new ConcurrentHashMap<String, Long>();
         for (int level : List.of(1, 6)) send(before.producer(), topic, level, 20, due);

@@ -46,7 +46,7 @@ final class KillChecks {
         };
     }
 
-    private static void sendUntil(
+    static void sendUntil(
             AtomicBoolean stop, DefaultMQProducer producer, String topic, String stem, Sent sent) {
         int failures = 0;
         for (int i = 0; !stop.get(); i++) {

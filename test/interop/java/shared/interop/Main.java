@@ -16,6 +16,7 @@ import java.util.Set;
  *   store-read MANIFEST         checks that the store has exactly these messages
  *   gateways [CHECK...]         checks of a broker with a second gateway
  *   features [CHECK...]         checks of delays, retries, transactions, filters and so on
+ *   backup [CHECK...]           checks of a broker that is restored from a backup
  *   tools                       runs mqadmin's sub-commands, one per input line
  *   worker TOPIC GROUP          a consumer that will be killed
  *   replier TOPIC GROUP         a consumer that replies to requests
@@ -36,6 +37,7 @@ public final class Main {
             case "strict" -> run(StrictChecks.all(), rest);
             case "gateways" -> run(GatewayChecks.all(), rest);
             case "balancer" -> run(BalancerChecks.all(), rest);
+            case "backup" -> run(BackupChecks.all(), rest);
             case "features" -> run(features(), rest);
             case "store-write" -> run(List.of(StoreManifest.writing(rest.get(0))), List.of());
             case "store-read" -> run(StoreManifest.reading(rest.get(0)), List.of());

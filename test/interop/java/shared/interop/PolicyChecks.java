@@ -42,7 +42,7 @@ final class PolicyChecks {
     }
 
     /** @param entries policy entries of the user as JSON */
-    private static User user(Context context, String... entries) throws Exception {
+    static User user(Context context, String... entries) throws Exception {
         var name = context.name("u");
         var user = User.of(context, name, "secret-of-" + name);
         operate(AUTH_CREATE_USER, Map.of("username", name), "{\"password\":\"" + user.secret() + "\"}");
@@ -68,7 +68,7 @@ final class PolicyChecks {
                 .formatted(resource, actions, decision, ips);
     }
 
-    private static String allowed(String resource, String actions) {
+    static String allowed(String resource, String actions) {
         return entry(resource, actions, "Allow");
     }
 

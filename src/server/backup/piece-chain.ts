@@ -1,0 +1,85 @@
+import type { BackupFolder } from './backup-folder.ts'
+import type { Job } from './job.ts'
+import type { LiveLog } from './live-log.ts'
+import type { Piece } from './manifest.ts'
+import { PieceCopy } from './piece-copy.ts'
+
+interface Parts {
+  readonly folder: BackupFolder
+  readonly job: Job
+  /** Called after each new piece, with all pieces. */
+  readonly onCopied: (pieces: readonly Piece[], piece: Piece) => void
+}
+
+/** The pieces of one log that a backup has so far, ascending. */
+export class PieceChain {
+  pieces: readonly Piece[]
+  readonly #parts: Parts
+
+  /** @param known those of an earlier backup of this log */
+  constructor(parts: Parts, known: readonly Piece[]) {
+    this.#parts = parts
+    this.pieces = known.filter((piece) => parts.folder.has(piece))
+  }
+
+  /**
+   * Drops the pieces that have expired, and those after a cut of the log. Two logs with the same record at the
+   * same offset are equal before it, as for slaves. So older pieces are not compared, and stay intact if
+   * the disk of the broker damages its own copy.
+   */
+  follow(log: LiveLog): void {
+    const last = this.pieces.findLastIndex(({ tail }) => tail && log.holds(tail))
+    this.pieces = this.pieces.slice(0, last + 1).filter(({ from }) => from >= log.firstOffset)
+  }
+
+  /**
+   * Copies all that is missing before an offset.
+   * @throws StoreMoved; the disk's error. Complete pieces stay
+   */
+  async extend(log: LiveLog, end: number): Promise<void> {
+    const { job, onCopied } = this.#parts
+    const ranges = this.#missing(log, end)
+    job.begin(
+      'copying the log',
+      ranges.reduce((sum, range) => sum + range.end - range.from, 0),
+    )
+    for (const range of ranges) {
+      for (let at = range.from; at < range.end; ) {
+        const before = this.pieces.findLast(({ from, tail }) => tail && from < at)
+        // the record before a piece that was deleted from the backup may be damaged in the log by now
+        const guard = this.pieces.some(({ from }) => from > at) ? undefined : before?.tail
+        const piece = await new PieceCopy({ ...this.#parts, log }, at, guard).run(range.end)
+        this.pieces = [...this.pieces, piece].sort((one, other) => one.from - other.from)
+        onCopied(this.pieces, piece)
+        at = piece.end
+      }
+    }
+  }
+
+  /** No range has more than one file. */
+  #missing(log: LiveLog, end: number): { from: number; end: number }[] {
+    const ranges: { from: number; end: number }[] = []
+    let next = 0
+    for (const { start } of log.files) {
+      const limit = Math.min(start + log.fileBytes, end)
+      for (let at = start; at < limit; ) {
+        const piece = this.pieces[next]
+        const until = Math.min(piece?.from ?? limit, limit)
+        if (until > at) ranges.push({ from: at, end: until })
+        if (!piece || piece.from >= limit) break
+        at = Math.max(at, piece.end)
+        next++
+      }
+    }
+    return ranges
+  }
+}
+
+/**
+ * Whether a log can be the continuation of saved pieces: it has one of their records, or begins after
+ * all of them.
+ */
+export function continues(log: LiveLog, pieces: readonly Piece[]): boolean {
+  const marks = pieces.flatMap(({ head, tail }) => (head && tail ? [head, tail] : []))
+  return marks.every(({ from }) => from < log.firstOffset) || marks.some((mark) => log.holds(mark))
+}

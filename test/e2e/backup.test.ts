@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { describe, it, type TestContext } from 'node:test'
+import { type Ended, FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { TestCli } from './test-cli.ts'
+
+const SMALL = 'mappedFileSizeCommitLog=1048576\nmaxHashSlotNum=100\nmaxIndexNum=1000\n'
+
+function run(t: TestContext, ...words: string[]): Promise<Ended> {
+  return new ServerProcess(t, words).ended
+}
+
+/** Starts a server, and returns a command line for it. */
+async function start(
+  t: TestContext,
+  ...options: string[]
+): Promise<{ server: ServerProcess; ask: (...words: string[]) => Promise<string> }> {
+  const server = new ServerProcess(t, ['start', ...FREE_PORTS, ...options])
+  const { clients } = await server.logged('ready', 'clients')
+  const ask = async (...words: string[]): Promise<string> => {
+    const namesrv = String(clients).replace('NAMESRV_ADDR=', '')
+    const { error, exitCode, out } = await new TestCli().run(...words, '-n', namesrv)
+    assert.equal(exitCode, 0, error + out)
+    return out
+  }
+  return { server, ask }
+}
+
+/** The distinct modes of a folder and of everything in it. */
+function modesIn(dir: string): string[] {
+  const paths = ['', ...readdirSync(dir, { recursive: true, encoding: 'utf8' })]
+  return [...new Set(paths.map((path) => (statSync(`${dir}/${path}`).mode & 0o777).toString(8)))].sort()
+}
+
+describe('ternmq backup and ternmq restore', () => {
+  it('restore a running Raft group as a new one, in private files', async (t) => {
+    const dir = testFolder(t)
+    const [conf, backups, store] = [`${dir}/broker.conf`, `${dir}/backups`, `${dir}/store`]
+    writeFileSync(conf, `${SMALL}storePathRootDir=${store}\n`)
+    const first = await start(t, '-c', conf, '--replicas', '2')
+    await first.ask('topic', 'create', 'orders')
+    await first.ask('message', 'send', 'orders', 'saved')
+    const made = await run(t, 'backup', backups, '-c', conf, '--json')
+    const { messages, number, settingFiles } = JSON.parse(made.stdout)
+    assert.deepEqual([made.code, number, messages, settingFiles], [0, 1, 1, [conf]])
+    await first.server.stop('SIGTERM')
+    rmSync(store, { recursive: true })
+
+    const restored = await run(t, 'restore', backups, '-c', conf)
+    assert.match(restored.stdout, /Restored backup 1 .*: 1 message\..*Start with --replicas as before/s)
+    if (process.platform !== 'win32')
+      for (const each of [backups, store]) assert.deepEqual(modesIn(each), ['600', '700'])
+    const second = await start(t, '-c', conf, '--replicas', '1')
+    assert.match(await second.ask('message', 'print', 'orders'), /saved/)
+    await second.server.stop('SIGTERM')
+
+    const [piece] = readdirSync(`${backups}/log`)
+    const path = `${backups}/log/${piece}`
+    writeFileSync(path, readFileSync(path, 'latin1').replace('saved', 'SAVED'), 'latin1')
+    const other = ['--store-path-root-dir', `${dir}/other`]
+    assert.equal((await run(t, 'restore', backups, ...other)).code, 1)
+    await assert.rejects(start(t, ...other), /ternmq restore has not finished/)
+    assert.equal((await run(t, 'restore', backups, ...other, '--accept-damage')).code, 3)
+  })
+})
