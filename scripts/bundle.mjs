@@ -137,7 +137,9 @@ function bundleParts(folder, { parts, inPart }) {
   return parts.map(async ({ name, entry }) => {
     const outfile = `${folder}/${name}.cjs`
     const options = { entryPoints: [entry], outfile, plugins: [inPart], metafile: true }
-    const result = await build({ ...cached, ...options, packages: 'external' })
+    // OpenTelemetry's packages are not installed with TernMQ. Of their ES modules, only the used code is taken
+    const ofPackages = name === 'otlp' ? { mainFields: ['module', 'main'] } : { packages: 'external' }
+    const result = await build({ ...cached, ...options, ...ofPackages })
     inAscii(outfile)
     return result
   })

@@ -1,6 +1,7 @@
 import { offers } from '#ternmq/admin/calls/offers.ts'
 import { openApiDocument, pathOf } from '#ternmq/dashboard/api/openapi.ts'
 import { brokerMetrics } from '#ternmq/server/http/broker-metrics.ts'
+import { exporterMetrics } from '#ternmq/server/http/exporter/exporter-metrics.ts'
 import { processMetrics } from '#ternmq/server/http/process-metrics.ts'
 import type { Entry } from './entry.ts'
 import type { HttpObservation } from './product.ts'
@@ -46,13 +47,17 @@ function apiRoutes(): Entry[] {
 export async function publishedMetrics({ metricsText }: HttpObservation): Promise<Entry[]> {
   const [, sharedText = ''] = /^process_cpu_seconds_total\{(.*)\}/m.exec(metricsText) ?? []
   const shared = [...sharedText.matchAll(/(\w+)="/g)].map(([, label]) => label)
-  return [...metricsText.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name = '', type]) => {
+  const ofPage = [...metricsText.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name = '', type]) => {
     // the page does not show the labels of a metric without values
     const labels = [...processMetrics, ...brokerMetrics].find((each) => each.name === name)?.labels ?? []
     const unit = /_(bytes|seconds|milliseconds)(?=_|$)/.exec(name)?.[1]
     const facts = [String(type), ...(unit ? [unit] : [])]
     return received(name, [...facts, ...[...shared, ...labels].map((label) => `label ${label}`)])
   })
+  const ofExporter = exporterMetrics.map(({ kind, labels, name }) =>
+    received(name, [kind, 'style=exporter', ...labels.map((label) => `label ${label}`)]),
+  )
+  return [...ofPage, ...ofExporter]
 }
 
 function received(name: string, facts: readonly string[]): Entry {

@@ -53,6 +53,7 @@ class Replay {
     const channels = {
       sendOneway: (_: number, command: (typeof this.clientRequests)[number]) =>
         this.clientRequests.push(command),
+      invoke: () => assert.fail('a producer gets only one-way requests'),
       close: () => undefined,
     }
     this.test.channelOf = (connectionId) => clientChannelOf(channels, connectionId, this.test.broker.settings)

@@ -31,6 +31,12 @@ export interface ClientChannel {
    *   is valid only in this turn
    */
   checkTransaction(message: MessageExt): void
+  /**
+   * Asks a consumer for its state. Missing if its protocol has no such request.
+   * @returns the body for `decodeConsumerRunningInfo`; undefined if the client has refused
+   * @throws MqError timeout, connectionLost
+   */
+  runningInfo?(group: string, clientId: string, timeoutMs: number): Promise<Buffer | undefined>
   /** Closes the connection, because the client has sent no heartbeat for too long. */
   close(): void
 }

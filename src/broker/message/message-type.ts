@@ -1,8 +1,11 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { PropertyScan } from '../../protocol/message/property-scan.ts'
 
-/** Type of a message in metrics. */
-export type MessageType = 'normal' | 'transaction' | 'fifo' | 'delay'
+/**
+ * Type of a message in metrics. A message is stored a second time when its transaction is `committed`, and
+ * when its timer is `due`. RocketMQ's metrics do not count that.
+ */
+export type MessageType = 'normal' | 'transaction' | 'fifo' | 'delay' | 'committed' | 'due'
 
 const DELAYS = [
   PropertyName.DELAY,

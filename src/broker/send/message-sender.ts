@@ -145,8 +145,10 @@ export class MessageSender {
       this.#typedLayout = scan.layout
       this.#isCopy = scan.find(COPIED_FROM) >= 0
     }
-    if (!isStoredAgain && scan.find(PRIORITY_PROPERTY) >= 0)
-      applyPriority(message, this.properties, this.#type)
+    if (isStoredAgain) {
+      this.#type = 'committed'
+      this.#typedLayout = NO_LAYOUT
+    } else if (scan.find(PRIORITY_PROPERTY) >= 0) applyPriority(message, this.properties, this.#type)
     this.#diversion = undefined
     this.#first = undefined
     if (this.dedup) {

@@ -98,9 +98,9 @@ export class BrokerStats {
    * Counts a delayed message that was delivered to its topic. It counts a second time there, as in
    * RocketMQ.
    */
-  delivered(topicName: string, queueId: number, bytes: number): void {
+  delivered(topicName: string, queueId: number, bytes: number, type: 'delay' | 'due' = 'delay'): void {
     const topic = this.#topics.get(topicName)
-    if (topic) this.put(topic, queueId, bytes, 'delay')
+    if (topic) this.put(topic, queueId, bytes, type)
   }
 
   /** Counts a due message of a delay level. RocketMQ counts it as fetched by a system group. */

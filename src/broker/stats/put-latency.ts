@@ -104,6 +104,11 @@ export class PutLatency implements AppendWaiter {
     this.#buckets = zeros(BUCKETS.length)
   }
 
+  /** Number of messages in each of RocketMQ's 13 ranges of time, in the previous minute. */
+  get counts(): readonly number[] {
+    return this.#previousSpans
+  }
+
   /** Number of messages per range of time in the previous minute: `[<=0ms]:12 [0~10ms]:5 ...`. */
   get distribution(): string {
     return SPANS.map(([, name], index) => `${name}:${this.#previousSpans[index]} `).join('')

@@ -139,7 +139,7 @@ export class TimerDelivery {
       const copyAt = this.#copier.copy(record, changes, this.#waiter, token)
       this.#loaded.delete(physicalOffset)
       if (entry.kind !== TimerKind.ROLL)
-        this.#stats.delivered(changes.topic.topic, changes.queueId, record.bytes)
+        this.#stats.delivered(changes.topic.topic, changes.queueId, record.bytes, 'due')
       return copyAt
     } catch (error) {
       if (!(error instanceof MqError) || error.kind !== 'messageIllegal') throw error

@@ -14,6 +14,7 @@ import { refuseUnfinishedRestore } from '../backup/restore-mark.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
+import { pairsOf } from '../config/metrics-settings.ts'
 import type { Config } from '../config/settings.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
@@ -21,6 +22,7 @@ import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
 import { type HttpServer, startHttp } from '../http/http.ts'
 import type { Serving } from '../http/routes.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
+import { type MetricsExport, startMetricsExport } from '../system/metrics-export.ts'
 import { fileSharesOf } from '../system/open-files.ts'
 import { siblingsOf, siblingVariables } from '../system/siblings.ts'
 import type { Supervisor } from '../system/supervisor.ts'
@@ -65,6 +67,7 @@ export type Printed = 'all' | 'main' | undefined
 interface Running {
   system?: System
   http?: HttpServer
+  metrics?: MetricsExport | undefined
   supervisor?: Supervisor
   stop?: ProcessStop
   /** The other processes of this start, once their ports are planned. */
@@ -180,6 +183,7 @@ async function startParts(all: Starting): Promise<void> {
   const stop = new ProcessStop(
     async () => {
       await running.http?.close()
+      await running.metrics?.close()
       await running.supervisor?.stop()
       await system.close()
       log.info({}, 'stopped')
@@ -195,6 +199,13 @@ async function startParts(all: Starting): Promise<void> {
   const hasHttp = (parts.hasNamesrv && parts.hasBroker) || sources.get('httpPort') !== 'default'
   if (hasHttp)
     running.http = await serveHttp(all, system, { siblings, hasOtherBrokers: layout !== undefined })
+  if (hasBroker)
+    running.metrics = await startMetricsExport(
+      host,
+      values,
+      servingOf(all, system, false),
+      handshakesOf(host, system),
+    )
   await system.start()
   const plans = layout ? await startBrokers(all, system, layout, siblings) : []
   writeGitIgnore()
@@ -202,30 +213,47 @@ async function startParts(all: Starting): Promise<void> {
 }
 
 function serveHttp(
-  { config, host, running, streams }: Starting,
+  all: Starting,
   system: System,
   { siblings, hasOtherBrokers }: { readonly siblings: Siblings; readonly hasOtherBrokers: boolean },
 ): Promise<HttpServer> {
-  const { values } = config
-  const serving: Serving = {
+  const {
+    config: { values },
+    host,
+    running,
+  } = all
+  const dashboard = lazyDashboard({
+    host,
+    config: values,
+    pageDir: new URL('dashboard/', import.meta.url),
+    users: () => system.users,
+    access: (caller) => clusterAccessOf(system, running.siblings ?? siblings, caller),
+  })
+  const serving = servingOf(all, system, hasOtherBrokers, dashboard)
+  const at = { host: values.bindAddress, port: values.httpPort }
+  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakesOf(host, system))
+}
+
+function servingOf(
+  { config, running, streams }: Starting,
+  system: System,
+  hasOtherBrokers: boolean,
+  dashboard?: Serving['dashboard'],
+): Serving {
+  return {
     problem: async () => problemOf(system) ?? (hasOtherBrokers ? problemOfBrokers(running) : undefined),
     get broker() {
       return system.broker
     },
     lostLogLines: () => streams.log.lostCount,
     memory: system.connectionMemory,
-    dashboard: lazyDashboard({
-      host,
-      config: values,
-      pageDir: new URL('dashboard/', import.meta.url),
-      users: () => system.users,
-      access: (caller) => clusterAccessOf(system, running.siblings ?? siblings, caller),
-    }),
+    labels: Object.fromEntries(pairsOf(config.values.metricsLabel)),
+    dashboard,
   }
-  const tls = system.tls?.server
-  const at = { host: values.bindAddress, port: values.httpPort }
-  const handshakes = tls && new TlsHandshakes(tls, new SparseLog(host.log, host.clock))
-  return startHttp(serving, at, fileSharesOf(values).httpConnections, handshakes)
+}
+
+function handshakesOf({ clock, log }: Host, { tls }: System): TlsHandshakes | undefined {
+  return tls?.server && new TlsHandshakes(tls.server, new SparseLog(log, clock))
 }
 
 /** Tells the user or the supervisor what has been started. */

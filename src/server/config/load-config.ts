@@ -7,6 +7,7 @@ import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
 import { grpcDefaultsOf } from './grpc-config.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
+import { checkMetricsTarget } from './metrics-settings.ts'
 import { ODD_PATH_USED } from './odd-text.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { type Config, isSettingName, type SettingName } from './settings.ts'
@@ -75,6 +76,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const grpc = grpcDefaultsOf(config, isSet)
   checkBindAddress(config, line.isInsecureOpen)
   checkPorts(config, (name) => (name === 'grpcServerPort' ? grpc.grpcServerMode === 'required' : isSet(name)))
+  checkMetricsTarget(config)
   warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
   const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet('autoCreateTopicEnable'))

@@ -6,6 +6,7 @@ import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 import { alertSettings } from './alert-settings.ts'
+import { metricsSettings } from './metrics-settings.ts'
 import {
   addresses,
   dialedAddress,
@@ -601,6 +602,7 @@ export const settings = {
     'memory of all connections together for unfinished requests and unread responses. The default fits a container of 512 MB',
   ),
   ...alertSettings,
+  ...metricsSettings,
   // operation
   logLevel: word('info', ['debug', 'info', 'warn', 'error', 'silent'], 'lowest level that is logged'),
   auditLogBytesMax: integer(
@@ -665,6 +667,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   dashboardMode: 'Dashboard',
   quotas: 'Limits',
   alertWebhookUrl: 'Alerts',
+  metricsExporterType: 'Metrics',
   logLevel: 'Operation',
 }
 

@@ -102,5 +102,16 @@ describe('brokerMetrics', () => {
     assert.deepEqual(await valuesOf(test, 'rocketmq_half_messages'), ['0'])
     assert.deepEqual(await valuesOf(test, 'rocketmq_commit_messages_total'), ['1'])
     assert.deepEqual(await valuesOf(test, 'rocketmq_rollback_messages_total'), ['0'])
+    await test.send({ topic: 'orders' })
+    // RocketMQ counts both only in their system topics
+    assert.deepEqual((await valuesOf(test, 'rocketmq_messages_in_total')).sort(), [
+      'RMQ_SYS_TRANS_HALF_TOPIC transaction true 1',
+      'orders normal false 2',
+      'rmq_sys_wheel_timer delay true 1',
+    ])
+    assert.deepEqual(await valuesOf(test, 'ternmq_messages_released_total'), [
+      'orders transaction 1',
+      'orders delay 1',
+    ])
   })
 })

@@ -1,8 +1,10 @@
 import type { Broker } from '../../broker/broker.ts'
 import type { Client } from '../../broker/clients/consumer-group.ts'
+import type { MessageType } from '../../broker/message/message-type.ts'
 import type { Topic } from '../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../../broker/offsets/stored-time.ts'
+import type { ConsumeType } from '../../protocol/body/heartbeat-data.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { versionName } from '../../protocol/frame/client-version.ts'
 import { languageName } from '../../protocol/frame/language.ts'
@@ -13,6 +15,7 @@ import {
   poppedTopicOf,
   SystemTopic,
 } from '../../protocol/model/names.ts'
+import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { counter, distinct, gauge, type Metric, one, type Samples } from './metric.ts'
@@ -30,6 +33,12 @@ export class Scrape {
     this.replication = broker.replication?.status()
   }
 
+  /** Whether this broker stands for its name. Its slaves and followers have copies of the same figures. */
+  get isMaster(): boolean {
+    const { raft, waitsFor } = this.replication ?? {}
+    return !this.broker.settings.isSlave && !waitsFor && raft?.leader === raft?.name
+  }
+
   get lags(): Promise<readonly Lag[]> {
     this.#lags ??= lagsOf(this.broker)
     return this.#lags
@@ -41,6 +50,11 @@ const GROUP = ['topic', 'consumer_group', 'is_system'] as const
 const LAG = ['topic', 'consumer_group', 'is_retry', 'is_system'] as const
 const STORAGE = ['storage_type', 'storage_medium'] as const
 const LOCAL_DISK = { storage_type: 'local', storage_medium: 'disk' }
+const CONSUME_MODES: Readonly<Record<ConsumeType, string>> = {
+  CONSUME_ACTIVELY: 'pull',
+  CONSUME_PASSIVELY: 'push',
+  CONSUME_POP: 'pop',
+}
 
 /**
  * The metrics of a broker for Prometheus. Names, kinds and labels are those of RocketMQ 5
@@ -58,6 +72,26 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     counter('rocketmq_throughput_in_total', 'Bytes of stored messages', TOPIC, ({ broker }) =>
       ofTopics(broker, ({ bytes }) => bytes),
     ),
+  ),
+  distinct(
+    counter(
+      'ternmq_messages_released_total',
+      'Messages that reached their topic because their transaction was committed or their timer was due',
+      ['topic', 'message_type'],
+      released,
+    ),
+  ),
+  counter('ternmq_messages_refused_total', 'Messages that the store has refused', [], ({ broker }) =>
+    one(broker.counters.putFailed),
+  ),
+  gauge(
+    'ternmq_put_latency_seconds',
+    'Time from the arrival of a message to its confirmation, in the last full minute',
+    ['quantile'],
+    ({ broker: { stats } }) =>
+      [0.5, 0.99, 0.999].flatMap((share) =>
+        one(stats.putLatency.percentile(share) / 1000, { quantile: String(share) }),
+      ),
   ),
   counter('rocketmq_messages_out_total', 'Messages sent to consumers', LAG, ({ broker }) =>
     ofGets(broker, ({ count }) => count),
@@ -145,6 +179,25 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
       const { freeBytes, totalBytes } = host.disk.space(store.settings.rootDir)
       return one(totalBytes - freeBytes, LOCAL_DISK)
     },
+  ),
+  gauge(
+    'ternmq_disk_used_ratio',
+    'Used share of the disk of the log, from 0 to 1',
+    [],
+    ({ broker: { store } }) => one(store.diskUsedRatio()),
+  ),
+  gauge(
+    'ternmq_disk_limit_ratio',
+    'Used share of the disk above which the broker deletes messages early, or refuses new ones',
+    ['action'],
+    ({ broker: { store } }) => {
+      const { cleanForciblyRatio, isCleanForciblyEnabled, warningRatio } = store.settings.retention
+      const early = isCleanForciblyEnabled ? one(cleanForciblyRatio, { action: 'delete' }) : []
+      return [...early, ...one(warningRatio, { action: 'refuse' })]
+    },
+  ),
+  gauge('ternmq_retention_seconds', 'Time for which messages are kept', [], ({ broker: { store } }) =>
+    one(reservedMsOf(store.settings.retention) / 1000),
   ),
   gauge('ternmq_log_size_bytes', 'Bytes of the log', [], ({ broker: { store } }) =>
     one(store.log.end - store.log.minOffset),
@@ -244,6 +297,9 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
         .registrations()
         .map(({ isRegistered, namesrv }) => ({ labels: { namesrv }, value: Number(isRegistered) })),
   ),
+  gauge('ternmq_is_master', '1 for a master or leader, 0 for a slave or follower', [], ({ isMaster }) =>
+    one(Number(isMaster)),
+  ),
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,
@@ -259,13 +315,18 @@ function isCounted(topic: string): boolean {
   return !isRetryTopic(topic) && !isDlqTopic(topic)
 }
 
+function isIncoming({ isRetry, name }: Topic, type: MessageType): boolean {
+  if (type === 'committed' || type === 'due') return false
+  // retries arrive in their topic as delayed messages
+  return isCounted(name) || (isRetry && type === 'delay')
+}
+
 function* ofTopics({ topics }: Broker, value: (amount: Amount) => number): Samples {
   for (const topic of topics.all()) {
     yield undefined
     if (topic.puts.count === 0 && !topic.typedPuts) continue
     for (const [type, amount] of putsByType(topic)) {
-      // retries arrive in their topic as delayed messages
-      if (amount.count === 0 || !(isCounted(topic.name) || (topic.isRetry && type === 'delay'))) continue
+      if (amount.count === 0 || !isIncoming(topic, type)) continue
       yield {
         labels: { topic: topic.name, message_type: type, is_system: String(topic.isSystem) },
         value: value(amount),
@@ -274,7 +335,17 @@ function* ofTopics({ topics }: Broker, value: (amount: Amount) => number): Sampl
   }
 }
 
-function putsByType({ puts, typedPuts }: Topic): [string, Amount][] {
+function* released({ broker: { topics } }: Scrape): Samples {
+  for (const { isSystem, name: topic, typedPuts } of topics.all()) {
+    yield undefined
+    if (isSystem) continue
+    const [committed, due] = [typedPuts?.get('committed'), typedPuts?.get('due')]
+    if (committed) yield { labels: { topic, message_type: 'transaction' }, value: committed.count }
+    if (due) yield { labels: { topic, message_type: 'delay' }, value: due.count }
+  }
+}
+
+function putsByType({ puts, typedPuts }: Topic): [MessageType, Amount][] {
   const typed = [...(typedPuts ?? [])]
   const normal = { count: puts.count, bytes: puts.bytes }
   for (const [, { count, bytes }] of typed) {
@@ -293,7 +364,7 @@ function* ofGets(broker: Broker, value: (amount: Amount) => number): Samples {
 
 function* ofGroups(broker: Broker, value: (offsets: GroupTopicState) => number): Samples {
   for (const offsets of broker.offsets.all()) {
-    const isShown = offsets.gets.count > 0 && isCounted(offsets.topic)
+    const isShown = (offsets.gets.count > 0 || value(offsets) > 0) && isCounted(offsets.topic)
     yield isShown ? { labels: groupLabels(broker, offsets), value: value(offsets) } : undefined
   }
 }
@@ -309,7 +380,7 @@ function* consumerConnections({ broker: { clients } }: Scrape): Samples {
       const labels = {
         consumer_group: group.name,
         ...clientLabels(client),
-        consume_mode: group.consumeType === 'CONSUME_PASSIVELY' ? 'push' : 'pull',
+        consume_mode: CONSUME_MODES[group.consumeType],
         is_system: String(hasSystemPrefix(group.name)),
       }
       yield { labels, value: 1 }

@@ -4,13 +4,19 @@ import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
 import { firstUnread, hasLag } from '../../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import type { Sample } from './metric.ts'
-import { SERIES_MAX } from './metrics-text.ts'
+import { type Sample, SERIES_MAX } from './metric.ts'
 
 /** How many messages a group has not consumed yet in a topic. */
 export interface Lag {
   readonly labels: Sample['labels']
+  readonly group: string
+  /** The topic that has the messages. For retries of pops, it differs from that of the labels. */
+  readonly topic: string
   behind: number
+  /** Sum of the offsets at which the group continues. */
+  consumed: number
+  /** Sum of the distances by which committed offsets are beyond the ends of their queues. */
+  ahead: number
   inFlight: number
   /** Age of the oldest message not yet consumed, in ms. */
   latencyMs: number
@@ -53,8 +59,18 @@ class LagReading {
     const labels = retryLabels(this.#broker, offsets)
     // a group can have two retry topics for a topic, with names of both versions
     const key = `${labels.topic} ${labels.consumer_group} ${labels.is_retry}`
+    const { group, topic } = offsets
     if (!this.#lags.has(key) && this.#lags.size < SERIES_MAX)
-      this.#lags.set(key, { labels, behind: 0, inFlight: 0, latencyMs: 0 })
+      this.#lags.set(key, {
+        labels,
+        group,
+        topic,
+        behind: 0,
+        consumed: 0,
+        ahead: 0,
+        inFlight: 0,
+        latencyMs: 0,
+      })
     return this.#lags.get(key)
   }
 
@@ -84,7 +100,10 @@ class LagReading {
 function addQueue(lag: Lag, offsets: GroupTopicState, queue: ConsumeQueue): number | undefined {
   const { maxOffset, queueId } = queue
   const next = firstUnread(offsets, queue)
+  const ahead = Math.max(0, (offsets.get(queueId) ?? 0) - maxOffset)
   lag.behind += maxOffset - next
+  lag.consumed += next + ahead
+  lag.ahead += ahead
   lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId), maxOffset) - next)
   return next < maxOffset ? next : undefined
 }

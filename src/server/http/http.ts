@@ -24,12 +24,13 @@ export async function startHttp(
   at: Endpoint,
   connectionsMax: number,
   tls?: TlsHandshakes,
+  use = HTTP_PORT,
 ): Promise<HttpServer> {
   const scrapers = new Scrapers()
   const { server, endpoint } = await openHttpPort(
     (request, response) => void respond(request, response, serving, scrapers),
     {
-      use: HTTP_PORT,
+      use,
       at,
       connectionsMax,
       tls,

@@ -1,3 +1,6 @@
+/** Most series per metric. Clients choose the names in labels, so their number has no other limit. */
+export const SERIES_MAX = 20_000
+
 /** One value of a metric. */
 export interface Sample {
   readonly labels: Readonly<Record<string, string>>
@@ -46,4 +49,40 @@ export function distinct<Source>(metric: Metric<Source>): Metric<Source> {
 
 export function one(value: number, labels: Sample['labels'] = {}): Sample[] {
   return [{ labels, value }]
+}
+
+/** Returns metrics that read from `source`, so that those of several sources fit into one list. */
+export function boundTo<Source>(metrics: readonly Metric<Source>[], source: Source): Metric<undefined>[] {
+  return metrics.map((metric) => ({ ...metric, samples: () => metric.samples(source) }))
+}
+
+/** Reads a metric: at most `SERIES_MAX` samples, each with other labels. */
+export async function seriesOf<Source>(metric: Metric<Source>, source: Source): Promise<Samples> {
+  const samples = await metric.samples(source)
+  return metric.isDistinct ? limited(samples) : summed(samples, metric.labels.length === 0)
+}
+
+function* limited(samples: Samples): Samples {
+  let count = 0
+  for (const sample of samples) {
+    yield sample
+    if (sample && ++count === SERIES_MAX) return
+  }
+}
+
+/**
+ * Adds up samples with the same labels.
+ * @param isSingle whether the metric has no labels; it always has a value then
+ */
+function* summed(samples: Samples, isSingle: boolean): Samples {
+  const series = new Map<string, Sample>(isSingle ? [['', { labels: {}, value: 0 }]] : [])
+  for (const sample of samples) {
+    yield undefined
+    if (!sample) continue
+    const key = Object.values(sample.labels).join('\n')
+    const known = series.get(key)
+    if (!known && series.size === SERIES_MAX) break
+    series.set(key, known ? { labels: known.labels, value: known.value + sample.value } : sample)
+  }
+  yield* series.values()
 }

@@ -3,8 +3,8 @@ import { EventEmitter } from 'node:events'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import { counter, gauge, type Metric, one, type Samples } from './metric.ts'
-import { MetricsText, SERIES_MAX } from './metrics-text.ts'
+import { counter, gauge, type Metric, one, type Samples, SERIES_MAX } from './metric.ts'
+import { MetricsText } from './metrics-text.ts'
 import { Scrapers } from './scrapers.ts'
 
 async function partsOf(clock: VirtualClock, metrics: readonly Metric<undefined>[]): Promise<string[]> {

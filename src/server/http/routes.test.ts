@@ -17,6 +17,17 @@ describe('/metrics', () => {
     assert.ok(Number((await fetch(url, { method: 'HEAD' })).headers.get('content-length')) > 0)
   })
 
+  it('refuses an unknown style, and names the known one', async (t) => {
+    const url = `${await served(t)}/metrics`
+    for (const query of ['style=other', 'style=', 'style=exporter&style=x']) {
+      const response = await fetch(`${url}?${query}`)
+      assert.equal(response.status, 400)
+      assert.match(await response.text(), /style must be exporter/)
+    }
+    const response = await fetch(`${url}?style=exporter`)
+    assert.deepEqual([response.status, await response.text()], [200, ''])
+  })
+
   it('responds with status 500 and the reason if a metric cannot be read', async (t) => {
     const url = `${await served(t)}/metrics`
     t.mock.method(process, 'cpuUsage', () => assert.fail('broken'))

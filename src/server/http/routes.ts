@@ -2,22 +2,15 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { messageOf } from '../../base/errors.ts'
-import type { Broker } from '../../broker/broker.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
-import type { MemoryBudget } from '../../transport/memory-budget.ts'
 import type { ServedDashboard } from '../dashboard/dashboard-source.ts'
-import { METRICS_CONTENT_TYPE, metricsParts } from './metrics-page.ts'
+import { exporterParts, METRICS_CONTENT_TYPE, type MetricsSource, metricsParts } from './metrics-page.ts'
 import type { Scrapers } from './scrapers.ts'
 
 /** State of a process for the HTTP server. */
-export interface Serving {
-  readonly broker: Broker | undefined
+export interface Serving extends MetricsSource {
   /** Why clients should use another broker. Undefined if they can use this one. */
   problem(): Promise<string | undefined>
-  /** Number of lines that the output of the log did not take. */
-  lostLogLines(): number
-  /** The memory of the connections of broker and NameServer. */
-  readonly memory?: MemoryBudget
   /** Undefined if it is turned off. */
   readonly dashboard?: ServedDashboard | undefined
 }
@@ -84,7 +77,13 @@ function sendJson(response: ServerResponse, status: number, content: object): vo
 
 /** A short page has its length in the header, and an error in it gets status 500. A long one is sent in parts. */
 async function sendMetrics(response: ServerResponse, serving: Serving, scrapers: Scrapers): Promise<void> {
-  const parts = metricsParts(serving.broker, serving.lostLogLines(), serving.memory)
+  const styles = new URLSearchParams(targetOf(response.req.url ?? '').query).getAll('style')
+  if (styles.some((style) => style !== 'exporter')) {
+    const message =
+      "style must be exporter, for the names of rocketmq-exporter. Omit it for RocketMQ 5's names"
+    return sendJson(response, 400, { statusCode: 400, error: 'Bad Request', message })
+  }
+  const parts = styles.length > 0 ? exporterParts(serving) : metricsParts(serving)
   let [start, isWhole] = ['', false]
   while (!isWhole && start.length < SHORT_PAGE_LENGTH) {
     const part = await parts.next()

@@ -183,6 +183,9 @@ function portsOf(config: Config, index: number): Partial<Record<SettingName, str
   return {
     listenPort: portOf(listenPort, PORT_DISTANCE * index),
     httpPort: portOf(httpPort, 1 + index),
+    ...(config.metricsExporterType === 'PROM' && {
+      metricsPromExporterPort: portOf(config.metricsPromExporterPort, index),
+    }),
     grpcServerPort: hasNamedPort
       ? String(grpcServerPort)
       : portOf(listenPort, PORT_DISTANCE * index + GRPC_DISTANCE),

@@ -14,6 +14,8 @@ export interface PortUse {
   readonly what: string
   /** `port` is the flag of `ternmq dashboard` and `ternmq mcp`. */
   readonly setting: SettingName | 'port'
+  /** Default: bindAddress. */
+  readonly addressSetting?: SettingName
 }
 
 /**
@@ -23,7 +25,7 @@ export interface PortUse {
  *   may not use the port
  */
 export async function listenFor<Result>(
-  { what, setting }: PortUse,
+  { what, setting, addressSetting = 'bindAddress' }: PortUse,
   { host, port }: Endpoint,
   listen: () => Promise<Result>,
   platform: string = process.platform,
@@ -42,7 +44,7 @@ export async function listenFor<Result>(
     if (errno === 'EADDRNOTAVAIL' || errno === 'ENOTFOUND') {
       throw new MqError(
         'badSetting',
-        `this machine does not have the address ${host}: set --bind-address to one of its addresses`,
+        `this machine does not have the address ${host}: set --${flagName(addressSetting)} to one of its addresses`,
         { cause: error },
       )
     }

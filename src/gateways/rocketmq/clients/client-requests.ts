@@ -2,6 +2,7 @@ import type { BrokerSettings } from '../../../broker/broker-settings.ts'
 import type { ClientChannel } from '../../../broker/clients/client-channel.ts'
 import type { CommandParts } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { encodeMessage, type MessageExt } from '../../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../../protocol/message/message-id.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
@@ -13,7 +14,7 @@ import type { ClientChannels } from './client-channels.ts'
  * its heartbeats.
  */
 export function clientChannelOf(
-  channels: Pick<ClientChannels, 'sendOneway' | 'close'>,
+  channels: Pick<ClientChannels, 'invoke' | 'sendOneway' | 'close'>,
   connectionId: number,
   settings: Pick<BrokerSettings, 'brokerName' | 'storeHost'>,
 ): ClientChannel {
@@ -25,6 +26,12 @@ export function clientChannelOf(
         extFields: { consumerGroup },
       }),
     checkTransaction: (message) => channels.sendOneway(connectionId, transactionCheck(message, settings)),
+    runningInfo: async (consumerGroup, clientId, timeoutMs) => {
+      const extFields = { consumerGroup, clientId, jstackEnable: 'false' }
+      const command = { code: RequestCode.GET_CONSUMER_RUNNING_INFO, extFields }
+      const { body, code } = await channels.invoke(connectionId, command, timeoutMs)
+      return code === ResponseCode.SUCCESS ? body : undefined
+    },
     close: () => channels.close(connectionId),
   }
 }

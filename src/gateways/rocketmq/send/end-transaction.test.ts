@@ -28,6 +28,7 @@ async function withHalf(): Promise<{ test: BrokerFixture; checks: Check[]; offse
   const checks: Check[] = []
   const channels = {
     sendOneway: (connectionId: number, command: Check['command']) => checks.push({ connectionId, command }),
+    invoke: () => assert.fail('a producer gets only one-way requests'),
     close: () => undefined,
   }
   test.channelOf = (connectionId) => clientChannelOf(channels, connectionId, test.broker.settings)
