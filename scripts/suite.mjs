@@ -7,6 +7,7 @@ import { runProgram } from './run-program.mjs'
 const suites = {
   browser: { '': 'dist/test/browser/run.js' },
   crash: { '': 'dist/test/crash/run.js', replication: 'dist/test/crash/replication/run.js' },
+  monitoring: { '': 'dist/test/monitoring/run.js' },
   faults: {
     '': 'dist/test/faults/run.js',
     simulation: 'dist/test/simulation/run.js',

@@ -20,6 +20,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'faults'], names: ['simulation', 'full-disk'] },
     { command: ['scripts/suite.mjs', 'faults', 'engine'], names: ['--seeds', 'etcd'] },
     { command: ['scripts/suite.mjs', 'faults', 'cluster'], names: ['--changes', '--short'] },
+    { command: ['scripts/suite.mjs', 'monitoring'], names: ['--boards', 'promtool'] },
     { command: ['scripts/bench.mjs'], names: ['--scenarios', 'gate'] },
     { command: ['scripts/bench.mjs', 'gate'], names: ['--write'] },
   ]

@@ -1,0 +1,56 @@
+import { execFile } from 'node:child_process'
+import { setTimeout as pause } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import type { TestEnd } from '../e2e/server-process.ts'
+
+/** By name. A check may return a text for its line. */
+export type Checks = Readonly<Record<string, () => Promise<unknown>>>
+
+export const PROJECT_DIR = fileURLToPath(new URL('.', import.meta.resolve('ternmq/package.json')))
+
+/** Only a failure waits this long. */
+export const PATIENCE_MS = 60_000
+
+/** Shorter after a failure, which often makes the later checks fail too. */
+let patienceMs = PATIENCE_MS
+
+/** Repeats an assertion until it holds, as metrics arrive with the next scrape. */
+export async function eventually<Result>(assertion: () => Result | Promise<Result>): Promise<Result> {
+  const deadlineMs = performance.now() + patienceMs
+  for (;;) {
+    try {
+      return await assertion()
+    } catch (error) {
+      if (performance.now() > deadlineMs) {
+        patienceMs = 5000
+        throw error
+      }
+    }
+    await pause(200)
+  }
+}
+
+/**
+ * Runs a program to its end, and returns its output.
+ * @throws Error with its output if it fails
+ */
+export function outputOf(command: string, args: readonly string[]): Promise<string> {
+  return new Promise((resolve, reject) => {
+    execFile(command, args, { cwd: PROJECT_DIR }, (error, stdout) =>
+      error ? reject(new Error(`${error.message}${stdout}`)) : resolve(stdout),
+    )
+  })
+}
+
+/** What must be stopped or deleted at the end of the suite, in reverse order. */
+export class Ending implements TestEnd {
+  readonly #steps: (() => unknown)[] = []
+
+  after(step: () => unknown): void {
+    this.#steps.push(step)
+  }
+
+  async run(): Promise<void> {
+    for (let step = this.#steps.pop(); step; step = this.#steps.pop()) await step()
+  }
+}

@@ -1,0 +1,197 @@
+import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { type Client, connect } from '#ternmq/client/index.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { FREE_PORTS, ServerProcess, type TestEnd } from '../e2e/server-process.ts'
+import { freePorts } from '../free-ports.ts'
+import { eventually, PATIENCE_MS } from './check.ts'
+
+export const TOKEN = 'secret-of-the-collector'
+
+type Settings = Readonly<Record<string, string | number | boolean>>
+
+export interface SceneBroker {
+  /** `host:port` of its `/metrics`. */
+  readonly target: string
+  /** The shards share that of their supervisor. */
+  readonly process: ServerProcess
+}
+
+/**
+ * One cluster: the shards broker-a-0 and broker-a-1, broker-m with a slave, and the Raft group broker-r.
+ * - `orders` has 8 queues, 2 on each broker, with 10 messages each.
+ * - `billing` is connected and has read all. One message has failed twice, and is a dead letter.
+ * - `reports` has read 4 messages of each queue.
+ * - `archive` has fetched one, and committed none, of the 100,001 messages of `bulk`.
+ * - `invoices` has a committed message and a due one. Another timer is waiting.
+ */
+export interface Scene {
+  readonly brokers: readonly SceneBroker[]
+  /**
+   * Does some work while the group `ahead` has a lag of -1. Brokers refuse offsets beyond their stored messages,
+   * so it commits one that the suspended slave has not confirmed.
+   */
+  whileAhead<Result>(work: () => Promise<Result>): Promise<Result>
+}
+
+/** @param collectors the shards export to the first, the slave to the second */
+export async function startScene(
+  ending: TestEnd,
+  dir: string,
+  collectors: { readonly grpc: string; readonly http: string },
+): Promise<Scene> {
+  const start = (name: string, args: readonly string[], settings: Settings): ServerProcess => {
+    const all = {
+      ...{ storePathRootDir: join(dir, name), messageDelayLevel: '1s 1s 1s 1s', metricsLabel: 'zone:north' },
+      ...{
+        metricsGrpcExporterHeader: `authorization:Bearer ${TOKEN}`,
+        metricGrpcExporterIntervalInMills: 1000,
+      },
+      ...{ listenPort: 0, ...settings },
+    }
+    const file = join(dir, `${name}.conf`)
+    writeFileSync(
+      file,
+      Object.entries(all)
+        .map(([key, value]) => `${key}=${value}\n`)
+        .join(''),
+    )
+    const server = new ServerProcess(ending, [...args, '-c', file])
+    ending.after(() => {
+      server.signal('SIGCONT')
+      return server.stop('SIGTERM')
+    })
+    return server
+  }
+  const shards = start('shards', ['start', ...FREE_PORTS, '--shards', '2'], {
+    ...{ metricsExporterType: 'OTLP_GRPC', metricsGrpcExporterTarget: collectors.grpc },
+  })
+  const namesrv = String((await shards.logged('ready', 'clients')).clients).replace('NAMESRV_ADDR=', '')
+  const broker = ['broker', '-n', namesrv]
+  const master = start('master', broker, {
+    ...{ brokerName: 'broker-m', brokerRole: 'SYNC_MASTER', inSyncReplicas: 2, slaveTimeout: PATIENCE_MS },
+    ...{ listenPort: (await freePorts()).broker, httpPort: 0 },
+  })
+  const slave = start('slave', broker, {
+    ...{ brokerName: 'broker-m', brokerId: 1, brokerRole: 'SLAVE', httpPort: 0 },
+    ...{ metricsExporterType: 'OTLP_HTTP', metricsGrpcExporterTarget: collectors.http, metricsInDelta: true },
+  })
+  const { broker: firstPort } = await freePorts()
+  const dLegerPeers = [0, 1, 2].map((id) => `n${id}-127.0.0.1:${firstPort - id}`).join(';')
+  const members = [0, 1, 2].map((id) =>
+    start(`n${id}`, broker, {
+      ...{ brokerName: 'broker-r', enableDLegerCommitLog: true, dLegerGroup: 'broker-r', raftLingerMs: 0 },
+      ...{ dLegerPeers, dLegerSelfId: `n${id}`, metricsExporterType: 'PROM', metricsPromExporterPort: 0 },
+    }),
+  )
+  const client = await connect({ namesrv })
+  ending.after(() => client.close())
+  await eventually(async () => {
+    const page = await fetch(`http://${brokersOf(master)[0]?.target}/metrics`)
+    assert.ok(
+      /^ternmq_slave_in_sync.* 1$/m.test(await page.text()),
+      `no slave:\n${slave.stdout}${slave.stderr}`,
+    )
+  })
+  await makeTraffic(client)
+  const brokers = await eventually(() => {
+    const found = [shards, master, slave, ...members].flatMap(brokersOf)
+    assert.equal(found.length, 7)
+    return found
+  })
+  return { brokers, whileAhead: (work) => whileAhead(client, slave, work) }
+}
+
+/** Finds the ports in the log. Members have only that of PROM. */
+function brokersOf(process: ServerProcess): SceneBroker[] {
+  return process.stdout
+    .split('\n')
+    .slice(0, -1)
+    .flatMap((line) => {
+      const { broker, http, metrics } = JSON.parse(line)
+      const endpoint = metrics ?? (broker && http)
+      return endpoint ? [{ target: `${endpoint.host}:${endpoint.port}`, process }] : []
+    })
+}
+
+async function makeTraffic(client: Client): Promise<void> {
+  const { admin } = client
+  const queues = await eventually(async () => {
+    await admin.createTopic({ topic: 'orders', queueCount: 2 })
+    const found = await admin.queues('orders')
+    assert.equal(found.length, 8)
+    return found
+  })
+  const places = { bulk: 'broker-a-1', invoices: 'broker-a-1', held: 'broker-m' }
+  for (const [topic, brokerName] of Object.entries(places)) {
+    await eventually(() => admin.createTopic({ topic, queueCount: 1, brokerName }))
+    await eventually(() => admin.queues(topic))
+  }
+  const producer = client.producer({ timeoutMs: PATIENCE_MS })
+  for (const queue of queues) {
+    const bodyOf = (index: number): string => (queue === queues[0] && index === 0 ? 'poison' : 'order')
+    await producer.sendBatch(
+      Array.from({ length: 10 }, (_, index) => ({ topic: 'orders', body: bodyOf(index) })),
+      { queue },
+    )
+  }
+  const consumer = client.consumer({ group: 'billing', topic: 'orders', from: 'earliest', retriesMax: 1 })
+  void consumer.run(({ text }) => assert.notEqual(text, 'poison'))
+  for (const length of [...new Array<number>(20).fill(5000), 1])
+    await producer.sendBatch(Array.from({ length }, () => ({ topic: 'bulk', body: 'x' })))
+  for (const delayMs of [1, 3_600_000]) await producer.send({ topic: 'invoices', body: 'timed', delayMs })
+  const shop = client.transactionProducer({ group: 'shop', check: () => 'commit', timeoutMs: PATIENCE_MS })
+  await shop.send({ topic: 'invoices', body: 'paid' }, () => 'commit')
+  await eventually(() => commit(client, 'reports', 'orders', 4))
+  await producer.send({ topic: 'held', body: 'first' })
+  await fetchFirst(client, 'archive', 'bulk')
+  await fetchFirst(client, 'ahead', 'held')
+  await eventually(() => admin.queues('%DLQ%billing'))
+}
+
+async function whileAhead<Result>(
+  client: Client,
+  slave: ServerProcess,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const [queue = assert.fail()] = await client.admin.queues('held')
+  const end = await client.admin.maxOffset(queue)
+  slave.signal('SIGSTOP')
+  const sent = client.producer().send({ topic: 'held', body: 'waits' }, { timeoutMs: 2 * PATIENCE_MS })
+  try {
+    await eventually(() => commit(client, 'ahead', 'held', end + 1))
+    return await work()
+  } finally {
+    slave.signal('SIGCONT')
+    await sent
+  }
+}
+
+/** Fetches one message of a topic with one queue. A board of the exporter lists only groups that have done so. */
+async function fetchFirst(client: Client, consumerGroup: string, topic: string): Promise<void> {
+  await eventually(() => commit(client, consumerGroup, topic, 0))
+  const [broker] = (await client.admin.route(topic)).brokerDatas
+  const extFields = {
+    ...{ consumerGroup, topic, queueId: '0', queueOffset: '0', maxMsgNums: '1', commitOffset: '0' },
+    ...{ sysFlag: '4', subscription: '*', subVersion: '0', suspendTimeoutMillis: '0' },
+  }
+  await client.admin.ask(broker?.brokerAddrs.get(0) ?? '', { code: RequestCode.PULL_MESSAGE, extFields })
+}
+
+/** Sets the offset of a group in each queue of a topic. */
+async function commit(
+  { admin }: Client,
+  consumerGroup: string,
+  topic: string,
+  offset: number,
+): Promise<void> {
+  const { brokerDatas } = await admin.route(topic)
+  for (const { brokerName, queueId } of await admin.queues(topic)) {
+    const address = brokerDatas.find((each) => each.brokerName === brokerName)?.brokerAddrs.get(0) ?? ''
+    const body = Buffer.from(JSON.stringify({ groupName: consumerGroup }))
+    await admin.ask(address, { code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, body })
+    const extFields = { consumerGroup, topic, queueId: String(queueId), commitOffset: String(offset) }
+    await admin.ask(address, { code: RequestCode.UPDATE_CONSUMER_OFFSET, extFields })
+  }
+}
