@@ -1,5 +1,5 @@
 import { isSubscribed } from '../../../broker/offsets/unread.ts'
-import { groupOfTopic, isDlqTopic, isRetryTopic } from '../../../protocol/model/names.ts'
+import { groupOfTopic, hasSystemPrefix, isDlqTopic, isRetryTopic } from '../../../protocol/model/names.ts'
 import type { Lag } from '../consumer-lags.ts'
 import { distinct, gauge, type Metric, type Sample, type Samples } from '../metric.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
@@ -103,7 +103,8 @@ function ofLags(
       const { group, topic } = lag
       // consumers that pop do not subscribe to their retry topics
       const isRead = isRetryTopic(topic) || isSubscribed(broker, group, topic)
-      yield isRead && !broker.clients.consumerGroup(group)?.isBroadcasting ? sampleOf(lag, scrape) : undefined
+      const hasLag = !hasSystemPrefix(group) && !broker.clients.consumerGroup(group)?.isBroadcasting
+      yield isRead && hasLag ? sampleOf(lag, scrape) : undefined
     }
   }
   return distinct(gauge(name, help, labels, async (scrape) => samples(await scrape.lags, scrape)))

@@ -55,8 +55,9 @@ function ofGroups(
   function* samples({ broker: { clients, host, offsets }, names }: ExporterScrape): Samples {
     for (const state of offsets.all()) {
       const { group, topic } = state
-      // the broker's own reading of delayed messages has neither offsets nor consumers
-      const isUsed = state.offsets.length > 0 || clients.consumerGroup(group) !== undefined
+      // tools, and the broker's own reading of delayed messages, have neither offsets nor subscriptions
+      const isUsed =
+        state.offsets.length > 0 || clients.consumerGroup(group)?.subscription(topic) !== undefined
       const value = isUsed && groupOfTopic(topic) === undefined ? read(state, host.clock.monoMs()) : undefined
       yield value === undefined ? undefined : { labels: { ...names, topic, group }, value }
     }
