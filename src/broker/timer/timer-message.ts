@@ -66,9 +66,14 @@ function timerOutMsOf(scan: PropertyScan, nowMs: number, maxDelaySec: number): n
       'messageIllegal',
       `the delivery time is too far in the future: timerMaxDelaySec is ${maxDelaySec}`,
     )
-  if (deliverMs > nowMs) return Math.ceil(deliverMs / TIMER_PRECISION_MS - 1) * TIMER_PRECISION_MS
+  if (deliverMs > nowMs) return timerOutMsAt(deliverMs)
   if (scan.find(PropertyName.TIMER_DEL_UNIQKEY) < 0) return undefined
   throw new MqError('messageIllegal', 'the message to delete is already due')
+}
+
+/** Returns the TIMER_OUT_MS of a message that is due at this time. */
+export function timerOutMsAt(deliverMs: number): number {
+  return Math.ceil(deliverMs / TIMER_PRECISION_MS - 1) * TIMER_PRECISION_MS
 }
 
 /** Whether the message requests a delay, as opposed to a delivery time. */

@@ -18,6 +18,7 @@ import { brokerInfoHandlers } from './admin/broker-info.ts'
 import { coldReadHandlers } from './admin/cold-read-requests.ts'
 import { type BrokerConfigPort, brokerConfigHandlers } from './admin/config-requests.ts'
 import { groupHandlers } from './admin/groups.ts'
+import { importHandlers } from './admin/import-requests.ts'
 import { messageHandlers } from './admin/messages.ts'
 import { pendingHandlers } from './admin/pending-requests.ts'
 import { consumeProgressHandlers } from './admin/progress-requests.ts'
@@ -73,6 +74,8 @@ const MESSAGE_BODIES: ReadonlySet<number> = new Set([
   RequestCode.SEND_REPLY_MESSAGE,
   RequestCode.SEND_REPLY_MESSAGE_V2,
   RequestCode.TERN_FORWARD_GRPC_CALL,
+  RequestCode.TERN_IMPORT_MESSAGES,
+  RequestCode.TERN_IMPORT_DELAYS,
 ])
 
 /**
@@ -332,6 +335,7 @@ export class RocketmqGateway {
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),
       messageHandlers(broker),
+      importHandlers(broker),
       pendingHandlers(broker, readableTopics(audit.authority, this.#sources)),
       retryHandlers(broker),
       recallHandlers(broker),

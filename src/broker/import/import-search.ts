@@ -1,0 +1,141 @@
+import { WorkSlices } from '../../base/work-slices.ts'
+import type {
+  ImportedOffset,
+  OffsetOutcome,
+  ProgressQuery,
+  QueueProgress,
+} from '../../protocol/body/import-bodies.ts'
+import {
+  IMPORTED,
+  IMPORTED_DELAY,
+  type ImportMark,
+  NO_OWN,
+  parseImportMark,
+} from '../../protocol/message/import-mark.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { firstIndexAsync } from '../../store/read/async-lookup.ts'
+import type { Broker } from '../broker.ts'
+
+/** After this time a request ends with what it has, well within the timeout of the command. */
+const REQUEST_MS_MAX = 1000
+
+/** Number of own messages behind which the next imported one is searched. */
+const LOOK_AHEAD = 100
+
+/** What the properties of a message say about its origin. */
+interface Origin {
+  readonly mark: ImportMark | undefined
+  readonly isImportedDelay: boolean
+}
+
+/** Reads the marks of imported messages, for one request. */
+export class ImportSearch {
+  readonly #broker: Broker
+  readonly #slices: WorkSlices
+  readonly #endMs: number
+  readonly #record = new RecordScan()
+  readonly #properties = new PropertyScan()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#slices = new WorkSlices(broker.host.clock)
+    this.#endMs = broker.host.clock.monoMs() + REQUEST_MS_MAX
+  }
+
+  /** Handles entries until the time of the request is over, and at least one. */
+  async first<Entry, Result>(
+    entries: readonly Entry[],
+    handle: (entry: Entry) => Promise<Result>,
+  ): Promise<Result[]> {
+    const results: Result[] = []
+    for (const entry of entries) {
+      results.push(await handle(entry))
+      if (this.#isOver) break
+      await this.#pause()
+    }
+    return results
+  }
+
+  /** Searches a queue backwards for its last imported message. */
+  async progress({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {
+    const queue = this.#broker.store.queues.existing(topic, queueId)
+    if (!queue) return { minOffset: 0, end: 0, mark: undefined, hasOthers: false }
+    let end = Math.min(before ?? queue.maxOffset, queue.maxOffset)
+    let hasOthers = false
+    while (end > queue.minOffset) {
+      const { mark, isImportedDelay } = await this.#originAt(queue, end - 1)
+      if (mark) return { minOffset: queue.minOffset, end, mark, hasOthers }
+      hasOthers ||= !isImportedDelay
+      end--
+      if (this.#isOver) break
+    }
+    return { minOffset: queue.minOffset, end: Math.max(end, queue.minOffset), mark: undefined, hasOthers }
+  }
+
+  /**
+   * Moves a group to the first message that it has not consumed at the source. It is never moved back, and never
+   * past a message that the source does not have.
+   * @throws MqError groupNotExist, topicNotExist, invalidParameter
+   */
+  async moveGroup(entry: ImportedOffset): Promise<OffsetOutcome> {
+    const { clients, offsets, queries, store } = this.#broker
+    const { group, queueId, topic } = entry
+    const queue = store.queues.existing(topic, queueId)
+    const offset = queue ? await this.#translated(queue, entry) : 0
+    const isBlocked =
+      queue !== undefined && offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+    const now = offsets.find(group, topic)?.get(queueId) ?? -1
+    if (now > offset) return 'ahead'
+    if (now < offset) {
+      if (clients.consumerGroup(group)?.isEmpty === false) return 'consuming'
+      queries.commit(group, entry, offset)
+    }
+    if (isBlocked) return 'blocked'
+    return now < offset ? 'moved' : 'same'
+  }
+
+  async #translated(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<number> {
+    const importedEnd = Math.min(firstOwn === NO_OWN ? end : firstOwn, queue.maxOffset)
+    const isUnread = async (offset: number): Promise<boolean> => {
+      const { mark } = await this.#originAt(queue, offset)
+      return mark === undefined || mark.queueOffset >= sourceOffset
+    }
+    // most groups are at the end
+    if (importedEnd > queue.minOffset && !(await isUnread(importedEnd - 1))) return importedEnd
+    return firstIndexAsync(queue.minOffset, importedEnd, isUnread)
+  }
+
+  /** Whether the group has consumed messages at the source that are behind the first own one here. */
+  async #hasPassed(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<boolean> {
+    for (let offset = firstOwn; offset < Math.min(end, firstOwn + LOOK_AHEAD); offset++) {
+      const { mark } = await this.#originAt(queue, offset)
+      if (mark) return mark.queueOffset < sourceOffset
+    }
+    return true
+  }
+
+  async #originAt(queue: ConsumeQueue, queueOffset: number): Promise<Origin> {
+    const { search } = this.#broker.store
+    const [record, properties] = [this.#record, this.#properties]
+    await this.#pause()
+    const entry = await search.entry(queue, queueOffset)
+    const bytes = entry && (await search.recordAt(entry.physicalOffset))
+    if (!bytes || record.read(bytes, 0, bytes.length, entry.physicalOffset) !== 'message')
+      return { mark: undefined, isImportedDelay: false }
+    properties.read(bytes, record.propertiesAt, record.propertiesEnd)
+    return {
+      mark: parseImportMark(properties.optionalText(IMPORTED), record),
+      isImportedDelay: properties.find(IMPORTED_DELAY) >= 0,
+    }
+  }
+
+  get #isOver(): boolean {
+    return this.#broker.host.clock.monoMs() >= this.#endMs
+  }
+
+  async #pause(): Promise<void> {
+    if (this.#slices.isDue()) await this.#slices.pause()
+  }
+}

@@ -1,0 +1,53 @@
+import type { Broker } from '../../../broker/broker.ts'
+import { ImportSearch } from '../../../broker/import/import-search.ts'
+import { ImportedRecords } from '../../../broker/import/imported-records.ts'
+import {
+  decodeImportedOffsets,
+  decodeProgressQueries,
+  encodeImportEntries,
+} from '../../../protocol/body/import-bodies.ts'
+import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+/** Requests of `ternmq import` to its target (docs/import.md#requests). */
+export function importHandlers(broker: Broker): HandlerFamily {
+  const records = new ImportedRecords(broker)
+  return {
+    [RequestCode.TERN_BEGIN_IMPORT]: () => ({ extFields: { token: records.begin() } }),
+    [RequestCode.TERN_GET_IMPORT_PROGRESS]: async ({ body }) => {
+      const search = new ImportSearch(broker)
+      const found = await search.first(decodeProgressQueries(body), (query) => search.progress(query))
+      const logBeginMs = broker.store.earliestStoredMs() ?? broker.host.clock.nowMs()
+      return { ...withNumbers({ logBeginMs }), body: encodeImportEntries(found) }
+    },
+    [RequestCode.TERN_IMPORT_MESSAGES]: async (request) => {
+      records.check(request.text('token'))
+      const queue = {
+        topic: request.text('topic'),
+        queueId: request.integer('queueId'),
+        source: request.text('source'),
+        end: request.integer('end'),
+        firstOwn: request.integer('firstOwn'),
+      }
+      return withNumbers({ ...(await records.messages(queue, request.body)) })
+    },
+    [RequestCode.TERN_IMPORT_DELAYS]: async (request) => {
+      records.check(request.text('token'))
+      return withNumbers({ ...(await records.delays(request.body)) })
+    },
+    [RequestCode.TERN_IMPORT_OFFSETS]: async (request) => {
+      records.check(request.text('token'))
+      const search = new ImportSearch(broker)
+      const outcomes = await search.first(decodeImportedOffsets(request.body), (entry) =>
+        search.moveGroup(entry),
+      )
+      return { body: encodeImportEntries(outcomes.map((outcome) => ({ outcome }))) }
+    },
+  }
+}
+
+function withNumbers(fields: Readonly<Record<string, number>>): Response {
+  return {
+    extFields: Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)])),
+  }
+}

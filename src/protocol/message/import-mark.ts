@@ -1,0 +1,55 @@
+import { javaHashCode } from '../bytes/java-hash.ts'
+
+/** Property of a message that `ternmq import` has copied: its place at the source. */
+export const IMPORTED = 'TERN_IMPORTED'
+
+/** Property of a message that was imported while it waited for its time. Only the command reads its value. */
+export const IMPORTED_DELAY = 'TERN_IMPORTED_DELAY'
+
+/** Value of `firstOwn` in a queue that has imported messages only. */
+export const NO_OWN = -1
+
+/** Where an imported message comes from. */
+export interface ImportMark {
+  readonly brokerName: string
+  readonly queueId: number
+  readonly queueOffset: number
+  /** Store time at the source, in ms since 1970. */
+  readonly storedMs: number
+  /** Offset of the first message before this one that the target's queue has not got from the import. */
+  readonly firstOwn: number
+}
+
+/** The place of a marked message at the target. */
+interface Place {
+  readonly topic: string
+  readonly queueId: number
+  readonly queueOffset: number
+}
+
+/** Formats `broker queueId queueOffset storedMs firstOwn check`. */
+export function importMarkText(mark: ImportMark, place: Place): string {
+  const { brokerName, firstOwn, queueId, queueOffset, storedMs } = mark
+  return `${brokerName} ${queueId} ${queueOffset} ${storedMs} ${firstOwn} ${checkOf(place)}`
+}
+
+/**
+ * Parses the value of the property.
+ * @returns undefined if it is invalid, or was made for another place: retries and other copies inherit it
+ */
+export function parseImportMark(text: string | undefined, place: Place): ImportMark | undefined {
+  const match = /^(.+) (\d{1,9}) (\d{1,15}) (\d{1,15}) (-1|\d{1,15}) (\w+)$/.exec(text ?? '')
+  if (!match || match[6] !== checkOf(place)) return undefined
+  const [, brokerName = '', queueId, queueOffset, storedMs, firstOwn] = match
+  return {
+    brokerName,
+    queueId: Number(queueId),
+    queueOffset: Number(queueOffset),
+    storedMs: Number(storedMs),
+    firstOwn: Number(firstOwn),
+  }
+}
+
+function checkOf({ queueId, queueOffset, topic }: Place): string {
+  return `${(javaHashCode(topic) >>> 0).toString(36)}_${queueId}_${queueOffset}`
+}
