@@ -33,6 +33,7 @@ export const shortcuts: Readonly<Record<string, string>> = {
   export: 'write the topics, groups, users and permissions of a broker as YAML, without secrets',
   diff: 'show what applying a file would change',
   apply: 'change the topics, groups, users and permissions of brokers to those of a file',
+  import: 'copy topics, groups, offsets, users and messages from a running RocketMQ or TernMQ cluster',
   bench: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
 }
 
@@ -150,6 +151,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['export', 'diff', 'apply'],
     load: async () => (await import('./verbs/cluster-file-verbs.ts')).clusterFileVerbs,
+  },
+  {
+    words: ['import'],
+    load: async () => (await import('./verbs/import-verb.ts')).importVerbs,
   },
   {
     words: ['bench'],

@@ -125,6 +125,12 @@ export interface VerbContext {
    * @throws MqError connectionLost, timeout
    */
   reach(to: Endpoint, greeting?: Buffer): Promise<void>
+  /**
+   * Connects to a second cluster, with credentials of its own. The verb closes its client. Only the command line
+   * has this.
+   * @param name addresses of its NameServers, or a context
+   */
+  readonly connectSource?: (name: string) => Promise<Cluster>
 }
 
 /** The sub-command of RocketMQ's mqadmin for a verb, with the option for each of its flags. */

@@ -18,6 +18,7 @@ import { doctorVerbs } from './verbs/doctor-verb.ts'
 import { groupStateVerbs } from './verbs/group-state-verbs.ts'
 import { groupVerbs } from './verbs/group-verbs.ts'
 import { historyVerbs } from './verbs/history-verbs.ts'
+import { importVerbs } from './verbs/import-verb.ts'
 import { memberVerbs } from './verbs/member-verbs.ts'
 import { messageVerbs } from './verbs/message-verbs.ts'
 import { namesrvVerbs } from './verbs/namesrv-verbs.ts'
@@ -63,6 +64,7 @@ export const verbs: readonly Verb[] = [
   ...transactionVerbs,
   ...watchVerbs,
   ...clusterFileVerbs,
+  ...importVerbs,
   ...benchVerbs,
   ...storeVerbs,
   ...controllerVerbs,

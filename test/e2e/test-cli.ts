@@ -35,6 +35,8 @@ export class TestCli {
   clock: Clock = new RealClock()
   /** Credentials of the user. */
   credentials: { accessKey: string; secretKey: string } | undefined
+  /** Those for the source of an import. */
+  sourceCredentials: TestCli['credentials']
   /** Interrupts the commands, like Ctrl+C. */
   interruption = new AbortController()
   /** Called before each request that a command builds itself. It may throw the server's refusal. */
@@ -87,8 +89,11 @@ export class TestCli {
         this.files.set(path, content)
       },
       storeTool: async () => storeTool(realHost(new FaultLog())),
-      connect: async (namesrv, origin) => {
-        const client = await connectAs(origin, { namesrv, ...this.credentials })
+      connect: async (namesrv, origin, side) => {
+        const client = await connectAs(origin, {
+          namesrv,
+          ...(side ? this.sourceCredentials : this.credentials),
+        })
         const ask = client.admin.ask.bind(client.admin)
         client.admin.ask = async (address, request, options) => {
           this.onRequest?.(request, address)

@@ -59,7 +59,8 @@ export interface CliEnvironment extends Terminal {
   storeTool(): Promise<StoreTool>
   /** Loads what measures this machine. */
   readonly machine?: () => Promise<Machine>
-  connect(namesrv: string, origin: ToolOrigin | undefined): Promise<Client>
+  /** @param side `source`: with the credentials for the source of an import */
+  connect(namesrv: string, origin: ToolOrigin | undefined, side?: 'source'): Promise<Client>
   /**
    * Opens a connection to an address, and closes it.
    * @throws MqError connectionLost, timeout

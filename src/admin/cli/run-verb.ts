@@ -19,6 +19,7 @@ import {
   type VerbContext,
 } from '../verb.ts'
 import { linesText, printOutput } from './command-output.ts'
+import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
 import { errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
@@ -154,6 +155,13 @@ function contextOf(
     askSecret: (question) => askSecret(environment, question),
     listenForQuit: () => environment.listenForQuit(),
     reach: (to, greeting) => environment.reach(to, greeting),
+    connectSource: async (name) => {
+      const namesrv = await namesrvOf(environment, {
+        namesrv: /:\d/.test(name) ? name : undefined,
+        context: name,
+      })
+      return new Cluster(await environment.connect(namesrv, { via: 'ternmq' }, 'source'), { notify, warn })
+    },
     print: (row, text) => printer.print(row, text),
     whenRead: environment.whenRead,
     machine: environment.machine,

@@ -207,7 +207,13 @@ export class BrokerPlan {
       cluster.broker(this.broker.address, code, {}, encodeSubscriptionGroupList(list)),
     )
     await mapTogether(entries, ([name, entry]) =>
-      file.change('groups', name, () => this.#putTopicsOfGroup(name, entry)),
+      file.change('groups', name, () =>
+        putTopicsOfGroup(cluster, this.broker.address, {
+          group: name,
+          wanted: entry,
+          now: entryOf(this.#held.groups, name),
+        }),
+      ),
     )
   }
 
@@ -246,28 +252,6 @@ export class BrokerPlan {
     )
   }
 
-  async #putTopicsOfGroup(group: string, wanted: FileGroup): Promise<void> {
-    const { cluster } = this.#parts
-    const { address } = this.broker
-    const now = entryOf(this.#held.groups, group) ?? NEW_GROUP
-    for (const topic of new Set([...now.unreadable, ...wanted.unreadable])) {
-      const readable = !wanted.unreadable.includes(topic)
-      if (readable === now.unreadable.includes(topic))
-        await cluster.broker(address, RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN, { group, topic, readable })
-    }
-    for (const [topic, { mode, shareQueues }] of Object.entries(wanted.modes)) {
-      const known = entryOf(now.modes, topic)
-      if (known?.mode === mode && known.shareQueues === shareQueues) continue
-      const body = encodeMessageRequestMode({
-        topic,
-        consumerGroup: group,
-        mode,
-        popShareQueueNum: shareQueues,
-      })
-      await cluster.broker(address, RequestCode.SET_MESSAGE_REQUEST_MODE, {}, body)
-    }
-  }
-
   async #putUsers(kind: 'create' | 'change'): Promise<void> {
     const { caller, cluster, file, rules } = this.#parts
     const isNew = kind === 'create'
@@ -302,5 +286,29 @@ export class BrokerPlan {
         await deleteRight(cluster, address, name, policyType)
         this.#note(what, name)
       }
+  }
+}
+
+/** Sets what a broker stores about a group beside its settings: bans and request modes. */
+export async function putTopicsOfGroup(
+  cluster: Cluster,
+  address: string,
+  { group, wanted, now = NEW_GROUP }: { group: string; wanted: FileGroup; now?: FileGroup | undefined },
+): Promise<void> {
+  for (const topic of new Set([...now.unreadable, ...wanted.unreadable])) {
+    const readable = !wanted.unreadable.includes(topic)
+    if (readable === now.unreadable.includes(topic))
+      await cluster.broker(address, RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN, { group, topic, readable })
+  }
+  for (const [topic, { mode, shareQueues }] of Object.entries(wanted.modes)) {
+    const known = entryOf(now.modes, topic)
+    if (known?.mode === mode && known.shareQueues === shareQueues) continue
+    const body = encodeMessageRequestMode({
+      topic,
+      consumerGroup: group,
+      mode,
+      popShareQueueNum: shareQueues,
+    })
+    await cluster.broker(address, RequestCode.SET_MESSAGE_REQUEST_MODE, {}, body)
   }
 }

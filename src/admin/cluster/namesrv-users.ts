@@ -6,7 +6,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { flag } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
-import type { BrokerAddress, BrokerChoice, Fields } from './cluster.ts'
+import type { BrokerAddress, BrokerChoice, Cluster, Fields } from './cluster.ts'
 
 export const withNamesrv = flag(
   'also on NameServers that have their own users, as with --shards and --replicas. No effect with --broker',
@@ -51,6 +51,12 @@ export async function askAboutUser(
     )
 }
 
+/** Whether a NameServer has users of its own, instead of those of a broker in its process. */
+export async function namesrvHasUsers(cluster: Cluster, address: string): Promise<boolean> {
+  const config = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
+  return parseJavaProperties(config.body.toString()).get(OWN_USERS_SETTING) === 'true'
+}
+
 /**
  * Changes users or permissions on brokers, and then on the NameServers that have their own: a user whom those do
  * not know gets no routes. A NameServer that fails causes a warning.
@@ -74,10 +80,7 @@ export async function changeUsers(
     })
   }
   const asked = places.broker === undefined ? cluster.client.admin.namesrvAddresses : []
-  const hasOwnUsers = async (address: string): Promise<boolean> => {
-    const config = await cluster.broker(address, RequestCode.GET_NAMESRV_CONFIG)
-    return parseJavaProperties(config.body.toString()).get(OWN_USERS_SETTING) === 'true'
-  }
+  const hasOwnUsers = (address: string): Promise<boolean> => namesrvHasUsers(cluster, address)
   // asked before the change, which may replace the caller's own secret
   const owners = places.withNamesrv ? await namesrvsWhere(asked, hasOwnUsers) : []
   // only for a hint, so a NameServer that fails is no error

@@ -29,9 +29,16 @@ export function orderedTopics(
 }
 
 /** The fixed queue list of a topic. Undefined if it has none. */
-export async function queueListOf(cluster: Cluster, topic: string): Promise<string | undefined> {
+export function queueListOf(cluster: Cluster, topic: string): Promise<string | undefined> {
+  return namesrvValueOf(cluster, { namespace: ORDER_NAMESPACE, key: topic })
+}
+
+/** The value of a key at a NameServer. Undefined if it has none. */
+export async function namesrvValueOf(
+  cluster: Cluster,
+  fields: { readonly namespace: string; readonly key: string },
+): Promise<string | undefined> {
   try {
-    const fields = { namespace: ORDER_NAMESPACE, key: topic }
     return (await cluster.namesrv(RequestCode.GET_KV_CONFIG, fields)).extFields.value
   } catch (error) {
     if (error instanceof ClientError && error.code === 'notFound') return undefined

@@ -146,7 +146,7 @@ async function copy(
 const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
 
 /** TernMQ has no secrets in its list of users. It may return one with a single user. */
-async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
+export async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
   if (listed.has('password')) return { fields: listed, lacksSecret: false }
   const username = listed.text('username', '')
   const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })

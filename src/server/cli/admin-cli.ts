@@ -94,10 +94,10 @@ function processEnvironment(): CliEnvironment {
       replaceFileSync(disk, path, Buffer.from(content))
     },
     storeTool: async () => (await import('./server-parts.ts')).storeTool(host),
-    connect: async (namesrv, origin) => {
+    connect: async (namesrv, origin, side) => {
       const { connectAs } = await import('../../client/connect.ts')
       const instanceName = `ternmq-cli-${process.pid}`
-      return connectAs(origin, { namesrv, instanceName, log: SILENT_LOG, ...securityOf(process.env) })
+      return connectAs(origin, { namesrv, instanceName, log: SILENT_LOG, ...securityOf(process.env, side) })
     },
   }
 }
@@ -106,29 +106,36 @@ function processEnvironment(): CliEnvironment {
  * Credentials from the environment. Other users can see the flags of a process, so there are none
  * for secrets.
  */
-function securityOf(variables: NodeJS.ProcessEnv): Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'> {
-  const accessKey = variables[clientVariables.accessKey]
-  const secretKey = variables[clientVariables.secretKey]
-  const tls = variables[clientVariables.tls]
+function securityOf(
+  variables: NodeJS.ProcessEnv,
+  side?: 'source',
+): Pick<ConnectOptions, 'accessKey' | 'secretKey' | 'tls'> {
+  const { sourceAccessKey, sourceSecretKey, sourceTls } = clientVariables
+  const names = side
+    ? { accessKey: sourceAccessKey, secretKey: sourceSecretKey, tls: sourceTls }
+    : clientVariables
+  const accessKey = variables[names.accessKey]
+  const secretKey = variables[names.secretKey]
+  const tls = variables[names.tls]
   if (Boolean(accessKey) !== Boolean(secretKey))
     throw new MqError(
       'invalidParameter',
-      'Set both TERNMQ_ACCESS_KEY and TERNMQ_SECRET_KEY; only one is set.',
+      `Set both ${names.accessKey} and ${names.secretKey}; only one is set.`,
     )
   return {
     ...(accessKey && { accessKey }),
     ...(secretKey && { secretKey }),
-    ...(tls && { tls: booleanOf(tls) ?? { ca: authoritiesIn(tls) } }),
+    ...(tls && { tls: booleanOf(tls) ?? { ca: authoritiesIn(tls, names.tls) } }),
   }
 }
 
-function authoritiesIn(path: string): string {
+function authoritiesIn(path: string, variable: string): string {
   try {
     return writtenText({ path, content: readWrittenFile(path), kind: 'invalidParameter' })
   } catch (cause) {
     throw new MqError(
       'invalidParameter',
-      `TERNMQ_TLS must be true, or the path of a file with CA certificates, got "${path}" (${messageOf(cause)})`,
+      `${variable} must be true, or the path of a file with CA certificates, got "${path}" (${messageOf(cause)})`,
       { cause },
     )
   }

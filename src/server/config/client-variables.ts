@@ -6,5 +6,8 @@ export const clientVariables = {
   accessKey: 'TERNMQ_ACCESS_KEY',
   secretKey: 'TERNMQ_SECRET_KEY',
   tls: 'TERNMQ_TLS',
+  sourceAccessKey: 'TERNMQ_SOURCE_ACCESS_KEY',
+  sourceSecretKey: 'TERNMQ_SOURCE_SECRET_KEY',
+  sourceTls: 'TERNMQ_SOURCE_TLS',
   runDir: 'TERNMQ_RUN_DIR',
 } as const

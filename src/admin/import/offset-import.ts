@@ -1,0 +1,62 @@
+import type { ImportedOffset, OffsetOutcome } from '../../protocol/body/import-bodies.ts'
+import { groupOfTopic } from '../../protocol/model/names.ts'
+import type { ImportJob } from './import-job.ts'
+import type { QueueCopy } from './queue-copy.ts'
+import type { SourceBroker } from './source-broker.ts'
+import type { TargetBroker } from './target-broker.ts'
+
+const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
+  ahead: 'The group is further at the target, and stays there. ternmq offset reset moves it back.',
+  consuming:
+    'The group has consumers at the target, so it is not moved. They get messages that it has consumed at the source.',
+  blocked:
+    'The target has messages of its own among the imported ones. The group stays before the first, and gets the later ones again. ternmq offset reset moves it.',
+}
+
+/** The offset of a group in a queue of the source. */
+export interface QueueOffset {
+  readonly group: string
+  readonly queue: QueueCopy
+  readonly offset: number
+}
+
+/**
+ * The offsets of a broker that the target has not got yet.
+ * @param queueOf returns undefined for what the import does not take
+ */
+export function changedOffsets(
+  { offsets }: SourceBroker,
+  queueOf: (group: string, topic: string, queueId: number) => QueueCopy | undefined,
+): QueueOffset[] {
+  return offsets.flatMap(({ group, topic, queues }) =>
+    [...queues].flatMap(([queueId, committed]) => {
+      const queue = queueOf(group, topic, queueId)
+      if (!queue || committed < 0) return []
+      const offset = Math.min(committed, queue.range.maxOffset)
+      return queue.groupOffsets?.get(group) === offset ? [] : [{ group, queue, offset }]
+    }),
+  )
+}
+
+/** Moves the groups at the target. Their queues must have been copied up to these offsets. */
+export async function importOffsets(
+  { report }: ImportJob,
+  target: TargetBroker,
+  changed: readonly QueueOffset[],
+): Promise<void> {
+  const entries = changed.map(
+    ({ group, offset, queue: { from, queueId, end, firstOwn } }): ImportedOffset => ({
+      ...{ group, topic: from.topic, queueId },
+      ...{ sourceOffset: offset, end, firstOwn },
+    }),
+  )
+  for (const [index, outcome] of (await target.offsets(entries)).entries()) {
+    const { group, offset, queue } = changed[index] as QueueOffset
+    const { topic } = queue.from
+    queue.groupOffsets = (queue.groupOffsets ?? new Map<string, number>()).set(group, offset)
+    if (outcome === 'moved') report.counts.offsets++
+    const reason = reasons[outcome]
+    const isUsual = outcome === 'ahead' && groupOfTopic(topic) !== undefined
+    if (reason && !isUsual) report.leave({ what: 'offset', name: `${group} in ${topic}`, reason })
+  }
+}

@@ -1,0 +1,157 @@
+import type { QueueProgress } from '../../protocol/body/import-bodies.ts'
+import { type ImportMark, NO_OWN } from '../../protocol/message/import-mark.ts'
+import { encodeMessage, type MessageExt } from '../../protocol/message/message-codec.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { Pace } from '../cluster/resend.ts'
+import type { ImportJob } from './import-job.ts'
+import { RecordBatch } from './record-batch.ts'
+import { type QueueRange, readerOf, type SourceBroker } from './source-broker.ts'
+import type { TakenDelays } from './taken-delays.ts'
+import type { TargetBroker } from './target-broker.ts'
+
+const OTHER_MESSAGES =
+  'Its imported messages are not those that the source has now: they are from another cluster, or the source has lost them. Delete the topic at the target to import it again.'
+
+const EXPIRED =
+  'Its messages at the target have expired, so it is unknown which ones were imported. Delete the topic at the target to import it again, or use --append.'
+
+/** What the queues of one round share. */
+export interface CopyParts {
+  readonly job: ImportJob
+  readonly target: TargetBroker
+  readonly delays: TakenDelays
+  readonly pace: Pace
+  /** Called with the number of offsets that were read. */
+  readonly onRead: (count: number) => void
+}
+
+/** A queue of the source, and how far the target has it. */
+export class QueueCopy {
+  /** The queue at the source. */
+  readonly from: TopicQueue
+  /** Its id at the target. */
+  readonly queueId: number
+  /** What the source has, as far as it can be read. */
+  range: QueueRange = { minOffset: 0, maxOffset: 0 }
+  /** See `ImportedOffset`. */
+  end: number
+  firstOwn: number
+  /** The offsets of the source that the target has got, by group. */
+  groupOffsets: Map<string, number> | undefined
+  /** Offset of the next message at the source. Undefined before the first one. */
+  #next: number | undefined
+  /** The last message of an earlier run, until it was compared with the source. */
+  #unchecked: ImportMark | undefined
+  /** Whether the target may have had its messages, until that was checked. */
+  #hasExpired: boolean
+
+  /** @param progress undefined for a new queue */
+  constructor(from: TopicQueue, queueId: number, progress: QueueProgress | undefined) {
+    const mark = progress?.mark
+    this.from = from
+    this.queueId = queueId
+    this.end = progress?.end ?? 0
+    this.firstOwn = mark?.firstOwn ?? NO_OWN
+    this.#next = mark && mark.queueOffset + 1
+    this.#unchecked = mark
+    this.#hasExpired = !mark && (progress?.minOffset ?? 0) > 0
+  }
+
+  /** The source's messages before this offset are done. */
+  get position(): number {
+    return Math.max(this.#next ?? 0, this.range.minOffset)
+  }
+
+  /** Number of messages to copy. */
+  get behind(): number {
+    return Math.max(this.range.maxOffset - this.position, 0)
+  }
+
+  /** Whether there are messages to copy, or to report as expired. */
+  get hasWork(): boolean {
+    return (this.#next ?? this.range.minOffset) < this.range.maxOffset
+  }
+
+  /** Why the queue cannot be continued, as far as its range shows that. */
+  get conflict(): string | undefined {
+    return this.#unchecked && this.#unchecked.queueOffset >= this.range.maxOffset ? OTHER_MESSAGES : undefined
+  }
+
+  /**
+   * Copies the messages of `range`. After an error or an interruption, this object is out of date.
+   * @returns why the queue cannot be continued, if so
+   * @throws ClientError
+   */
+  async copy(source: SourceBroker, parts: CopyParts): Promise<string | undefined> {
+    const { context, options } = parts.job
+    this.#passTo(this.position, source, parts)
+    const reader = readerOf(
+      source,
+      this.from,
+      Math.max(this.#unchecked?.queueOffset ?? this.position, this.range.minOffset),
+    )
+    const batch = new RecordBatch(options.rate, (records) => this.#send(source, records, parts))
+    while (reader.offset < this.range.maxOffset && !context.signal.aborted) {
+      const before = this.position
+      const messages = await reader.next(batch.countMax)
+      const conflict = messages[0] && this.#conflictOf(messages[0], parts)
+      if (conflict) return conflict
+      for (const message of messages.filter(({ queueOffset }) => queueOffset >= (this.#next ?? 0))) {
+        this.#passTo(message.queueOffset, source, parts)
+        this.#next = message.queueOffset + 1
+        if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(encodeMessage(message))
+      }
+      if (reader.offset > this.position) this.#passTo(reader.offset, source, parts)
+      parts.onRead(this.position - before)
+      if (messages.length === 0) break
+    }
+    await batch.flush()
+    return undefined
+  }
+
+  #conflictOf(first: MessageExt, { job, target }: CopyParts): string | undefined {
+    const last = this.#unchecked
+    this.#unchecked = undefined
+    if (last?.queueOffset === first.queueOffset && last.storedMs !== first.storeTimestamp)
+      return OTHER_MESSAGES
+    // the copy of a later message would still be in the log of the target
+    const mayBeImported = this.#hasExpired && first.storeTimestamp < target.logBeginMs
+    this.#hasExpired = false
+    return mayBeImported && !job.options.append ? EXPIRED : undefined
+  }
+
+  /** Reports the messages before an offset that the source has not returned. */
+  #passTo(offset: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
+    const next = this.#next ?? this.range.minOffset
+    if (offset > next)
+      job.report.leave({
+        what: 'messages',
+        name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${next}-${offset - 1}`,
+        reason: 'The source no longer has them: they have expired, or are damaged.',
+      })
+    this.#next = offset
+  }
+
+  async #send(
+    { brokerName }: SourceBroker,
+    records: readonly Buffer[],
+    { job, pace, target }: CopyParts,
+  ): Promise<void> {
+    const { topic } = this.from
+    await pace.step(records.length)
+    if (job.context.signal.aborted) return
+    const queue = { topic, queueId: this.queueId, source: brokerName, end: this.end, firstOwn: this.firstOwn }
+    const { end, firstOwn, tooLarge } = await target.messages(queue, records)
+    this.end = end
+    this.firstOwn = firstOwn
+    job.report.counts.messages += records.length - tooLarge
+    if (tooLarge > 0)
+      job.report.leave({
+        what: 'messages',
+        name: `${topic} ${brokerName}/${this.from.queueId} (${tooLarge} before offset ${this.position})`,
+        reason:
+          'Their properties leave no room for the mark of the import. Send them again with fewer properties.',
+        isFailure: true,
+      })
+  }
+}

@@ -1,0 +1,170 @@
+import { usernameOf } from '../../auth/acl-table.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { namesrvHasUsers } from '../cluster/namesrv-users.ts'
+import {
+  type FileAcl,
+  flatRights,
+  heldAcl,
+  objectsOf,
+  partsOf,
+  putRight,
+  putUser,
+} from '../cluster-file/acl-file.ts'
+import { entryOf } from '../cluster-file/file-entries.ts'
+import { withSecret } from '../verbs/acl-copy-verbs.ts'
+import type { BrokerPairs } from './broker-pairs.ts'
+import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
+
+const RIGHT_KINDS = [
+  { part: 'rights', policyType: 'Custom' },
+  { part: 'defaultRights', policyType: 'Default' },
+] as const
+
+const NO_ACL =
+  'The target has no users. Set authenticationEnabled and authorizationEnabled on it and run the import again, or use --skip-users.'
+
+const NO_SECRET =
+  'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
+
+const NO_ACCOUNT =
+  'It is an account of ACL 1.0. The source does not return its secret, or the target has no aclEnable. Copy it from plain_acl.yml of the source.'
+
+/** Gives the target the users and permissions that it lacks. Those that it has stay as they are. */
+export class UserImport {
+  readonly #job: ImportJob
+  /** What was created on some server, so that it counts once. */
+  readonly #created = new Set<string>()
+
+  constructor(job: ImportJob) {
+    this.#job = job
+  }
+
+  /** @throws ClientError */
+  async run({ sources, targets }: BrokerPairs): Promise<void> {
+    const job = this.#job
+    const { cluster } = job.context
+    const brokers = targets.map(({ address }) => address)
+    const servers = [...brokers]
+    for (const source of sources)
+      await attempt(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
+        await this.#accounts(source, brokers)
+        const acl = await heldAcl(job.source, source.address)
+        if (!acl) return
+        // a user whom these do not know gets no routes
+        for (const address of cluster.client.admin.namesrvAddresses)
+          if (!servers.includes(address) && (await namesrvHasUsers(cluster, address))) servers.push(address)
+        for (const address of servers) await this.#copyAcl(source, acl, address)
+      })
+  }
+
+  async #copyAcl(source: BrokerAddress, acl: FileAcl, address: string): Promise<void> {
+    const { context, report } = this.#job
+    const now = await heldAcl(context.cluster, address)
+    if (now) {
+      await this.#rights(acl, { now, address, users: await this.#users(source, acl, { now, address }) })
+      return
+    }
+    for (const name of Object.keys(acl.users)) report.leave({ what: 'user', name, reason: NO_ACL })
+  }
+
+  /** @returns the users that the server has afterwards */
+  async #users(
+    source: BrokerAddress,
+    acl: FileAcl,
+    { now, address }: { now: FileAcl; address: string },
+  ): Promise<Set<string>> {
+    const job = this.#job
+    const users = new Set(Object.keys(now.users))
+    const { body } = await job.source.broker(source.address, RequestCode.AUTH_LIST_USER)
+    for (const listed of objectsOf(body, 'users')) {
+      const username = listed.text('username', '')
+      const [entry, known] = [entryOf(acl.users, username), entryOf(now.users, username)]
+      if (entry && known && (known.type !== entry.type || known.status !== entry.status)) {
+        const reason =
+          'It exists at the target, and keeps its other type or status. ternmq acl update-user changes that.'
+        job.report.leave({ what: 'user', name: username, reason })
+      }
+      if (!entry || known) continue
+      const password = (await withSecret(job.source, source.address, listed)).fields.optionalText('password')
+      const user = { username, user: { ...entry, password }, isNew: true }
+      if (!password) job.report.leave({ what: 'user', name: username, reason: NO_SECRET })
+      else if (await this.#create('user', username, () => putUser(job.context.cluster, address, user)))
+        users.add(username)
+    }
+    return users
+  }
+
+  async #rights(
+    acl: FileAcl,
+    { now, address, users }: { now: FileAcl; address: string; users: ReadonlySet<string> },
+  ): Promise<void> {
+    const { context, report } = this.#job
+    const subjects = new Set(Object.keys({ ...now.rights, ...now.defaultRights }))
+    for (const { part, policyType } of RIGHT_KINDS) {
+      const known = flatRights(now[part])
+      for (const [name, right] of Object.entries(flatRights(acl[part]))) {
+        const [subject] = partsOf(name)
+        const there = entryOf(known, name)
+        if (there && textOf(there) !== textOf(right))
+          report.leave({
+            what: 'permission',
+            name,
+            reason: 'The target has another one, which stays. ternmq acl change replaces it.',
+          })
+        if (there || !users.has(usernameOf(subject))) continue
+        const put = (): Promise<void> =>
+          putRight(context.cluster, address, { name, right, policyType, isNew: !subjects.has(subject) })
+        if (await this.#create('permission', name, put)) subjects.add(subject)
+      }
+    }
+  }
+
+  /** Accounts of ACL 1.0. Only some releases of RocketMQ return their secrets. */
+  async #accounts(source: BrokerAddress, brokers: readonly string[]): Promise<void> {
+    const { context, report, source: cluster } = this.#job
+    const accounts = (await accountsAt(cluster, source.address)) ?? []
+    for (const address of accounts.length > 0 ? brokers : []) {
+      const known = (await accountsAt(context.cluster, address))?.map((account) => account.text('accessKey'))
+      for (const account of accounts) {
+        const name = account.text('accessKey')
+        if (known?.includes(name)) continue
+        const put = (): Promise<unknown> =>
+          context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
+        if (known && account.optionalText('secretKey')) await this.#create('user', name, put)
+        else report.leave({ what: 'user', name, reason: NO_ACCOUNT })
+      }
+    }
+  }
+
+  async #create(what: 'user' | 'permission', name: string, put: () => Promise<unknown>): Promise<boolean> {
+    const job = this.#job
+    if (!job.options.dryRun && !(await attempt(job, { what, name }, put))) return false
+    if (!this.#created.has(`${what} ${name}`)) job.report.counts[`${what}s`]++
+    this.#created.add(`${what} ${name}`)
+    return true
+  }
+}
+
+function textOf({ actions, decision, from }: FileAcl['rights'][string][string]): string {
+  return `${actions.toSorted()} ${decision} ${from.toSorted()}`
+}
+
+/** Undefined for a broker without ACL 1.0. */
+async function accountsAt(cluster: Cluster, address: string): Promise<JsonFields[] | undefined> {
+  const response = await unlessLacking(cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG))
+  return (
+    response && JsonFields.ofBody(response.body, 'accounts').objects('plainAccessConfigs', (each) => each)
+  )
+}
+
+function fieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {
+  const texts = ['accessKey', 'secretKey', 'whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm']
+  return {
+    ...Object.fromEntries(texts.map((name) => [name, account.optionalText(name)])),
+    admin: account.flag('admin', false),
+    topicPerms: account.texts('topicPerms').join(','),
+    groupPerms: account.texts('groupPerms').join(','),
+  }
+}

@@ -1,0 +1,72 @@
+import { MqError } from '../../base/errors.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { tableSizesOf } from '../cluster/broker-tables.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { ImportReport } from '../import/import-report.ts'
+import { ImportRun } from '../import/import-run.ts'
+import { flag, integer, joined, oneOf, optionalInteger, required, text } from '../option.ts'
+import { type Verb, type VerbContext, verb } from '../verb.ts'
+
+const SOURCE_HINT =
+  'The source has its own variables: TERNMQ_SOURCE_ACCESS_KEY and TERNMQ_SOURCE_SECRET_KEY of a super user, and TERNMQ_SOURCE_TLS.'
+
+const importing = verb('', 'import', {
+  about: 'copy topics, groups, offsets, users and messages from a running RocketMQ or TernMQ cluster',
+  options: {
+    source: required('host:port', 'NameServers of the source, joined by ;, or the name of a context'),
+    dryRun: flag('only show what would be imported'),
+    follow: flag('keep copying until Ctrl+C. Pending delays stay at the source'),
+    rate: optionalInteger({ min: 1, max: 10_000_000 }, 'maximum number of messages per second'),
+    topics: joined(',', 'names', 'only these topics, joined by commas, with * for any text'),
+    groups: joined(',', 'names', 'only these groups. Default: those that have offsets in the topics'),
+    skipUsers: flag('leave out users and permissions'),
+    delays: oneOf(
+      'auto',
+      ['auto', 'take', 'leave'],
+      'pending delays. auto takes them if the source has no consumers',
+    ),
+    append: flag('also import into topics that have other messages at the target'),
+    sourceCluster: text('name', 'only the brokers of this cluster of the source'),
+    cluster: text('name', 'only to the brokers of this cluster of the target'),
+    waitSeconds: integer(120, { min: 0, max: 86_400 }, 'how long to wait for a server that has failed'),
+  },
+  positional: ['source'],
+  needs: 'The target, which -n or --context names, must be a cluster of TernMQ with this command.',
+  async run(context, options) {
+    if (options.follow && (options.dryRun || options.delays === 'take'))
+      throw new MqError(
+        'invalidParameter',
+        `--follow cannot be combined with ${options.dryRun ? '--dry-run' : '--delays take'}.`,
+      )
+    const source = await reachSource(context, options.source)
+    try {
+      const report = new ImportReport()
+      if (options.follow)
+        report.onNotTaken = ({ what, name, reason }) => context.warn(`not taken: ${what} ${name}: ${reason}`)
+      return await new ImportRun({ context, source, options, report, accepted: new Set() }).run()
+    } finally {
+      await source.client.close()
+    }
+  },
+})
+
+export const importVerbs: readonly Verb[] = [importing]
+
+/**
+ * Connects to the source and tries its brokers. The usual hints for errors would name the options of the target.
+ * @throws MqError refused
+ */
+async function reachSource({ connectSource }: VerbContext, name: string): Promise<Cluster> {
+  if (!connectSource) throw new MqError('noPermission', 'Only the command line can import.')
+  let source: Cluster | undefined
+  try {
+    source = await connectSource(name)
+    const [first] = await source.brokers()
+    if (first) await tableSizesOf(source, first.address)
+    return source
+  } catch (error) {
+    await source?.client.close()
+    if (!(error instanceof ClientError) || error.code === 'invalidParameter') throw error
+    throw new MqError('refused', `Cannot read the source ${name}: ${error.message}\n  ${SOURCE_HINT}`)
+  }
+}

@@ -1,0 +1,358 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ClientError } from '#ternmq/client/client-error.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { IMPORTED } from '#ternmq/protocol/message/import-mark.ts'
+import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
+import { FastClock } from './fast-clock.ts'
+import { GUARDED, ROOT } from './guarded.ts'
+import { notTakenText, numbered, Side, startPair } from './import-pair.ts'
+import { RaftGroup } from './raft-group.ts'
+import { TestCli } from './test-cli.ts'
+import { TestSystem, until } from './test-system.ts'
+
+const HOUR_MS = 3_600_000
+
+/** A clock whose pauses between rounds and attempts are short. */
+class HastyClock extends FastClock {
+  override after(ms: number, callback: () => void): ReturnType<FastClock['after']> {
+    return super.after(Math.min(ms, 20), callback)
+  }
+}
+
+/** All that a copy has in common with its message. */
+function kept({
+  body,
+  bornHost,
+  bornTimestamp,
+  flag,
+  properties,
+  reconsumeTimes,
+  sysFlag,
+}: MessageExt): object {
+  const own = [...properties].filter(([name]) => name !== IMPORTED)
+  return { body, bornHost, bornTimestamp, flag, own, reconsumeTimes, sysFlag }
+}
+
+/** Calls back before a request with this code, when `before` of them have passed. */
+function onNth(cli: TestCli, code: number, before: number, act: () => void): void {
+  let count = 0
+  cli.onRequest = (request) => {
+    if (request.code === code && count++ === before) act()
+  }
+}
+
+describe('ternmq import', () => {
+  it('moves three brokers to one: each queue keeps its place, its messages and its groups', async (t) => {
+    const { source, target } = await startPair(t, { target: { settings: { brokerName: 'tern' } } })
+    const stopC = await source.system.addBroker('broker-c')
+    await source.system.addBroker('broker-b')
+    await source.cli.json('topic', 'create', 'orders', '--queues', '2', '--order', 'true')
+    await source.cli.json('group', 'create', 'billing', '--retry-max', '5')
+    await source.cli.json('group', 'mode', 'billing', 'orders', 'POP')
+    await until(async () => (await source.client.admin.queues('orders')).length === 6)
+    const producer = source.client.producer()
+    for (const queue of await source.client.admin.queues('orders'))
+      for (const body of ['small', 'large'.repeat(2000)])
+        await producer.send(
+          { topic: 'orders', body, tag: 'A', keys: 'k', properties: { für: 'ü' } },
+          { queue },
+        )
+    await source.commit('billing', 1, { brokerName: 'broker-b', queueId: 1 })
+    await source.commit('billing', 2, { brokerName: 'broker-c' })
+
+    const counts = { topics: 1, groups: 1, messages: 12, offsets: 2 }
+    for (const flags of [['--dry-run'], []]) {
+      assert.equal(target.system.broker?.topics.get('orders'), undefined)
+      const { topics, groups, messages, offsets, notTaken, exitCode } = await target.import(source, flags)
+      assert.deepEqual(
+        { topics, groups, messages, offsets, notTaken, exitCode },
+        { ...counts, notTaken: [], exitCode: 0 },
+      )
+    }
+    const [before, after] = [await source.messages(), await target.messages()]
+    assert.deepEqual(
+      after.map((queue) => queue.map(kept)),
+      before.map((queue) => queue.map(kept)),
+    )
+    assert.match(
+      after[3]?.[1]?.properties.get(IMPORTED) ?? '',
+      new RegExp(`^broker-b 1 1 ${before[3]?.[1]?.storeTimestamp} `),
+    )
+    assert.deepEqual(target.offsets('billing'), [-1, -1, -1, 1, 2])
+    assert.match((await target.cli.run('export')).out, /retryMax: 5[\s\S]*mode: POP/)
+    assert.match((await target.cli.run('namesrv', 'get', 'ORDER_TOPIC_CONFIG', 'orders')).out, /tern:6/)
+    assert.equal((await target.import(source)).messages, 0)
+
+    await stopC()
+    await until(async () => (await source.client.admin.clusterInfo()).brokerAddrTable.size === 2)
+    assert.match(
+      (await target.cli.run('import', source.system.namesrv)).error,
+      /broker-c of the source has no running master/,
+    )
+  })
+
+  it('translates the offsets of a queue that does not begin at 0, and never moves a group back', async (t) => {
+    const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
+    const { source, target } = await startPair(t, { source: { settings } })
+    const filler = numbered(40).map((name) => name.padEnd(3000))
+    await source.send(filler)
+    // files are deleted only after a checkpoint
+    await source.system.stopBroker()
+    await source.system.startBroker()
+    const queue = { topic: 'orders', brokerName: 'broker-a', queueId: 0 }
+    await until(async () => {
+      await source.system.broker?.store.deleteExpired()
+      return (await source.client.admin.minOffset(queue)) > 0
+    })
+    const first = await source.client.admin.minOffset(queue)
+    await source.commit('billing', 39)
+    assert.equal((await target.import(source)).messages, 40 - first)
+    assert.deepEqual(target.offsets('billing'), [39 - first])
+
+    await target.commit('billing', 40 - first)
+    await source.send(['late'])
+    assert.match(notTakenText(await target.import(source)), /^offset billing in orders: The group is further/)
+    assert.deepEqual(target.offsets('billing'), [40 - first])
+    assert.deepEqual(await target.texts(), [[...filler.slice(first), 'late']])
+  })
+
+  it('continues after an interruption, a lost response, restarts and another import', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.send(numbered(12))
+    const [one, other] = [new TestCli(target.system), new TestCli(target.system)]
+    for (const cli of [one, other, target.cli]) cli.clock = new HastyClock()
+    const slowly = ['--rate', '20']
+
+    onNth(one, RequestCode.TERN_IMPORT_MESSAGES, 1, () => one.interruption.abort())
+    const interrupted = await target.import(source, slowly, one)
+    assert.deepEqual([interrupted.state, interrupted.messages, interrupted.exitCode], ['interrupted', 4, 1])
+
+    let restarted: Promise<void> | undefined
+    onNth(other, RequestCode.TERN_IMPORT_MESSAGES, 1, () => {
+      restarted = (async () => {
+        for (const { system } of [target, source]) await system.stopBroker()
+        for (const { system } of [target, source]) await system.startBroker()
+      })()
+    })
+    assert.equal((await target.import(source, slowly, other)).state, 'complete')
+    await restarted
+    assert.deepEqual(await target.texts(), [numbered(12)])
+
+    await source.send(numbered(60, 12))
+    let second: ReturnType<Side['import']> | undefined
+    onNth(other, RequestCode.TERN_IMPORT_MESSAGES, 1, () => {
+      onNth(target.cli, RequestCode.TERN_IMPORT_MESSAGES, 0, () => {
+        throw new ClientError('timeout', 'no response in time')
+      })
+      second = target.import(source)
+    })
+    const first = await target.import(source, ['--rate', '10'], other)
+    assert.match(`${first.state} ${(await second)?.state}`, /^(replaced|complete) complete$/)
+    assert.deepEqual(await target.texts(), [numbered(72)])
+  })
+
+  it('follows the source, with its new topics, and shows when it has caught up', async (t) => {
+    const { source, target } = await startPair(t)
+    target.cli.clock = new HastyClock()
+    const following = target.cli.run('import', source.system.namesrv, '--follow')
+    await source.send(['a', 'b'])
+    await source.commit('billing', 1)
+    await source.client.admin.createTopic({ topic: 'later', queueCount: 1 })
+    await source.send(['c'], { topic: 'later' })
+    await until(
+      async () => (await target.texts('later')).flat().length === 1 && target.offsets('billing')?.[0] === 1,
+    )
+    onNth(target.cli, RequestCode.GET_ALL_CONSUMER_OFFSET, 2, () => target.cli.interruption.abort())
+    const { out, exitCode } = await following
+    assert.match(
+      out,
+      /Caught up; the source gets no messages[\s\S]*Imported 2 topics, 1 group, .* 3 messages/,
+    )
+    assert.equal(exitCode, 0)
+  })
+
+  it('takes retries, dead letters and delays, which arrive once although the source delivers them too', async (t) => {
+    const [sourceClock, targetClock] = [new FastClock(), new FastClock()]
+    const settings = {
+      messageDelayLevel: '1h 1h 1h',
+      recallMessageEnable: 'true',
+      timerRollWindowSlot: '2400',
+    }
+    const { source, target } = await startPair(t, {
+      source: { clock: sourceClock, settings },
+      target: { clock: targetClock },
+    })
+    const producer = source.client.producer()
+    await source.send(['again', 'dead'])
+    await producer.send({ topic: 'orders', body: 'level', delayLevel: 1 })
+    await producer.send({ topic: 'orders', body: 'span', delayMs: HOUR_MS })
+    const recalled = []
+    for (const body of ['recalled', 'recalled later'])
+      recalled.push(await producer.send({ topic: 'orders', body, delayMs: HOUR_MS }))
+    await producer.recall('orders', recalled[0]?.recallHandle ?? '')
+    const { broker } = source.system
+    for (const [index, { commitLogOffset }] of (await source.messages()).flat().entries()) {
+      const back = {
+        group: 'billing',
+        physicalOffset: commitLogOffset,
+        reconsumeTimesMax: 5,
+        isUnitMode: false,
+      }
+      await broker?.retry.sendBack({ ...back, delayLevel: index === 0 ? 0 : -1 })
+    }
+    await source.commit('billing', 2)
+
+    const consumer = source.client.consumer({ group: 'billing', topic: 'orders' })
+    void consumer.run(() => undefined)
+    await until(() => broker?.clients.consumerGroup('billing')?.isEmpty === false)
+    const early = await target.import(source)
+    assert.match(notTakenText(early), /^delays 4 messages on broker-a: They stay .* consumers \(billing\)/)
+    assert.deepEqual([early.state, early.delays], ['moving', 0])
+    await consumer.close()
+    assert.equal((await target.import(source)).delays, 4)
+    assert.equal((await target.cli.json<unknown[]>('delay', 'list')).length, 4)
+
+    await producer.recall('orders', recalled[1]?.recallHandle ?? '')
+    const timerEnd = (): number => broker?.queries.max({ topic: 'rmq_sys_wheel_timer', queueId: 0 }) ?? 0
+    const unrolled = timerEnd()
+    sourceClock.aheadMs = 0.7 * HOUR_MS
+    await until(() => timerEnd() >= 2 * unrolled)
+    assert.equal((await target.import(source)).delays, 1, 'only the recall is new')
+
+    sourceClock.aheadMs = targetClock.aheadMs = 1.1 * HOUR_MS
+    for (const side of [source, target])
+      await until(
+        async () =>
+          (await side.texts()).flat().length >= 4 && (await side.texts('%RETRY%billing')).flat().length > 0,
+      )
+    const last = await target.import(source)
+    assert.deepEqual([last.messages, last.delays, last.state], [0, 0, 'complete'])
+    assert.deepEqual((await target.texts()).flat().sort(), ['again', 'dead', 'level', 'span'])
+    assert.deepEqual(
+      (await target.messages('%RETRY%billing')).flat().map(({ reconsumeTimes }) => reconsumeTimes),
+      [1],
+    )
+    assert.deepEqual(await target.texts('%DLQ%billing'), [['dead']])
+  })
+
+  it('refuses a topic with other messages, and moves no group past one', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.send(['a', 'b'])
+    await target.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
+    await target.send(['own'])
+    const refused = await target.import(source)
+    assert.match(notTakenText(refused), /^topic orders: It has other messages at the target/)
+    assert.deepEqual([refused.exitCode, await target.texts()], [1, [['own']]])
+
+    await target.cli.json('topic', 'delete', 'orders', '--yes')
+    await target.import(source)
+    await until(async () => (await target.texts()).flat().length === 2)
+    await target.send(['own'])
+    await source.send(['c', 'd'])
+    await source.commit('billing', 3)
+    assert.match(
+      notTakenText(await target.import(source)),
+      /^offset billing in orders: The target has messages of its own/,
+    )
+    assert.deepEqual([await target.texts(), target.offsets('billing')], [[['a', 'b', 'own', 'c', 'd']], [2]])
+
+    await source.cli.json('topic', 'delete', 'orders', '--yes')
+    await source.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
+    await source.send(numbered(6))
+    assert.match(
+      notTakenText(await target.import(source)),
+      /^topic orders: Its imported messages are not those/,
+    )
+  })
+
+  it('takes the chosen topics with their groups, and refuses wrong names and its own cluster', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.cli.json('group', 'create', 'other')
+    await source.client.admin.createTopic({ topic: 'payments', queueCount: 1 })
+    await source.cli.json('topic', 'static', 'ordered', '--queues', '1', '--brokers', 'broker-a')
+    await source.commit('billing', 0)
+    const errorOf = async (...words: string[]): Promise<string> =>
+      (await target.cli.run('import', ...words)).error
+    assert.match(await errorOf(target.system.namesrv), /Source and target are the same/)
+    assert.match(await errorOf(source.system.namesrv, '--topics', 'odrers'), /nothing that matches odrers/)
+    assert.match(await errorOf('old'), /There is no context old/)
+    assert.match(await errorOf('127.0.0.1:1'), /Cannot read the source 127.0.0.1:1/)
+    await target.cli.run('context', 'add', 'old', source.system.namesrv)
+    const { out } = await target.cli.run('import', 'old', '--topics', 'ord*', '-n', target.system.namesrv)
+    assert.match(out, /Imported 1 topic, 1 group,.*\nNot taken:\n {2}messages ordered: It is a static topic/)
+    assert.deepEqual(
+      [target.system.broker?.groups.get('other'), target.system.broker?.topics.get('payments')],
+      [undefined, undefined],
+    )
+  })
+
+  it('copies users with the credentials of each side, and lets only those import who may change the cluster', async (t) => {
+    const admin = { accessKey: 'admin', secretKey: 'admin-secret' }
+    const initAuthenticationUser = '{"username":"admin","password":"admin-secret"}'
+    const source = await TestSystem.start(t, { settings: { ...GUARDED, superUsersReadSecrets: 'true' } })
+    const target = await TestSystem.start(t, { settings: { ...GUARDED, initAuthenticationUser } })
+    const [old, cli] = [new TestCli(source), new TestCli(target)]
+    old.credentials = ROOT
+    await old.json('topic', 'create', 'orders')
+    await old.json('acl', 'create-user', 'shop', '--password', 'shop-secret', '--with-namesrv')
+    await old.json('acl', 'grant', 'User:shop', 'Topic:orders', 'Pub', '--with-namesrv')
+    await old.json('acl', 'grant', 'User:shop', 'Cluster:DefaultCluster', 'Get', '--with-namesrv')
+    cli.credentials = admin
+    assert.match((await cli.run('import', source.namesrv)).error, /TERNMQ_SOURCE_ACCESS_KEY/)
+    cli.sourceCredentials = ROOT
+    const { out, exitCode } = await cli.run('import', source.namesrv)
+    assert.deepEqual(
+      [exitCode, /\d users, 2 permissions/.test(out), out.includes('-secret')],
+      [0, true, false],
+      out,
+    )
+    const shop = await target.client({ accessKey: 'shop', secretKey: 'shop-secret' })
+    await until(() =>
+      shop
+        .producer()
+        .send({ topic: 'orders', body: 'm' })
+        .then(Boolean, () => false),
+    )
+    const { host, port } = target.brokerAddress
+    await assert.rejects(shop.admin.ask(`${host}:${port}`, { code: RequestCode.TERN_BEGIN_IMPORT }), {
+      code: 'noPermission',
+    })
+  })
+
+  it('continues at the next leader of a Raft group', async (t) => {
+    const source = await Side.start(t)
+    await source.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
+    await source.cli.json('group', 'create', 'billing')
+    await source.send(numbered(12))
+    await source.commit('billing', 7)
+    const group = await RaftGroup.start(t)
+    const target = new Side(group.test, await group.test.client())
+    target.cli.clock = new HastyClock()
+    await until(
+      async () => (await target.cli.run('import', source.system.namesrv, '--dry-run')).exitCode === 0,
+    )
+    let crashed: Promise<unknown> | undefined
+    onNth(target.cli, RequestCode.TERN_IMPORT_MESSAGES, 2, () => {
+      crashed = group.crashLeader()
+    })
+    assert.equal((await target.import(source, ['--rate', '20'])).state, 'complete')
+    await crashed
+    await group.expectTexts(numbered(12))
+    const [queue] = await target.client.admin.queues('orders')
+    assert.equal(queue && (await target.client.admin.committedOffset('billing', queue)), 7)
+  })
+
+  it('reaches the slave of the target, which refuses imports itself', async (t) => {
+    const { source, target } = await startPair(t, {
+      target: { settings: { brokerRole: 'SYNC_MASTER', inSyncReplicas: '2' } },
+    })
+    const slave = await target.system.startSlave()
+    await source.send(numbered(3))
+    target.cli.clock = new HastyClock()
+    assert.equal((await target.import(source)).state, 'complete')
+    await until(() => slave.broker.queries.max({ topic: 'orders', queueId: 0 }) === 3)
+    const begin = { code: RequestCode.TERN_BEGIN_IMPORT }
+    await assert.rejects(target.client.admin.ask(`127.0.0.1:${slave.port}`, begin), { code: 'notMaster' })
+  })
+})
