@@ -417,6 +417,11 @@ const checks = {
     assert.deepEqual(left, [])
   },
 
+  // the suite `import` has a second cluster
+  async import() {
+    assert.match(await cli.fail('import', cli.namesrv), /Source and target are the same/)
+  },
+
   async files() {
     await newTopic('cli-files', 3)
     await cli.value('group', 'create', 'cli-files', '--retry-max', '5')

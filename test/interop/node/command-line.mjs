@@ -26,6 +26,10 @@ export class CommandLine {
     this.#credentials = credentials
   }
 
+  get namesrv() {
+    return this.#namesrv
+  }
+
   /** Commands that have not been run yet, without those that send no requests to a cluster. */
   get untested() {
     const names = verbs.filter(({ isLocal }) => !isLocal).map(({ noun, name }) => `${noun} ${name}`.trim())

@@ -10,6 +10,7 @@ import { examples, popExamples } from './examples.mjs'
 import { grpcClientSuites } from './grpc-clients.mjs'
 import { grpcJavaSuites } from './grpc-java.mjs'
 import { haproxySuite } from './haproxy.mjs'
+import { importNames, runImport } from './import.mjs'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { manyTopicsNames, runManyTopics } from './many-topics.mjs'
 import { mqadminSuite } from './mqadmin.mjs'
@@ -114,6 +115,7 @@ export const suites = [
   { name: 'plain4', names: () => javaNames('client4', 'plain'), run: runPlain },
   { name: 'tls4', names: () => javaNames('client4'), run: tlsSuite('client4') },
   { name: 'tls5', names: () => javaNames('client5'), run: tlsSuite('client5') },
+  { name: 'import', names: () => importNames, run: runImport },
   { name: 'gateways', names: () => javaNames('client5', 'gateways'), run: runGateways },
   { name: 'static', names: () => javaNames('client5', 'static'), run: runStatic },
   { name: 'backup', names: () => javaNames('client5', 'backup'), run: runBackup },

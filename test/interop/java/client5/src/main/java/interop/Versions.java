@@ -45,6 +45,7 @@ final class Versions {
                     CompressionPeer.run(
                             arguments.get(0), arguments.get(1), Integer.parseInt(arguments.get(2)));
             case "static" -> Main.run(StaticChecks.all(), arguments);
+            case "moving" -> MovingClients.run();
             case "traffic" -> Traffic.run();
             case "driven" ->
                     Driven.run(arguments.get(0), arguments.get(1), arguments.get(2).equals("quick"));
