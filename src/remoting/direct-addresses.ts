@@ -9,6 +9,7 @@ import {
 } from '../protocol/frame/broker-listing.ts'
 import type { CommandParts, RemotingCommand } from '../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
+import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { RemotingConnection } from './remoting-connection.ts'
 
 const BROKERS_MAX = 10_000
@@ -34,6 +35,8 @@ export class DirectAddresses {
   readonly #home: HomeBroker | undefined
   /** Brokers that have stopped stay, as their address for clients may lead to another broker from here. Oldest first. */
   readonly #listed = new Map<string, ListedBroker>()
+  /** False after a NameServer has left it out, as those of RocketMQ do. */
+  #getsListing = true
 
   /** @param home undefined for a tool */
   constructor(home?: HomeBroker) {
@@ -44,6 +47,11 @@ export class DirectAddresses {
   listed(address: string): ListedBroker | undefined {
     const [listed, own] = [this.#listed.get(address), this.#home?.own]
     return own?.address === address ? { ...listed, ...own } : listed
+  }
+
+  /** Whether the NameServers could tell more about an address. Users can name one that no route has had. */
+  isUnknown(address: string): boolean {
+    return this.#getsListing && this.listed(address) === undefined
   }
 
   /** The addresses to try, in this order. */
@@ -75,6 +83,7 @@ export class DirectAddresses {
     }
     const response = await connection.invoke({ ...command, extFields }, timeoutMs)
     const listing = response.extFields[LISTING_FIELD]
+    if (response.code === ResponseCode.SUCCESS) this.#getsListing = listing !== undefined
     if (listing !== undefined) for (const broker of decodeListing(listing)) this.#note(broker)
     return response
   }

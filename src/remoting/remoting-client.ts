@@ -31,6 +31,8 @@ export interface RemotingClientOptions {
   readonly signer?: RequestSigner | undefined
   /** Set for brokers and tools. Default: connections go to the addresses as they are given. */
   readonly direct?: DirectAddresses | undefined
+  /** Called before a connection to an address that `direct` does not know. It must not reject. */
+  readonly lookUp?: ((address: string) => Promise<void> | undefined) | undefined
   /** Sends the first requests of each connection. If it rejects, the connection is closed unused. */
   readonly greet?: ((connection: RemotingConnection, address: string) => Promise<void>) | undefined
   /** Called for each new connection. */
@@ -55,6 +57,7 @@ export class RemotingClient {
   readonly direct: DirectAddresses | undefined
   readonly #net: Net
   readonly #parts: RemotingParts
+  readonly #lookUp: RemotingClientOptions['lookUp']
   readonly #greet: RemotingClientOptions['greet']
   readonly #onConnected: (address: string) => void
   readonly #onClosed: (address: string) => void
@@ -73,6 +76,7 @@ export class RemotingClient {
     const { clock, net, log, turn, dispatcher } = options
     this.direct = options.direct
     this.#net = net
+    this.#lookUp = options.lookUp
     this.#greet = options.greet
     this.#onSilentClosed = options.onSilentClosed ?? (() => undefined)
     this.#silentKeptMs = options.silentKeptMs ?? 0
@@ -176,6 +180,8 @@ export class RemotingClient {
   }
 
   async #connect(address: string): Promise<RemotingConnection> {
+    const lookingUp = this.direct?.isUnknown(address) ? this.#lookUp?.(address) : undefined
+    if (lookingUp) await lookingUp
     const [first, second] = this.direct?.waysTo(address) ?? [address]
     const connection = await (second === undefined
       ? this.#dial(first, CONNECT_TIMEOUT_MS)

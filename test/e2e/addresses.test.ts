@@ -76,7 +76,7 @@ describe('advertisedAddress', () => {
     const { broker } = await system.startSlave({ advertisedAddress: ofSlave })
     await until(() => broker.topics.get('orders') !== undefined && broker.store.log.end > 0)
     await until(async () => (await doctor(system, 'slave 1 of broker-a')).startsWith('yes'))
-    await cli.json('broker', 'promote', ofSlave)
+    await cli.json('broker', 'promote', ofSlave, '--force')
     await until(async () => (await doctor(system, 'broker broker-a')).startsWith(`yes: ${ofSlave} `))
   })
 

@@ -2,6 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import type { Clock, Host } from '../../base/host.ts'
 import { Turn } from '../../base/turn.ts'
 import { CLIENT_LANGUAGE } from '../../protocol/frame/language.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type Credentials, RequestSigner } from '../../protocol/frame/signature.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
 import { DirectAddresses } from '../../remoting/direct-addresses.ts'
@@ -232,6 +233,7 @@ class Network {
       language: CLIENT_LANGUAGE,
       signer,
       direct: origin && new DirectAddresses(origin.home),
+      lookUp: (address) => (namesrv.includes(address) ? undefined : this.#listBrokers(host)),
       greet:
         origin && !origin.isUnstated
           ? (connection, address) => stateOrigin(connection, origin, namesrv.includes(address))
@@ -244,6 +246,15 @@ class Network {
     })
     const start = host.random.u32()
     this.namesrv = new NamesrvList(namesrv, { clock, remoting: this.remoting, log, start })
+  }
+
+  /** The response has the direct addresses of all brokers. */
+  async #listBrokers({ log }: Host): Promise<void> {
+    try {
+      await this.namesrv.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })
+    } catch (error) {
+      log.debug({ error: messageOf(error) }, 'cannot ask for the direct address of a broker')
+    }
   }
 }
 

@@ -81,6 +81,7 @@ export function startClients(machine, dir) {
     '-Xmx512m',
     `-Duser.home=${dir}`,
     `-Djdk.net.hosts.file=${hosts}`,
+    '-Drocketmq.client.rebalance.waitInterval=500',
   ]
   const child = startIn(machine, ['java', ...options, '-cp', jarsOf('grpc'), 'interop.MappedClients'], {
     name: 'java',

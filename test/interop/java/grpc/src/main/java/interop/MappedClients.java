@@ -65,6 +65,8 @@ public final class MappedClients {
         consumer.setInstanceName(topic + "-consumer");
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.setMqClientApiTimeout(SECONDS_MAX * 1000);
+        // the client can skip its first heartbeat, and would then wait 30 s
+        consumer.setHeartbeatBrokerInterval(500);
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener(
                 (MessageListenerConcurrently)
