@@ -67,6 +67,11 @@ async function oneContainer({ clients, dir, network }) {
     TERNMQ_ADVERTISED_GRPC_ADDRESS: 'localhost:28081',
   })
   await checkAll('container', { starts: () => untilReady(28082) })
+  // alone, as doctor would take the new gRPC connection of another check for its own
+  await checkAll('container', {
+    'doctor inside': async () =>
+      assert.deepEqual(await addressRows(machine, dir, '127.0.0.1:9876'), ['skipped', 'skipped']),
+  })
   await checkAll('container', {
     'listening port is out of reach': () =>
       assert.rejects(once(connect(10911, machine.host), 'connect'), { code: 'ENETUNREACH' }),
@@ -75,8 +80,6 @@ async function oneContainer({ clients, dir, network }) {
     'gRPC: send, consume': async () => clients('grpc', '127.0.0.1:28081', await topicAt(28082, 'one-grpc')),
     'doctor outside': async () =>
       assert.deepEqual(await addressRows(undefined, dir, '127.0.0.1:29876'), ['yes', 'yes']),
-    'doctor inside': async () =>
-      assert.deepEqual(await addressRows(machine, dir, '127.0.0.1:9876'), ['skipped', 'skipped']),
   })
   await server.stop()
 }
@@ -90,6 +93,12 @@ async function group({ clients, dir, network }) {
   const topic = (name) => topicAt(follower.http, name)
   const { host } = follower.machine
   await checkAll('group', {
+    'doctor inside': async () => {
+      // 127.0.0.1:10911 and :8081 are the addresses of n0, but lead to n1 here
+      assert.deepEqual(await addressRows(members[1].machine, dir, '127.0.0.1:9876'), Array(6).fill('skipped'))
+    },
+  })
+  await checkAll('group', {
     'remoting: send, consume, viewMessage': async () =>
       assert.equal(await clients('view', follower.namesrv, await topic('group')), leader.address),
     'gRPC at a follower': async () => clients('grpc', follower.grpc, await topic('group-grpc')),
@@ -97,10 +106,6 @@ async function group({ clients, dir, network }) {
     'gRPC from another container': async () => neighbours('grpc', `${host}:8081`, await topic('near-grpc')),
     'doctor outside': async () =>
       assert.deepEqual(await addressRows(undefined, dir, other.namesrv), Array(6).fill('yes')),
-    'doctor inside': async () => {
-      // 127.0.0.1:10911 and :8081 are the addresses of n0, but lead to n1 here
-      assert.deepEqual(await addressRows(members[1].machine, dir, '127.0.0.1:9876'), Array(6).fill('skipped'))
-    },
   })
   await leader.server.stop('SIGKILL')
   await checkAll('group', {
@@ -211,8 +216,7 @@ function leaderOf(members) {
 
 /** Runs `ternmq doctor`, which must pass. @returns the results of its rows about addresses */
 async function addressRows(machine, dir, namesrv) {
-  // two test messages at the same time would delete each other's topic
-  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv, ...(machine ? [] : ['--read-only'])])
+  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv])
   assert.deepEqual(
     rows.filter(({ isOk }) => !isOk),
     [],
