@@ -6,6 +6,7 @@ import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
 import type { ServedDashboard } from '../dashboard/dashboard-source.ts'
 import { exporterParts, METRICS_CONTENT_TYPE, type MetricsSource, metricsParts } from './metrics-page.ts'
 import type { Scrapers } from './scrapers.ts'
+import { syncProblem } from './sync-problem.ts'
 
 /** State of a process for the HTTP server. */
 export interface Serving extends MetricsSource {
@@ -23,16 +24,20 @@ const SHORT_PAGE_LENGTH = 256 * 1024
 /** The methods of all routes. */
 export const METHODS: readonly string[] = ['GET', 'HEAD']
 
-/** `/healthz`: the process responds. `/readyz`: clients can use the broker. */
+/**
+ * `/healthz`: the process responds. `/readyz`: clients can use the broker. `/readyz/in-sync`: the next broker of
+ * its group may be stopped, too.
+ */
 export const ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
   ['/healthz', (response) => sendJson(response, 200, { status: 'ok' })],
+  ['/readyz', async (response, serving) => sendReadiness(response, await serving.problem())],
   [
-    '/readyz',
-    async (response, serving) => {
-      const reason = await serving.problem()
-      if (reason === undefined) sendJson(response, 200, { status: 'ready' })
-      else sendJson(response, 503, { status: 'not ready', reason })
-    },
+    '/readyz/in-sync',
+    async (response, serving) =>
+      sendReadiness(
+        response,
+        (await serving.problem()) ?? syncProblem(serving.broker?.replication?.status()),
+      ),
   ],
   ['/metrics', sendMetrics],
 ])
@@ -64,6 +69,11 @@ export async function respond(
     else
       sendJson(response, 500, { statusCode: 500, error: 'Internal Server Error', message: messageOf(error) })
   }
+}
+
+function sendReadiness(response: ServerResponse, reason: string | undefined): void {
+  if (reason === undefined) sendJson(response, 200, { status: 'ready' })
+  else sendJson(response, 503, { status: 'not ready', reason })
 }
 
 function sendJson(response: ServerResponse, status: number, content: object): void {
