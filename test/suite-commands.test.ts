@@ -17,6 +17,7 @@ describe('the commands that run test suites', () => {
     { command: ['scripts/suite.mjs', 'browser'], names: ['--size', 'create-topic'] },
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
+    { command: ['scripts/suite.mjs', 'deploy'], names: ['--short', 'kubernetes'] },
     { command: ['scripts/suite.mjs', 'faults'], names: ['simulation', 'full-disk'] },
     { command: ['scripts/suite.mjs', 'faults', 'engine'], names: ['--seeds', 'etcd'] },
     { command: ['scripts/suite.mjs', 'faults', 'cluster'], names: ['--changes', '--short'] },

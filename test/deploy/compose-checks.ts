@@ -1,0 +1,159 @@
+import assert from 'node:assert/strict'
+import { readFileSync, statSync } from 'node:fs'
+import { HUB } from '../faults/cluster/network.ts'
+import { ComposeProject } from './compose-project.ts'
+import { stdoutOf, type Variables } from './programs.ts'
+import type { Scene } from './scene.ts'
+import {
+  type Access,
+  createTopic,
+  leaderOf,
+  rootIn,
+  sendByGrpc,
+  sendByGrpcAt,
+  TOPIC,
+  Traffic,
+  ternmq,
+  untilSuccess,
+  variablesOf,
+} from './traffic.ts'
+
+const MEMBERS = [0, 1, 2]
+
+/** Published ports that differ from those in the containers. The test has a network of its own. */
+function portsOf(index: number, suffix: string): Variables {
+  const names = ['MQ_NAMESRV_PORT', 'MQ_BROKER_PORT', 'MQ_GRPC_PORT', 'MQ_HTTP_PORT']
+  return Object.fromEntries(names.map((name, kind) => [name + suffix, String(22_000 + 100 * kind + index)]))
+}
+
+const ONE_PORTS = portsOf(0, '')
+const GROUP_PORTS: Variables = Object.assign({}, ...MEMBERS.map((index) => portsOf(index, `_${index}`)))
+
+/** deploy/compose/compose.yaml as on a laptop. */
+export async function checkOneBroker(scene: Scene): Promise<void> {
+  const { lab } = scene
+  const project = await ComposeProject.up(scene, 'compose.yaml', ONE_PORTS)
+  const access = { namesrv: '127.0.0.1:22000' }
+  await lab.check('is closed to other machines', () => assertClosed(scene, project, 22_000))
+  await lab.check('serves clients at other ports than its own', async () => {
+    stdoutOf(await ternmq(access, ['message', 'send', TOPIC, 'hello']), 'a send to a new topic')
+    assert.deepEqual(await sendByGrpc({ host: '127.0.0.1', port: 22_200 }, undefined), ['127.0.0.1:22200'])
+    await checkDoctor(project, 'broker', access)
+    const summary = await fetch('http://127.0.0.1:22300/api/v1/topic/summary')
+    assert.match(await summary.text(), new RegExp(`"${TOPIC}"`))
+    return 'remoting, gRPC, API, and doctor inside and outside'
+  })
+  await lab.check('keeps messages and secrets over a restart', async () => {
+    const secrets = readFileSync(project.secretsFile, 'utf8')
+    assert.equal(statSync(project.secretsFile).mode & 0o777, 0o600)
+    const traffic = new Traffic(lab, access)
+    await traffic.continues()
+    await project.stop()
+    await project.start()
+    assert.equal(readFileSync(project.secretsFile, 'utf8'), secrets)
+    return traffic.verify()
+  })
+  await checkOfficialClient(scene, access)
+}
+
+/** deploy/compose/group.yaml as on a laptop. */
+export async function checkGroup(scene: Scene): Promise<void> {
+  const { lab } = scene
+  const project = await ComposeProject.up(scene, 'group.yaml', GROUP_PORTS)
+  const access = { namesrv: MEMBERS.map((index) => `127.0.0.1:${22_000 + index}`).join(';') }
+  const grpcAddresses = MEMBERS.map((index) => `127.0.0.1:${22_200 + index}`)
+  await lab.check('is closed to other machines', () => assertClosed(scene, project, 22_000))
+  await lab.check('serves clients at other ports than its own', async () => {
+    await checkDoctor(project, 'n1', access)
+    await createTopic(access)
+    assert.deepEqual(await sendByGrpc({ host: '127.0.0.1', port: 22_201 }, undefined), grpcAddresses)
+    return 'gRPC at 3 members, and doctor inside and outside'
+  })
+  await lab.check('loses nothing when its leader is killed', async () => {
+    const traffic = new Traffic(lab, access)
+    await traffic.continues()
+    const leader = await leaderOf(access)
+    await project.kill(leader)
+    await traffic.continues()
+    // A follower looks up its leader for each new connection, while DNS does not respond for the killed one.
+    const others = MEMBERS.filter((index) => `n${index}` !== leader)
+    for (let round = 0; round < (scene.isShort ? 5 : 20); round++) {
+      for (const index of others) await sendByGrpcAt({ host: '127.0.0.1', port: 22_200 + index }, undefined)
+      await traffic.continues()
+    }
+    const figures = await traffic.verify()
+    await project.start()
+    await checkDoctor(project, leader, access)
+    return `${figures}; ${leader} is back with another address`
+  })
+  await checkOfficialClient(scene, access)
+  await lab.check('stops cleanly', async () => {
+    await project.stop()
+    return '3 members with exit code 0'
+  })
+}
+
+/** Both files with MQ_BIND and MQ_HOST. */
+export async function checkWithUsers(scene: Scene): Promise<void> {
+  const { lab, site } = scene
+  const cases = [
+    { file: 'compose.yaml', service: 'broker', env: { ...ONE_PORTS, MQ_BIND: '0.0.0.0', MQ_HOST: 'mq' } },
+    { file: 'group.yaml', service: 'n0', env: { ...GROUP_PORTS, MQ_BIND: HUB.host } },
+  ]
+  const passwords = new Set<string>()
+  for (const { env, file, service } of scene.isShort ? cases.slice(0, 1) : cases) {
+    await lab.check(`${file} requires a user when other machines reach it`, async () => {
+      site.name('mq', HUB.host)
+      const project = await ComposeProject.up(scene, file, env)
+      const { network } = await site.add(['other-machine'])
+      const access = { namesrv: `${HUB.host}:22000`, user: rootIn(project.secretsFile) }
+      await untilSuccess(() => ternmq(access, ['doctor'], network), 'doctor on another machine')
+      const refused = await ternmq({ namesrv: access.namesrv }, ['message', 'send', TOPIC, 'hello'], network)
+      assert.equal(refused.status, 1)
+      assert.match(refused.output, /access.?key|signature|signed/i)
+      await createTopic(access)
+      const addresses = await sendByGrpc({ host: HUB.host, port: 22_200 }, access.user)
+      assert.ok(!project.container(service).log.includes(access.user.secretKey), 'the log has the password')
+      assert.ok(!passwords.has(access.user.secretKey), 'two projects have the same password')
+      passwords.add(access.user.secretKey)
+      return `doctor passes as root; gRPC at ${addresses.join(' ')}`
+    })
+    await lab.cleanup.all()
+  }
+}
+
+async function assertClosed({ site }: Scene, { services }: ComposeProject, port: number): Promise<string> {
+  const ports = Object.values(services).flatMap((service) => service.ports ?? [])
+  assert.deepEqual([...new Set(ports.map(({ host_ip }) => host_ip))], ['127.0.0.1'])
+  const { network } = await site.add(['other-machine'])
+  assert.match(
+    (await ternmq({ namesrv: `${HUB.host}:${port}` }, ['topic', 'list'], network)).output,
+    /refused/i,
+  )
+  return `${ports.length} ports on 127.0.0.1`
+}
+
+async function checkDoctor(project: ComposeProject, service: string, access: Access): Promise<void> {
+  await untilSuccess(() => ternmq(access, ['doctor']), 'doctor outside')
+  const inside = await project.container(service).exec(['ternmq', 'doctor'], variablesOf(access.user))
+  stdoutOf(inside, `doctor in ${service}`)
+}
+
+/** RocketMQ's client for Java sends and receives. */
+async function checkOfficialClient({ isShort, lab }: Scene, { namesrv }: Access): Promise<void> {
+  if (isShort) return
+  await lab.check("serves RocketMQ's client for Java", async () => {
+    const { OfficialClient } = await import('../faults/cluster/official-client.ts')
+    const topic = 'of-java'
+    stdoutOf(await ternmq({ namesrv }, ['topic', 'create', topic, '--queues', '4']), 'topic create')
+    const client = await OfficialClient.start(lab, { language: 'java', mode: 'default', namesrv, topic })
+    const sequences = Array.from({ length: 20 }, (_, index) => index)
+    for (const sequence of sequences) {
+      const outcome = await client.send({ sequence, body: Buffer.from(`message ${sequence} of Java`) })
+      assert.ok(!('failure' in outcome), JSON.stringify(outcome))
+    }
+    await client.untilReceived(sequences)
+    await client.stop()
+    return `${sequences.length} sent and received`
+  })
+}

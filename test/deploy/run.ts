@@ -1,0 +1,161 @@
+// `npm run test:deploy`: runs the recipes of deploy/ without a container engine (README.md).
+//
+// The program starts itself again with `--inside`, in namespaces of its own: its network, mounts and processes
+// end with it, also after a kill.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, openSync, realpathSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
+import { messageOf } from '#ternmq/base/errors.ts'
+import { Lab } from '../faults/lab.ts'
+import { missingOf } from '../faults/tool.ts'
+import { checkGroup, checkOneBroker, checkWithUsers } from './compose-checks.ts'
+import { checkClone, checkContainer } from './container-checks.ts'
+import { checkSchemas } from './file-checks.ts'
+import { type Image, ImageBuild } from './image.ts'
+import { checkKubernetes } from './kubernetes-checks.ts'
+import { composeCommand, firstWorking, run } from './programs.ts'
+import type { Scene } from './scene.ts'
+import { Site } from './site.ts'
+import { checkSystemd } from './systemd-checks.ts'
+
+/** Programs that some parts require: whether each is there, and how to get it. */
+const tools = {
+  compose: [composeCommand, 'docker compose 2 or newer (Docker, or docker-compose of conda-forge)'],
+  schemas: [
+    () => firstWorking([['kubernetes-validate']], ['--version']),
+    'kubernetes-validate (pip install kubernetes-validate)',
+  ],
+  systemd: [
+    () => firstWorking([['systemd-analyze']], ['--version']),
+    'systemd-analyze (Debian package systemd)',
+  ],
+} as const
+
+interface Part {
+  readonly name: string
+  readonly about: string
+  readonly needs: readonly (keyof typeof tools)[]
+  readonly check: (scene: Scene) => Promise<void>
+}
+
+const parts: readonly Part[] = [
+  {
+    name: 'schemas',
+    about: 'compose files and manifests',
+    needs: ['compose', 'schemas'],
+    check: checkSchemas,
+  },
+  { name: 'container', about: 'the Dockerfile in the package', needs: [], check: checkContainer },
+  { name: 'clone', about: 'the Dockerfile in this clone, with npm ci', needs: [], check: checkClone },
+  { name: 'compose', about: 'compose.yaml', needs: ['compose'], check: checkOneBroker },
+  { name: 'group', about: 'group.yaml, with a killed leader', needs: ['compose'], check: checkGroup },
+  { name: 'users', about: 'the compose files for other machines', needs: ['compose'], check: checkWithUsers },
+  { name: 'kubernetes', about: 'three pods, with a rolling restart', needs: [], check: checkKubernetes },
+  { name: 'systemd', about: 'the unit', needs: ['systemd'], check: checkSystemd },
+]
+
+const help = `npm run test:deploy -- [options]
+  --short       without clone and the client for Java, and with fewer cases
+  --only a,b    run only these parts
+  --keep        keep images, stores and logs also if all checks pass
+
+${parts.map(({ about, name }) => `  ${name.padEnd(12)}${about}`).join('\n')}
+
+Requires Linux, root, util-linux, iproute2, the npm registry, and:
+${Object.values(tools)
+  .map(([, text]) => `  ${text}\n`)
+  .join('')}  JDK 17 and Maven, except with --short
+`
+
+const { values } = parseArgs({
+  options: {
+    short: { type: 'boolean', default: false },
+    only: { type: 'string' },
+    keep: { type: 'boolean', default: false },
+    inside: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
+})
+const known = parts.map(({ name }) => name)
+const names = values.only?.split(',') ?? known.filter((name) => !values.short || name !== 'clone')
+const unknown = names.find((name) => !known.includes(name))
+const chosen = parts.filter(({ name }) => names.includes(name))
+
+if (values.help) process.stdout.write(help)
+else if (unknown !== undefined) {
+  process.stderr.write(`--only: there is no part ${unknown}. Parts: ${known.join(', ')}\n`)
+  process.exitCode = 2
+} else {
+  const status = await (values.inside ? runParts() : enter()).catch((error) => {
+    print(`not ok deploy: ${messageOf(error)}\n0 passed, 1 failed`)
+    return 1
+  })
+  process.exit(status)
+}
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
+}
+
+async function enter(): Promise<number> {
+  const needed = [...new Set(chosen.flatMap(({ needs }) => needs))].map((name) => tools[name])
+  const missing = [
+    ...missingOf(['root', 'permission to mount', 'mount', 'unshare', 'nsenter', 'ip']),
+    ...needed.filter(([find]) => !find()).map(([, text]) => text),
+  ]
+  if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
+  if (!values.short && (names.includes('compose') || names.includes('group'))) await buildJavaClient()
+  const apart = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child']
+  const program = [process.execPath, fileURLToPath(import.meta.url), ...process.argv.slice(2), '--inside']
+  // see WITH_REGISTRY
+  const network = openSync('/proc/self/ns/net', 'r')
+  const child = spawn('unshare', [...apart, ...program], { stdio: ['ignore', 1, 2, network] })
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => child.kill('SIGKILL'))
+  const [code] = await once(child, 'exit')
+  return code ?? 130
+}
+
+async function buildJavaClient(): Promise<void> {
+  const { interop } = await import('../faults/cluster/interop.ts')
+  await interop.checkTools()
+  const logDir = mkdtempSync(join(tmpdir(), 'ternmq-build-'))
+  await interop.buildJava(logDir)
+  rmSync(logDir, { recursive: true })
+}
+
+async function runParts(): Promise<number> {
+  // elsewhere, the test would change the network and the mounts of the machine
+  if (process.pid !== 1) throw new Error('--inside is for the program itself')
+  process.umask(0o022)
+  const lab = new Lab({ cycles: undefined, isKept: true, print })
+  print(`images, stores and logs: ${lab.dir}`)
+  const scene = await sceneOf(lab)
+  for (const { check, name } of chosen) {
+    await lab.run(name, () => check(scene))
+    for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
+  }
+  const { dir, failedCount, passedCount } = lab
+  scene.site.close()
+  if (failedCount === 0 && !values.keep) rmSync(dir, { recursive: true, force: true })
+  print(`${passedCount} passed, ${failedCount} failed`)
+  return failedCount > 0 ? 1 : 0
+}
+
+async function sceneOf(lab: Lab): Promise<Scene> {
+  const name = await run(['npm', 'pack', '--ignore-scripts', '--silent', '--pack-destination', lab.dir])
+  const tarball = join(lab.dir, name.trim())
+  await run(['tar', '-xzf', tarball, '-C', lab.dir])
+  const packageDir = realpathSync(join(lab.dir, 'package'))
+  let image: Promise<Image> | undefined
+  return {
+    ...{ lab, tarball, packageDir, site: new Site(lab), isShort: values.short },
+    image: () => {
+      image ??= new ImageBuild(lab, packageDir).run()
+      return image
+    },
+  }
+}

@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import type { Endpoint } from '#ternmq/base/host.ts'
+import { connect } from '#ternmq/client/index.ts'
+import { signedBy, TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
+import { assertStatus, message } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
+import { FaultLog } from '../e2e/test-system.ts'
+import type { Lab } from '../faults/lab.ts'
+import { PATIENCE_MS, type Result, resultOf, stdoutOf, until, type Variables } from './programs.ts'
+
+export const TOPIC = 'orders'
+
+export interface Credentials {
+  readonly accessKey: string
+  readonly secretKey: string
+}
+
+/** How a client reaches a cluster. */
+export interface Access {
+  readonly namesrv: string
+  readonly user?: Credentials | undefined
+}
+
+/** The super user in a file of deploy/new-secrets.mjs. */
+export function rootIn(secretsFile: string): Credentials {
+  const [, json = '{}'] = /^initAuthenticationUser=(.*)$/m.exec(readFileSync(secretsFile, 'utf8')) ?? []
+  const { password, username } = JSON.parse(json)
+  return { accessKey: username, secretKey: password }
+}
+
+export function variablesOf(user: Credentials | undefined): Variables {
+  return user ? { TERNMQ_ACCESS_KEY: user.accessKey, TERNMQ_SECRET_KEY: user.secretKey } : {}
+}
+
+/** Runs the command line outside of the containers. */
+export function ternmq(
+  { namesrv, user }: Access,
+  words: readonly string[],
+  prefix: readonly string[] = [],
+): Promise<Result> {
+  const program = [process.execPath, join(process.cwd(), 'dist/program/main.js')]
+  return resultOf([...prefix, ...program, '-n', namesrv, ...words], { env: variablesOf(user) })
+}
+
+export async function createTopic(access: Access): Promise<void> {
+  stdoutOf(await ternmq(access, ['topic', 'create', TOPIC, '--queues', '4']), 'topic create')
+}
+
+/** Repeats a command until it succeeds: members need a second to register with a NameServer that has started. */
+export async function untilSuccess(attempt: () => Promise<Result>, what: string): Promise<string> {
+  let last: Result | undefined
+  const isDone = async (): Promise<boolean> => {
+    last = await attempt()
+    return last.status === 0
+  }
+  await until(isDone, what).catch((error: Error) => assert.fail(`${error.message}: ${last?.output}`))
+  return last?.stdout ?? ''
+}
+
+/** Name of the leader of a Raft group. */
+export async function leaderOf(access: Access): Promise<string> {
+  const table = await untilSuccess(() => ternmq(access, ['broker', 'replication']), 'broker replication')
+  const row = table.split('\n').find((line) => line.includes('LEADER')) ?? ''
+  return /\bn\d\b/.exec(row)?.[0] ?? assert.fail(`there is no leader: ${table}`)
+}
+
+/** Sends a message by gRPC to each address in the route of the topic, and returns these addresses. */
+export async function sendByGrpc(first: Endpoint, user: Credentials | undefined): Promise<string[]> {
+  const route = await withGrpc(first, user, (client) => client.ask('QueryRoute', { topic: { name: TOPIC } }))
+  assertStatus(route.status, 'OK')
+  const addresses = route.messageQueues[0]?.broker?.endpoints?.addresses ?? []
+  for (const { host, port } of addresses) await sendByGrpcAt({ host, port }, user)
+  return addresses.map(({ host, port }) => `${host}:${port}`)
+}
+
+/** Sends a message through a new connection. */
+export async function sendByGrpcAt(at: Endpoint, user: Credentials | undefined): Promise<void> {
+  const messages = [message(TOPIC, 'by gRPC')]
+  assertStatus((await withGrpc(at, user, (client) => client.ask('SendMessage', { messages }))).status, 'OK')
+}
+
+async function withGrpc<T>(
+  at: Endpoint,
+  user: Credentials | undefined,
+  work: (client: TestGrpcClient) => Promise<T>,
+): Promise<T> {
+  const connection = await new RealNet(new FaultLog()).connect(at, PATIENCE_MS)
+  const client = new TestGrpcClient(connection, user && signedBy(user.accessKey, user.secretKey))
+  return work(client).finally(() => client.destroy())
+}
+
+/** Sends numbered messages all the time, and remembers which were acknowledged. */
+export class Traffic {
+  readonly #access: Access
+  readonly #acknowledged: string[] = []
+  readonly #running: Promise<void>
+  #failedCount = 0
+  #lastFailure = ''
+  #isStopped = false
+
+  constructor(lab: Lab, access: Access) {
+    this.#access = access
+    this.#running = this.#send()
+    lab.cleanup.add(() => this.#stop())
+  }
+
+  /** Waits until some more messages are acknowledged. */
+  async continues(): Promise<void> {
+    const wanted = this.#acknowledged.length + 20
+    await until(() => this.#acknowledged.length >= wanted, 'acknowledged sends').catch((error: Error) =>
+      assert.fail(`${error.message}: ${this.#lastFailure}`),
+    )
+  }
+
+  /** Stops, and receives all acknowledged messages with a new client. Returns the figures. */
+  async verify(): Promise<string> {
+    await this.continues()
+    await this.#stop()
+    const missing = new Set(this.#acknowledged)
+    const client = await connect({ namesrv: this.#access.namesrv, ...this.#access.user })
+    const consumer = client.consumer({ group: 'verifier', topic: TOPIC, from: 'earliest' })
+    const running = consumer.run(({ text }) => void missing.delete(text))
+    await Promise.race([running, until(() => missing.size === 0, 'the acknowledged messages')]).finally(() =>
+      client.close({ drainMs: 200 }),
+    )
+    assert.equal(missing.size, 0, 'lost messages')
+    return `${this.#acknowledged.length} acknowledged, all received, ${this.#failedCount} sends failed`
+  }
+
+  #stop(): Promise<void> {
+    this.#isStopped = true
+    return this.#running
+  }
+
+  async #send(): Promise<void> {
+    const client = await connect({ namesrv: this.#access.namesrv, ...this.#access.user })
+    const producer = client.producer()
+    for (let number = 0; !this.#isStopped; number++) {
+      const body = `message ${number}`
+      try {
+        if ((await producer.send({ topic: TOPIC, body })).status === 'SEND_OK') this.#acknowledged.push(body)
+      } catch (error) {
+        this.#failedCount++
+        this.#lastFailure = String(error)
+      }
+      await pause(10)
+    }
+    await client.close({ drainMs: 200 })
+  }
+}
