@@ -34,7 +34,8 @@ x-member: &member
 x-settings: &settings
   TERNMQ_ENABLE_DLEGER_COMMIT_LOG: "true"
   TERNMQ_DLEGER_PEERS: n0-n0:40911;n1-n1:40911;n2-n2:40911
-  TERNMQ_NAMESRV_ADDR: n0:9876;n1:9876;n2:9876
+  # for the broker, and for the command line in its container
+  NAMESRV_ADDR: n0:9876;n1:9876;n2:9876
   TERNMQ_AUTO_CREATE_TOPIC_ENABLE: "true"
 
 services:

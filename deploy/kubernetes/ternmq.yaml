@@ -109,7 +109,8 @@ spec:
               value: ternmq-members.$(NAMESPACE).svc.cluster.local
             - name: TERNMQ_BROKER_IP1
               value: $(POD_NAME).$(MEMBERS)
-            - name: TERNMQ_NAMESRV_ADDR
+            # for the broker, and for the command line in its pod
+            - name: NAMESRV_ADDR
               value: ternmq-0.$(MEMBERS):9876;ternmq-1.$(MEMBERS):9876;ternmq-2.$(MEMBERS):9876
             - name: TERNMQ_ENABLE_DLEGER_COMMIT_LOG
               value: "true"
