@@ -30,6 +30,23 @@ it('metrics and doctor name a NameServer that the broker has lost', async (t) =>
   assert.match(row.finding, new RegExp(`^fails at NameServer ${second}.*ECONNREFUSED`))
 })
 
+it('a deleted topic leaves the routes of a NameServer that the tool does not know', async (t) => {
+  const system = await TestSystem.start(t)
+  const first = system.namesrv
+  t.after(await system.addNamesrv())
+  const [, second = ''] = system.namesrv.split(';')
+  await system.stopBroker()
+  await system.startBroker()
+  const routeAt = async (namesrv: string): Promise<number> => {
+    system.namesrv = namesrv
+    return (await new TestCli(system).run('topic', 'route', 'orders')).exitCode
+  }
+  await (await system.client()).admin.createTopic({ topic: 'orders' })
+  await until(async () => (await routeAt(second)) === 0 && (await routeAt(first)) === 0)
+  assert.equal((await new TestCli(system).run('topic', 'delete', 'orders', '--yes')).exitCode, 0)
+  await until(async () => (await routeAt(second)) === 1)
+})
+
 it('a broker replaces a connection on which its NameServer is silent', async (t) => {
   const system = await TestSystem.start(t)
   const client = await system.client()

@@ -9,7 +9,6 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupName } from './group-name.ts'
@@ -119,9 +118,7 @@ export class BrokerRegistration {
     }
     if (broker.settings.isSlave) return
     broker.topics.follow((configs) => this.#topicsChanged(configs))
-    broker.topics.followRemovals(({ config, name }) => {
-      if (groupOfTopic(name) !== undefined) this.#topicsChanged([config])
-    })
+    broker.topics.followRemovals(({ config }) => this.#topicsChanged([config]))
   }
 
   /**

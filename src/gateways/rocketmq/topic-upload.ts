@@ -2,7 +2,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { FastJson } from '../../protocol/json/fastjson.ts'
 import { DATA_VERSION_ZERO, type DataVersion } from '../../protocol/model/data-version.ts'
-import { groupOfTopic, SystemTopic } from '../../protocol/model/names.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
 import { Permission } from '../../protocol/model/permission.ts'
 import { queueMappingInfoJson } from '../../protocol/model/queue-mapping.ts'
 import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-config.ts'
@@ -29,7 +29,7 @@ const PART_MARK = '(part)'
 export interface UploadPort {
   /**
    * Sends one registration.
-   * @param deleted retry and dead-letter topics that the broker no longer has
+   * @param deleted topics that the broker no longer has
    * @returns false if another broker has the name
    */
   register(topics: TopicConfigTable, deleted: readonly string[]): Promise<boolean>
@@ -147,7 +147,7 @@ export class TopicUpload {
     for (const topic of this.#changed) {
       if (part.isFull) break
       this.#changed.delete(topic)
-      part.add(topic)
+      part.addChanged(topic)
     }
     if (whole) this.#fill(part, whole)
     const isLast = whole?.rest.length === 0
@@ -187,7 +187,7 @@ export function emptyPart(broker: Broker, dataVersion: DataVersion): TopicConfig
 
 /** The topics of one registration, with their mappings. */
 class Part {
-  /** Topics of groups that were deleted. Tools remove the routes of other topics themselves. */
+  /** A tool removes the routes only at the NameServers that it knows, and none of a deleted group. */
   readonly deleted: string[] = []
   readonly #broker: Broker
   readonly #configs = new Map<string, TopicConfig>()
@@ -203,6 +203,15 @@ class Part {
     return this.#bytes >= PART_BYTES && (this.#configs.size > 1 || this.deleted.length >= DELETED_MAX)
   }
 
+  /** Adds a topic that was created, changed or deleted. */
+  addChanged(name: string): void {
+    if (this.#broker.topics.get(name)) this.add(name)
+    else {
+      this.deleted.push(name)
+      this.#bytes += TOPIC_BYTES + name.length
+    }
+  }
+
   /**
    * Adds a topic as clients must see it: with no more permissions than the broker has, and with closed
    * queues that still have unread messages.
@@ -210,12 +219,7 @@ class Part {
   add(name: string): void {
     const { mappings, settings, topics } = this.#broker
     const topic = topics.get(name)
-    if (!topic) {
-      if (groupOfTopic(name) === undefined) return
-      this.deleted.push(name)
-      this.#bytes += TOPIC_BYTES + name.length
-      return
-    }
+    if (!topic) return
     const { config, readQueueNums } = topic
     const perm = config.perm & (settings.brokerPermission | Permission.INHERIT)
     const isSame = perm === config.perm && readQueueNums === config.readQueueNums
