@@ -38,6 +38,9 @@ services:
     environment:
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT:-10911}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT:-8081}
+      # clients in other containers use the NameServer broker:9877, which gives them the address broker:10911
+      TERNMQ_BROKER_IP1: broker
+      TERNMQ_NAMESRV_DIRECT_PORT: "9877"
       TERNMQ_AUTO_CREATE_TOPIC_ENABLE: "true"
     ports:
       - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT:-9876}:9876

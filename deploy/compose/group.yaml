@@ -2,7 +2,7 @@
 #
 #     docker compose -f deploy/compose/group.yaml up
 #
-# Clients use the NameServers 127.0.0.1:9876;127.0.0.1:9877;127.0.0.1:9878.
+# Clients use the NameServers 127.0.0.1:9876;127.0.0.1:9886;127.0.0.1:9896.
 # Variables, from the environment or from a file .env beside this one:
 #
 #   MQ_BIND    IPv4 address of this machine on which the ports are published. Default: 127.0.0.1.
@@ -36,6 +36,8 @@ x-settings: &settings
   TERNMQ_DLEGER_PEERS: n0-n0:40911;n1-n1:40911;n2-n2:40911
   # for the broker, and for the command line in its container
   NAMESRV_ADDR: n0:9876;n1:9876;n2:9876
+  # clients in other containers use the NameServers n0:9877;n1:9877;n2:9877, which give them n0:10911 and so on
+  TERNMQ_NAMESRV_DIRECT_PORT: "9877"
   TERNMQ_AUTO_CREATE_TOPIC_ENABLE: "true"
 
 services:
@@ -72,7 +74,7 @@ services:
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT_1:-10921}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT_1:-8091}
     ports:
-      - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_1:-9877}:9876
+      - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_1:-9886}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_1:-10921}:10911
       - ${MQ_BIND:-127.0.0.1}:${MQ_GRPC_PORT_1:-8091}:8081
       - 127.0.0.1:${MQ_HTTP_PORT_1:-8092}:8082
@@ -87,7 +89,7 @@ services:
       TERNMQ_ADVERTISED_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_BROKER_PORT_2:-10931}
       TERNMQ_ADVERTISED_GRPC_ADDRESS: ${MQ_HOST:-${MQ_BIND:-127.0.0.1}}:${MQ_GRPC_PORT_2:-8101}
     ports:
-      - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_2:-9878}:9876
+      - ${MQ_BIND:-127.0.0.1}:${MQ_NAMESRV_PORT_2:-9896}:9876
       - ${MQ_BIND:-127.0.0.1}:${MQ_BROKER_PORT_2:-10931}:10911
       - ${MQ_BIND:-127.0.0.1}:${MQ_GRPC_PORT_2:-8101}:8081
       - 127.0.0.1:${MQ_HTTP_PORT_2:-8102}:8082

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, statSync } from 'node:fs'
 import { HUB } from '../faults/cluster/network.ts'
 import { ComposeProject } from './compose-project.ts'
+import { runImage } from './engine.ts'
 import { stdoutOf, type Variables } from './programs.ts'
 import type { Scene } from './scene.ts'
 import {
@@ -43,6 +44,7 @@ export async function checkOneBroker(scene: Scene): Promise<void> {
     assert.match(await summary.text(), new RegExp(`"${TOPIC}"`))
     return 'remoting, gRPC, API, and doctor inside and outside'
   })
+  await checkNeighbour(scene, ['broker'])
   await lab.check('keeps messages and secrets over a restart', async () => {
     const secrets = readFileSync(project.secretsFile, 'utf8')
     assert.equal(statSync(project.secretsFile).mode & 0o777, 0o600)
@@ -69,6 +71,7 @@ export async function checkGroup(scene: Scene): Promise<void> {
     assert.deepEqual(await sendByGrpc({ host: '127.0.0.1', port: 22_201 }, undefined), grpcAddresses)
     return 'gRPC at 3 members, and doctor inside and outside'
   })
+  await checkNeighbour(scene, ['n0', 'n1', 'n2'])
   await lab.check('loses nothing when its leader is killed', async () => {
     const traffic = new Traffic(lab, access)
     await traffic.continues()
@@ -137,6 +140,20 @@ async function checkDoctor(project: ComposeProject, service: string, access: Acc
   await untilSuccess(() => ternmq(access, ['doctor']), 'doctor outside')
   const inside = await project.container(service).exec(['ternmq', 'doctor'], variablesOf(access.user))
   stdoutOf(inside, `doctor in ${service}`)
+}
+
+/** An application in another container cannot reach the ports that are published on loopback. */
+function checkNeighbour(scene: Scene, services: readonly string[]): Promise<void> {
+  return scene.lab.check('serves a client in another container', async () => {
+    const namesrv = services.map((name) => `${name}:9877`).join(';')
+    const client = runImage(scene.lab, await scene.image(), {
+      ...(await scene.site.add(['application'])),
+      hostName: 'application',
+      command: ['-n', namesrv, 'message', 'send', TOPIC, 'hello'],
+    })
+    assert.equal(await client.ended, 0, client.log)
+    return `sent by ${namesrv}`
+  })
 }
 
 /** RocketMQ's client for Java sends and receives. */
