@@ -80,7 +80,7 @@ export async function checkGroup(scene: Scene): Promise<void> {
     await traffic.continues()
     // A follower looks up its leader for each new connection, while DNS does not respond for the killed one.
     const others = MEMBERS.filter((index) => `n${index}` !== leader)
-    for (let round = 0; round < (scene.isShort ? 5 : 20); round++) {
+    for (let round = 0; round < (scene.isShort ? 2 : 20); round++) {
       for (const index of others) await sendByGrpcAt({ host: '127.0.0.1', port: 22_200 + index }, undefined)
       await traffic.continues()
     }

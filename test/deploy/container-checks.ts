@@ -54,7 +54,7 @@ export async function checkClone(scene: Scene): Promise<void> {
   if (image) await checkImage(scene, image)
 }
 
-async function checkImage({ lab, site }: Scene, image: Image): Promise<void> {
+async function checkImage({ isShort, lab, site }: Scene, image: Image): Promise<void> {
   const { address, mounts: names, network } = await site.add(['broker'])
   const [target = ''] = image.volumes
   const mounts = [...names, { source: newVolume(lab, image, target), target, isReadOnly: false }]
@@ -86,6 +86,8 @@ async function checkImage({ lab, site }: Scene, image: Image): Promise<void> {
     assert.match(output, /ECONNREFUSED/)
     return 'exit code 1'
   })
+  // the compose files use the stop signal, too
+  if (isShort) return
   await lab.check('keeps its messages over a stop and a kill', async () => {
     const access = { namesrv: `${address}:9876` }
     await createTopic(access)

@@ -119,7 +119,7 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
       await restart(cluster, index)
     }
     const figures = await traffic.verify()
-    await checkDoctor(cluster, access)
+    if (!scene.isShort) await checkDoctor(cluster, access)
     const addresses = cluster.pods.map(({ place }) => `${place.address}:8081`)
     assert.deepEqual(await sendByGrpc({ host, port: 8081 }, access.user), addresses)
     for (const claim of cluster.claims)

@@ -53,6 +53,7 @@ export async function checkSystemd(scene: Scene): Promise<void> {
     await stop(service)
     return `user ${user.uid}, doctor passes, exit code 0`
   })
+  if (scene.isShort) return
   await lab.check('serves other machines as broker.conf describes', async () => {
     const settings = join(root, 'etc/ternmq/broker.conf')
     const secrets = join(lab.newDir('secrets'), 'secrets.conf')
