@@ -134,11 +134,18 @@ export class BackupFolder {
     for (const number of numbers) disk.unlinkSync(this.manifestPathOf(number))
     disk.syncDirSync(`${dir}/${MANIFESTS}`)
     const begun = Object.values(unfinished ?? {}).flatMap((pieces) => pieces.map((each) => this.pathOf(each)))
-    const needed = new Set(unfinished ? [this.#unfinishedPath, ...begun] : [])
+    const needed = new Set(begun)
+    if (!unfinished && disk.statSync(this.#unfinishedPath)) disk.unlinkSync(this.#unfinishedPath)
     for (const number of this.numbers) {
       const manifest = this.manifestOf(number)
       for (const stored of manifest ? storedIn(manifest) : []) needed.add(this.pathOf(stored))
     }
+    return { numbers, bytes: this.#deleteAllBut(needed) }
+  }
+
+  /** @returns the bytes that are free now */
+  #deleteAllBut(needed: ReadonlySet<string>): number {
+    const { dir, disk } = this
     const paths = [LOG, FILES].flatMap((name) =>
       disk
         .listSync(`${dir}/${name}`)
@@ -146,13 +153,13 @@ export class BackupFolder {
         .map((each) => `${dir}/${name}/${each}`),
     )
     let bytes = 0
-    for (const path of [this.#unfinishedPath, this.#temporaryPath, ...paths]) {
+    for (const path of [this.#temporaryPath, ...paths]) {
       const stat = needed.has(path) ? undefined : disk.statSync(path)
       if (!stat) continue
       disk.unlinkSync(path)
       bytes += stat.sizeBytes
     }
-    return { numbers, bytes }
+    return bytes
   }
 
   get #unfinishedPath(): string {

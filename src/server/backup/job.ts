@@ -40,14 +40,19 @@ export class Job {
     this.#parts.onProgress?.(0, totalBytes, about)
   }
 
+  /** Shows the progress of work that has no rate. */
+  reach(doneBytes: number): void {
+    this.#doneBytes = doneBytes
+    this.#parts.onProgress?.(Math.min(doneBytes, this.#totalBytes), this.#totalBytes, this.#about)
+  }
+
   /**
    * Counts bytes that were read, and waits as long as the rate requires.
    * @throws as `breathe`
    */
   async advance(bytes: number): Promise<void> {
-    const { clock, onProgress } = this.#parts
-    this.#doneBytes += bytes
-    onProgress?.(Math.min(this.#doneBytes, this.#totalBytes), this.#totalBytes, this.#about)
+    const { clock } = this.#parts
+    this.reach(this.#doneBytes + bytes)
     this.#bucket?.take(bytes)
     const waitMs = (): number => this.#bucket?.waitMs(clock.monoMs()) ?? 0
     for (let ms = waitMs(); ms > 0; ms = waitMs()) {

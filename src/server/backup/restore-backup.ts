@@ -211,8 +211,10 @@ class RestoreRun {
         isCleanForciblyEnabled: false,
       },
     })
-    this.#job.begin('building queues and key index', 0)
-    const { scannedRecords } = await this.#run(store.opening())
+    const from = log.files[0]?.start ?? 0
+    this.#job.begin('building queues and key index', log.end - from)
+    const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
+    const { scannedRecords } = await this.#run(store.opening(), doneBytes)
     try {
       const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
       await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
@@ -223,12 +225,14 @@ class RestoreRun {
     throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
   }
 
-  async #run<Result>(steps: Steps<Result | undefined>): Promise<Result> {
+  async #run<Result>(steps: Steps<Result | undefined>, doneBytes: () => number): Promise<Result> {
     try {
       for (let count = 1; ; count++) {
         const next = steps.next()
         if (next.done) return next.value as Result
-        if (count % STEPS_PER_BREATH === 0) await this.#job.breathe()
+        if (count % STEPS_PER_BREATH !== 0) continue
+        this.#job.reach(doneBytes())
+        await this.#job.breathe()
       }
     } finally {
       steps.return(undefined)
