@@ -216,7 +216,8 @@ function leaderOf(members) {
 
 /** Runs `ternmq doctor`, which must pass. @returns the results of its rows about addresses */
 async function addressRows(machine, dir, namesrv) {
-  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv])
+  // the other NameServers may still list the test topic that the run inside has deleted
+  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv, ...(machine ? [] : ['--read-only'])])
   assert.deepEqual(
     rows.filter(({ isOk }) => !isOk),
     [],
