@@ -45,7 +45,8 @@ export function deliveryChecks({
   return {
     async content() {
       for (let round = 0; round < 3; round++) await flow.produce()
-      return flow.expectAll({ once: true })
+      // on a busy machine a send can time out, and is then repeated
+      return flow.expectAll({ mayRepeat: () => service.hasPrinted(brokerMissed) })
     },
     async 'broker-restarts-while-idle'() {
       await broker.end('stop')

@@ -25,7 +25,7 @@ export class Flow {
   }
 
   /** Waits until the broker has all items and no others. @returns their counts, as text */
-  async expectAll({ once = false } = {}) {
+  async expectAll({ mayRepeat = () => true } = {}) {
     const given = new Set(this.#given.map(textOf))
     const stored = await eventually(async () => {
       await this.#options.service.requireRunning()
@@ -42,7 +42,7 @@ export class Flow {
       stored.map(textOf).filter((text) => !given.has(text)),
     )
     const repeats = stored.length - given.size
-    if (once) assert.equal(repeats, 0, `${repeats} arrived again`)
+    assert.ok(repeats === 0 || mayRepeat(), `${repeats} arrived again`)
     if (this.#options.isOrdered) this.#expectOrder(stored)
     return `${given.size} of ${given.size} so far, and ${repeats} repeats`
   }

@@ -35,10 +35,15 @@ export class Service {
     this.#output = ''
   }
 
-  /** Waits until the output since the start, or since `forgetOutput`, matches. */
+  /** Whether the output since the start, or since `forgetOutput`, matches. */
+  hasPrinted(pattern) {
+    return pattern.test(this.#output)
+  }
+
+  /** Waits until `hasPrinted` is true. */
   printed(pattern) {
     return eventually(async () => {
-      if (pattern.test(this.#output)) return
+      if (this.hasPrinted(pattern)) return
       await this.requireRunning()
       throw new Error(`${this.#child.name} did not print ${pattern}`)
     })
