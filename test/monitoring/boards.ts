@@ -19,6 +19,8 @@ interface Panel {
   readonly targets?: readonly { readonly expr?: string }[]
 }
 
+type Board = Panel & Pick<GrafanaBoard, 'title'> & { readonly templating: { readonly list: Variable[] } }
+
 interface Variable {
   readonly name: string
   readonly type: string
@@ -33,7 +35,7 @@ interface Variable {
  * @throws AssertionError if a variable has no value, or a query no finite one
  */
 export function runBoard(prometheus: Prometheus, file: string): Promise<number> {
-  const board: Panel & { templating: { list: Variable[] } } = JSON.parse(readFileSync(file, 'utf8'))
+  const board: Board = JSON.parse(readFileSync(file, 'utf8'))
   const queries = queriesOf(board)
   return eventually(async () => {
     const values = new Map([['__rate_interval', '1m']])
@@ -47,7 +49,7 @@ export function runBoard(prometheus: Prometheus, file: string): Promise<number> 
       if (series.length === 0 || !series.every(({ value }) => Number.isFinite(Number(value[1]))))
         empty.push(query)
     }
-    assert.deepEqual(empty, [], `these queries have no series:\n${empty.join('\n')}`)
+    assert.deepEqual(empty, [], `these queries of ${board.title} have no series:\n${empty.join('\n')}`)
     return queries.length
   })
 }

@@ -131,10 +131,11 @@ async function makeTraffic(client: Client): Promise<void> {
   const producer = client.producer({ timeoutMs: PATIENCE_MS })
   for (const queue of queues) {
     const bodyOf = (index: number): string => (queue === queues[0] && index === 0 ? 'poison' : 'order')
-    await producer.sendBatch(
-      Array.from({ length: 10 }, (_, index) => ({ topic: 'orders', body: bodyOf(index) })),
-      { queue },
-    )
+    const messages = Array.from({ length: 10 }, (_, index) => ({ topic: 'orders', body: bodyOf(index) }))
+    // a busy machine can make the Raft group elect again
+    await eventually(async () => {
+      if ((await admin.maxOffset(queue)) === 0) await producer.sendBatch(messages, { queue })
+    })
   }
   const consumer = client.consumer({ group: 'billing', topic: 'orders', from: 'earliest', retriesMax: 1 })
   void consumer.run(({ text }) => assert.notEqual(text, 'poison'))
