@@ -1,3 +1,4 @@
+import { pushAll } from '../../base/lists.ts'
 import {
   decodeOffsetOutcomes,
   decodeQueueProgress,
@@ -83,9 +84,8 @@ export class TargetBroker {
     const outcomes: OffsetOutcome[] = []
     while (outcomes.length < entries.length) {
       const body = encodeImportEntries(entries.slice(outcomes.length, outcomes.length + IMPORT_ENTRIES_MAX))
-      outcomes.push(
-        ...decodeOffsetOutcomes((await this.#ask(RequestCode.TERN_IMPORT_OFFSETS, {}, body)).body),
-      )
+      const response = await this.#ask(RequestCode.TERN_IMPORT_OFFSETS, {}, body)
+      pushAll(outcomes, decodeOffsetOutcomes(response.body))
     }
     return outcomes
   }
