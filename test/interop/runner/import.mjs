@@ -9,11 +9,11 @@ import { Child } from './processes.mjs'
 import { aclSettings, credentials } from './settings.mjs'
 import { Target } from './targets.mjs'
 
-const STORY_MS_MAX = 600_000
+const STORY_MS_MAX = 900_000
 const WAIT_MS_MAX = 90_000
 
-/** Delay of the messages that wait during the last run: level 3 of the source. */
-const LATE_MS = 12_000
+/** Limits of `Move.lateMs`, in seconds. */
+const LATE = { min: 12, max: 50 }
 
 /** See `MovingClients`. */
 const CUSTOMERS = 7
@@ -24,11 +24,8 @@ const shop = { accessKey: 'shop', secretKey: 'shop-secret' }
 /** The super user of the target. */
 const root = { accessKey: 'root', secretKey: 'root-secret' }
 
-const sourceSettings = {
-  ...aclSettings,
-  messageDelayLevel: `1s 2s ${LATE_MS / 1000}s`,
-  recallMessageEnable: true,
-}
+/** On a busy machine, RocketMQ's fast failure would refuse sends. */
+const sourceSettings = { ...aclSettings, recallMessageEnable: true, brokerFastFailureEnable: false }
 const targetSettings = {
   ...aclSettings,
   brokerName: 'tern',
@@ -89,8 +86,8 @@ const story = {
     await move.java('send', 'plain', 50)
     for (const [kind, value] of [
       ['level', 3],
-      ['timer', LATE_MS],
-      ['recalled', LATE_MS],
+      ['timer', move.lateMs],
+      ['recalled', move.lateMs],
     ])
       await move.java('send', kind, 3, value)
     // too close to their time to be taken
@@ -116,7 +113,7 @@ const story = {
     assert.equal(waited.length, 8)
     for (const { key, sentMs } of waited) {
       const { receivedMs } = received.findLast((message) => message.key === key)
-      assert(receivedMs >= sentMs + LATE_MS, `${key} has arrived after ${receivedMs - sentMs} ms`)
+      assert(receivedMs >= sentMs + move.lateMs, `${key} has arrived after ${receivedMs - sentMs} ms`)
     }
   },
   'delivered-at-source-too': async (move) => {
@@ -163,6 +160,8 @@ const namesOf = (messages) => messages.map(({ key, retries }) => `${key}/${retri
 
 /** Both clusters, and the clients. */
 class Move {
+  /** Delay of the messages that wait during the last run: level 3 of the source. Longer on a slow machine. */
+  lateMs
   #dir
   #clients
   #connections
@@ -174,12 +173,15 @@ class Move {
   }
 
   async start() {
-    const dir = this.#dir
+    const [dir, started] = [this.#dir, Date.now()]
     const keep = async (starting) => this.#servers[this.#servers.push(await starting) - 1]
     const common = { kind: 'rocketmq', signer: credentials }
     this.source = await keep(Target.start({ ...common, dir: join(dir, 'namesrv'), runs: 'namesrv' }))
+    const lateSeconds = Math.min(Math.max(Math.round((Date.now() - started) / 500), LATE.min), LATE.max)
+    this.lateMs = lateSeconds * 1000
+    const settings = { ...sourceSettings, messageDelayLevel: `1s 2s ${lateSeconds}s` }
     const brokers = ['broker-a', 'broker-b'].map((brokerName) =>
-      keep(this.source.addBroker({ dir: join(dir, brokerName), brokerName, settings: sourceSettings })),
+      keep(this.source.addBroker({ dir: join(dir, brokerName), brokerName, settings })),
     )
     const program = {
       module: 'client5',
@@ -264,7 +266,7 @@ class Move {
   }
 
   async #connect() {
-    const { connect } = await import('../../../dist/client/index.js')
+    const { connect } = await import('../../../dist/entry-points/client.js')
     return new Map([
       [this.source, await connect({ namesrv: this.source.namesrv, ...credentials })],
       [this.target, await connect({ namesrv: this.target.namesrv, ...root })],
