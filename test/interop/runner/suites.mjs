@@ -204,6 +204,7 @@ export const suites = [
 export const variants = [
   'java4-rocketmq',
   'java5-json',
+  'features4',
   'tls4',
   'proxy',
   'grpc-go-acl',
