@@ -12,7 +12,7 @@ function questionsOf(t: TestContext): Question[] {
   const questions: Question[] = []
   const lookup = (name: string, _options: unknown, answer: Question['answer']): void =>
     void questions.push({ name, answer })
-  t.mock.method(dns, 'lookup', lookup as unknown as typeof dns.lookup)
+  t.mock.method(dns, 'lookup', lookup)
   return questions
 }
 
