@@ -10,6 +10,13 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
   'src/server/grpc/grpc-cluster.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
+  'test/e2e/import.test.ts': [
+    'TERN_BEGIN_IMPORT',
+    'TERN_GET_IMPORT_PROGRESS',
+    'TERN_IMPORT_MESSAGES',
+    'TERN_IMPORT_DELAYS',
+    'TERN_IMPORT_OFFSETS',
+  ],
   'test/e2e/explain.test.ts': ['TERN_GET_MESSAGE_PROGRESS'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
   'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [

@@ -42,7 +42,7 @@ function onNth(cli: TestCli, code: number, before: number, act: () => void): voi
   }
 }
 
-describe('ternmq import', () => {
+describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPORT_OFFSETS)', () => {
   it('moves three brokers to one: each queue keeps its place, its messages and its groups', async (t) => {
     const { source, target } = await startPair(t, { target: { settings: { brokerName: 'tern' } } })
     const stopC = await source.system.addBroker('broker-c')
