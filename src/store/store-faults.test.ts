@@ -211,6 +211,14 @@ describe('MessageStore on a full disk', () => {
     assert.ok(next.disk.statSync('/store/ternmq/reserve-start'), 'the next start has a reserve again')
   })
 
+  it('starts with space for its owner if the disk has filled right after its first start', async () => {
+    const { disk } = opened()
+    fillUpTo(disk, 0)
+    const next = opened({}, afterKill(disk))
+    assert.ok(next.disk.space('/store').freeBytes >= 32 * 1024)
+    await next.test.store.close()
+  })
+
   it('rolls back a turn over several files if only the first had space', async () => {
     const { test, disk } = opened({ commitLogFileBytes: 16 * 1024 })
     const bodies = await send(test, 10, 'before')

@@ -79,6 +79,8 @@ export class DiskWatch {
 
   start(): void {
     this.#check()
+    // the disk can fill before the first interval ends. On a full disk, this start still needs the space
+    this.#reserving(() => this.#keepStartReserve(FREE_BYTES_MIN))
     this.#arm()
   }
 
@@ -194,15 +196,27 @@ export class DiskWatch {
   }
 
   #keepReserves(): void {
-    try {
+    this.#reserving(() => {
       if (this.refusal === undefined && this.#reserve.sizeBytes === 0)
         this.#reserve.take(reserveBytesOf(this.#measure()))
-      const { sizeBytes } = this.#startReserve
-      if (sizeBytes >= START_BYTES_MAX || this.#areFilesInDoubt || this.#isGrowthInDoubt) return
-      const space = spaceOf(this.#host.disk, this.#settings.rootDir)
-      const halfBytes = Math.floor(space.freeBytes / 2 / PAGE_BYTES) * PAGE_BYTES
-      const bytes = Math.min(halfBytes, reserveBytesOf(space), START_BYTES_MAX)
-      if (bytes > sizeBytes) this.#startReserve.take(bytes)
+      this.#keepStartReserve(0)
+    })
+  }
+
+  /** @param freeBytesMin with less free space, the reserve stays as it is */
+  #keepStartReserve(freeBytesMin: number): void {
+    const { sizeBytes } = this.#startReserve
+    if (sizeBytes >= START_BYTES_MAX || this.#areFilesInDoubt || this.#isGrowthInDoubt) return
+    const space = spaceOf(this.#host.disk, this.#settings.rootDir)
+    if (space.freeBytes < freeBytesMin) return
+    const halfBytes = Math.floor(space.freeBytes / 2 / PAGE_BYTES) * PAGE_BYTES
+    const bytes = Math.min(halfBytes, reserveBytesOf(space), START_BYTES_MAX)
+    if (bytes > sizeBytes) this.#startReserve.take(bytes)
+  }
+
+  #reserving(take: () => void): void {
+    try {
+      take()
     } catch (error) {
       this.#host.log.warn({ error: messageOf(error) }, 'could not reserve space for metadata')
     }
