@@ -172,6 +172,18 @@ describe('ternmq start', () => {
     assert.match(stderr, /unknown option '--listen-prt'\n\(Did you mean --listen-port/)
   })
 
+  for (const [words, cause] of [
+    ['start --alert-webhook-url=http://localhost/s3cret', /is a secret.*TERNMQ_ALERT_WEBHOOK_URL/],
+    ["topic list --secret-kye=a'\ns3cret", /unknown option '--secret-kye=\.\.\.'\n/],
+    ['mqadmin createUser --pasword=s3cret', /unknown flag --pasword=\.\.\./],
+  ] as const)
+    it(`does not repeat the value in ${words.split('=')[0]}=VALUE`, async (t) => {
+      const { code, stderr } = await new ServerProcess(t, words.split(' ')).ended
+      assert.equal(code, 2)
+      assert.match(stderr, cause)
+      assert.doesNotMatch(stderr, /s3cret/)
+    })
+
   it('shows a line break in a wrong argument as an escape', async (t) => {
     const { stderr } = await new ServerProcess(t, ['topic', 'x\nFORGED']).ended
     assert.match(stderr, /x\\nFORGED/)

@@ -127,7 +127,7 @@ function hintOfClient(error: ClientError, command: FailedCommand): string | unde
 
 function restartHint(noun: string): string {
   const server = noun === 'namesrv' ? 'NameServer' : 'broker'
-  return `Set it in the settings file of the ${server} or by its flag, and restart the ${server}.`
+  return `Set it in the settings file or the environment of the ${server}, and restart the ${server}.`
 }
 
 /**

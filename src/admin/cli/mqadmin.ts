@@ -133,7 +133,10 @@ function missingIn(verb: Verb, given: Readonly<Record<string, string>>): string 
   return Object.keys(verb.options).find((name) => verb.options[name]?.isRequired && !(name in given))
 }
 
-/** A flag as it was typed, and without its dashes. A word without a flag has `flag` undefined. */
+/**
+ * A flag as it was typed, and without its dashes. A word without a flag has `flag` undefined.
+ * Errors show `word`, so it lacks the text after `=`, which can be a secret.
+ */
 interface GivenFlag {
   readonly word: string
   readonly flag: string | undefined
@@ -152,7 +155,7 @@ function* flagsIn(argv: readonly string[]): Generator<GivenFlag> {
     const hasValue = inline === undefined && next !== undefined && !/^-[A-Za-z-]/.test(next)
     if (hasValue) at++
     yield {
-      word,
+      word: word.replace(/=.*/s, '=...'),
       flag: word.startsWith('-') ? flag : undefined,
       value: inline ?? (hasValue ? next : undefined),
     }

@@ -33,7 +33,8 @@ export async function runCli(words: readonly string[]): Promise<void> {
     .commandsGroup('Servers:')
     .configureHelp({ formatItem, subcommandTerm })
     .configureOutput({
-      outputError: (text, write) => write(text.split(OWN_BREAK).map(terminalMessage).join('\n')),
+      outputError: (text, write) =>
+        write(text.split(OWN_BREAK).map(withoutValue).map(terminalMessage).join('\n')),
       getOutHelpWidth: () => terminalWidth(process.stdout),
       getErrHelpWidth: () => terminalWidth(process.stderr),
     })
@@ -45,6 +46,11 @@ export async function runCli(words: readonly string[]): Promise<void> {
   const isStart = !isVerb && (await import('./start-commands.ts')).addStartCommands(program, argv, word)
   if (!isStart) await (await import('./admin-cli.ts')).addAdminCli(program, word, isVerb)
   await parse(program, argv, word)
+}
+
+/** The value of an unknown `--flag=value` can be a secret, and errors reach logs. */
+function withoutValue(error: string): string {
+  return error.replace(/^(error: unknown option '[^=]*)=.*/s, "$1=...'")
 }
 
 /** Replaces forms of help that commander does not have by the flag of a command. */

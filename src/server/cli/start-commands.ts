@@ -1,5 +1,5 @@
 import { Argument, type Command, Option } from 'commander'
-import { flagName } from '../config/config.ts'
+import { environmentName, flagName } from '../config/config.ts'
 import { refuseForeign, refuseMisspelt, withPresentNames } from '../config/foreign-settings.ts'
 import {
   isSettingName,
@@ -193,7 +193,10 @@ function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNa
   for (const name of settingNames) {
     const { about, form, isSecret } = settingOf(name)
     heading = settingHeadings[name] ?? heading
-    if (isSecret) continue
+    if (isSecret) {
+      refuseFlag(command, name)
+      continue
+    }
     const flags = `--${flagName(name)} <${form.replace(/[<>]/g, '')}>`
     const option = new Option(flags, `${about}${detailsOf(name, shown)}`).helpGroup(`${heading}:`)
     command.addOption(option.hideHelp(shown === 'main' && !isMain(name)))
@@ -203,6 +206,18 @@ function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNa
   const option = new Option(HELP_ALL, all).hideHelp(shown === 'main')
   command.addOption(option).on('option:help-all', () => command.help())
   if (shown === 'main') command.addHelpText('after', `${HELP_ALL} shows all ${settingNames.length} settings.`)
+}
+
+/** Other users of the machine can see the command line, so a secret is no flag. */
+function refuseFlag(command: Command, name: SettingName): void {
+  const flag = flagName(name)
+  command
+    .addOption(new Option(`--${flag} [secret]`).hideHelp())
+    .on(`option:${flag}`, () =>
+      command.error(
+        `error: ${name} is a secret, so it is no flag. Set it in the settings file, or as ${environmentName(name)}`,
+      ),
+    )
 }
 
 /** Bounds, unit and default of a setting: ` (0 to 65535, default 9876)`. */
