@@ -70,7 +70,7 @@ for (const [signal, expected] of [
 it('bench refuses options that would have no effect', async (t) => {
   for (const [words, cause] of [
     ['bench', /Give a topic to measure a cluster, or --capacity/],
-    ['bench --replicas 3', /--replicas requires --capacity/],
+    ['bench orders --replicas 3', /--replicas requires --capacity/],
     ['bench orders --capacity', /Leave out the topic/],
     ['bench --capacity --consumers 4', /use --groups/],
     ['bench --capacity --days 0', /--days must be a number of days/],

@@ -51,16 +51,21 @@ const bench = verb('', 'bench', {
   about: 'measure latencies at a constant rate, or with --capacity how many brokers a load needs',
   options,
   positional: ['topic'],
-  worksOffline: ({ capacity, topic }) => capacity || topic === undefined,
+  worksOffline: (input) => input.capacity || input.topic === undefined || strayOption(input) !== undefined,
   run: (context, input) =>
     input.capacity ? measureCapacity(context, input) : measureLatencies(context, input),
 })
 
 export const benchVerbs: readonly Verb[] = [bench]
 
+/** The first option that was given and requires `--capacity`. */
+function strayOption(input: Input): string | undefined {
+  return Object.keys(capacityOptions).find((name) => input[name as keyof Input] !== undefined)
+}
+
 async function measureLatencies(context: VerbContext, input: Input): Promise<Output> {
   const { rate, topic } = input
-  const stray = Object.keys(capacityOptions).find((name) => input[name as keyof Input] !== undefined)
+  const stray = strayOption(input)
   if (stray) throw new MqError('invalidParameter', `--${flagOf(stray)} requires --capacity.`)
   if (topic === undefined)
     throw new MqError(
