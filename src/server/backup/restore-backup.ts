@@ -77,7 +77,7 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
   const disk = await lockFolder(host, rootDir, `a broker or another restore uses ${rootDir}: stop it first`)
   try {
     target.checkEmpty(disk)
-    target.begin(disk)
+    target.begin({ disk, log: host.log })
     const restored = await run.write(disk, manifest)
     target.finish(disk)
     return { number, manifest, ...restored, knownProblems: damageIn(manifest, () => true) }

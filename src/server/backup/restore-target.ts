@@ -1,9 +1,10 @@
 import { dirname, resolve } from 'node:path'
 import { readFile, writeWhole } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
-import type { Disk } from '../../base/host.ts'
+import type { Disk, Host } from '../../base/host.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { filesIn, isInSequence } from '../../store/files/file-folders.ts'
+import { syncOuterDir } from '../../store/files/store-dirs.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import type { Config } from '../config/settings.ts'
 import { restoreMarkOf } from './restore-mark.ts'
@@ -55,7 +56,7 @@ export class RestoreTarget {
   }
 
   /** Marks the store as incomplete, and removes what an unfinished restore has left. */
-  begin(disk: Disk): void {
+  begin({ disk, log }: Pick<Host, 'disk' | 'log'>): void {
     const begun = this.#begunLogDirs(disk)
     for (const dir of begun ?? []) this.#emptyLog(disk, dir)
     for (const name of begun ? disk.listSync(this.#rootDir).filter((each) => WRITTEN.test(each)) : [])
@@ -72,6 +73,8 @@ export class RestoreTarget {
         file.closeSync()
       }
       disk.syncDirSync(dir)
+      // otherwise a power loss can take the mark, and leave the log in its other folders
+      syncOuterDir({ disk, log }, dirname(dir))
     }
   }
 

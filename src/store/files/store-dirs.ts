@@ -17,13 +17,16 @@ export function makeStoreDirs({ disk, log }: Host, place: StorePlace, wasCleanSt
   const isKnown = disk.statSync(`${rootDir}/ternmq/positions`) !== undefined
   if (missing.length === 0 && isKnown && wasCleanStop) return
   for (const dir of missing) disk.mkdirSync(dir)
-  for (const dir of new Set([rootDir, dirname(rootDir), ...logDirs.map((dir) => dirname(dir))])) {
-    try {
-      disk.syncDirSync(dir)
-    } catch (error) {
-      // this process may have no permission to open a folder above the store
-      if (dir === rootDir) throw error
-      log.debug({ dir, error: messageOf(error) }, 'could not sync the folder')
-    }
+  disk.syncDirSync(rootDir)
+  for (const dir of new Set([rootDir, ...logDirs].map((each) => dirname(each))))
+    if (dir !== rootDir) syncOuterDir({ disk, log }, dir)
+}
+
+/** Syncs a folder above the store, if this process has the permission to open it. */
+export function syncOuterDir({ disk, log }: Pick<Host, 'disk' | 'log'>, dir: string): void {
+  try {
+    disk.syncDirSync(dir)
+  } catch (error) {
+    log.debug({ dir, error: messageOf(error) }, 'could not sync the folder')
   }
 }
