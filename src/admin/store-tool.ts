@@ -48,6 +48,8 @@ export interface RebuildReport {
   readonly records: number
   /** Damaged places of the log that were copied to `ternmq/cut`. */
   readonly setAside: number
+  /** Delay levels with messages whose delay was not known, and is the default now. Absent if there are none. */
+  readonly assumedLevels?: readonly number[]
 }
 
 /** A store that RocketMQ has written with DLedger, and the new folder for its copy. */
@@ -55,6 +57,8 @@ export interface Conversion extends StoreLocation {
   /** storePathDLedgerCommitLog of the broker. Undefined if the log is in `dir`. */
   readonly dledgerLog: string | undefined
   readonly target: string
+  /** messageDelayLevel of the broker. */
+  readonly delayLevels?: string | undefined
 }
 
 /** Result of a conversion. */
@@ -96,9 +100,10 @@ export interface StoreTool {
   /**
    * Deletes consume queues and key index, and builds them again from the log. All complete messages
    * stay.
+   * @param delayLevels messageDelayLevel of the broker. Default: the delays that the old queues show
    * @throws MqError notSupported for the store of a member of a Raft group
    */
-  rebuild(dir: string): Promise<RebuildReport>
+  rebuild(dir: string, delayLevels?: string): Promise<RebuildReport>
   /** Copies a store of DLedger to a new one of a single broker. Takes both locks itself. */
   convert(conversion: Conversion, notify: (text: string) => void): Promise<ConversionReport>
   /**

@@ -8,6 +8,7 @@ import { SystemTopic } from '../protocol/model/names.ts'
 import { countRecords, endOfData } from './commit-log/cut-tail.ts'
 import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
+import { delaySecondsOf } from './consume-queue/delay-levels.ts'
 import { CQ_ENTRY_BYTES, type QueueEntry } from './consume-queue/queue-entry.ts'
 import { deletedTopicsIn } from './consume-queue/queue-inventory.ts'
 import { QueueWindow } from './consume-queue/queue-window.ts'
@@ -93,6 +94,11 @@ export interface StoreInspection {
   /** Store times of the first and last record, in milliseconds since 1970; 0 in an empty store. */
   readonly firstStoredMs: number
   readonly lastStoredMs: number
+  /**
+   * The queues of delay levels that have messages, with the delay of their newest intact entry in seconds.
+   * Undefined if there is none: the log does not have the delays.
+   */
+  readonly delays: ReadonlyMap<number, number | undefined>
   /** Sorted by topic and queue id. */
   readonly queues: readonly InspectedQueue[]
 }
@@ -116,6 +122,8 @@ export class StoreInspector {
   /** Number of records to which their queue does not point. */
   #wrongCount = 0
   #misplaced = new Set<number>()
+  /** See `StoreInspection.delays`. */
+  readonly #delays = new Map<number, number | undefined>()
   /** Copies of damaged parts of the log. */
   #copies: readonly string[] = []
 
@@ -266,6 +274,7 @@ export class StoreInspector {
       unreadable: [...this.#unreadable.values()],
       firstStoredMs,
       lastStoredMs,
+      delays: this.#delays,
       queues: [...queues.values()].sort(compareQueues),
     }
   }
@@ -338,13 +347,20 @@ export class StoreInspector {
   ): 'right' | 'wrong' | 'stray' {
     const { physicalOffset, queueOffset, topic } = record
     const entry = window.entry(queueOffset)
-    if (this.#isEntryOf(entry, record, topic)) return 'right'
+    const isRight = this.#isEntryOf(entry, record, topic)
+    if (topic === SystemTopic.SCHEDULE) this.#noteDelay(record, isRight ? entry : undefined)
+    if (isRight) return 'right'
     if (entry?.physicalOffset !== physicalOffset && isPointedTo()) {
       this.#misplaced.add(physicalOffset)
       return 'stray'
     }
     // a copy exists if a start or a rebuild has already found the damage
     return this.#isSetAside(physicalOffset) ? 'stray' : 'wrong'
+  }
+
+  #noteDelay({ queueId, storeTimestampMs }: RecordScan, entry: QueueEntry | undefined): void {
+    const seconds = entry && delaySecondsOf(entry.tagsCode, storeTimestampMs)
+    this.#delays.set(queueId, seconds ?? this.#delays.get(queueId))
   }
 
   /** Whether any queue points to a record that the queue it names does not point to. */

@@ -3,13 +3,17 @@ import { deliveredIn, restore } from '../cluster/restore.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
 import { counted, localText, timeCells } from '../output/rows.ts'
-import type { StoreLocation, StoreReport } from '../store-tool.ts'
+import type { RebuildReport, StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 
 const dir = required('folder', 'folder of storePathRootDir of a stopped broker')
 const storePathCommitLog = text(
   'folders',
   'folders of the log, as in the settings of the broker (default: commitlog in <dir>)',
+)
+const messageDelayLevel = text(
+  'delays',
+  'as in the settings of the broker, such as "1s 5s 2h". Needed only if the queues do not show the delays',
 )
 const OFFSET = { min: 0, max: Number.MAX_SAFE_INTEGER }
 
@@ -72,7 +76,7 @@ const dump = verb('store', 'dump', {
 
 const rebuild = verb('store', 'rebuild', {
   about: 'rebuild the queues and the key index of a store from its log',
-  options: { dir, storePathCommitLog },
+  options: { dir, storePathCommitLog, messageDelayLevel },
   positional: ['dir'],
   isLocal: true,
   opens: locationOf,
@@ -80,12 +84,13 @@ const rebuild = verb('store', 'rebuild', {
   isLossless: true,
   effect: (input) => `Queues and index of ${input.dir} will be rebuilt from the log; messages stay.`,
   async run({ store }, input) {
-    const { records, setAside } = await store.rebuild(input.dir)
+    const report = await store.rebuild(input.dir, input.messageDelayLevel)
+    const { records, setAside } = report
     const what = `Rebuilt queues and index from ${counted(records, 'message')} of the log.`
     const damaged = counted(setAside, 'damaged place')
     const rest =
       setAside === 0 ? '' : ` Removed ${damaged} from the log, with a copy in ${input.dir}/ternmq/cut.`
-    return done(`${what}${rest}`, { records, setAside })
+    return done([`${what}${rest}`, ...levelsAdvice(report, input.dir)], { records, setAside })
   },
 })
 
@@ -141,15 +146,17 @@ const convert = verb('store', 'convert', {
     target: required('folder', 'folder for the new store. It must not exist'),
     dledgerLog: text('folder', 'storePathDLedgerCommitLog of the broker (default: dledger-*/data in <dir>)'),
     storePathCommitLog,
+    messageDelayLevel,
   },
   positional: ['dir', 'target'],
   isLocal: true,
   async run({ notify, store }, input) {
     const { dledgerLog, target } = input
-    const { records, setAside, tornAt } = await store.convert(
-      { ...locationOf(input), dledgerLog, target },
+    const report = await store.convert(
+      { ...locationOf(input), dledgerLog, target, delayLevels: input.messageDelayLevel },
       notify,
     )
+    const { records, setAside, tornAt } = report
     const lines = [
       `Copied ${counted(records, 'message')} to ${target}, with topics, groups and offsets.`,
       ...(tornAt === undefined
@@ -158,6 +165,7 @@ const convert = verb('store', 'convert', {
       ...(setAside === 0
         ? []
         : [`Left out ${counted(setAside, 'damaged place')}, with a copy in ${target}/ternmq/cut.`]),
+      ...levelsAdvice(report, target),
       'Set storePathRootDir to this folder for one broker, and remove storePathCommitLog from its settings. The other members of its Raft group start with empty folders.',
     ]
     return done(lines, { records, setAside, tornAt })
@@ -165,6 +173,13 @@ const convert = verb('store', 'convert', {
 })
 
 export const storeVerbs: readonly Verb[] = [check, dump, rebuild, bringBack, convert]
+
+function levelsAdvice({ assumedLevels }: RebuildReport, path: string): string[] {
+  if (!assumedLevels) return []
+  return [
+    `Messages of delay level ${assumedLevels.join(', ')} are due after the default delays. If the broker has another messageDelayLevel, run ternmq store rebuild ${path} --message-delay-level "..." before its start.`,
+  ]
+}
 
 function locationOf(input: {
   readonly dir: string

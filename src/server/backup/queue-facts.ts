@@ -3,6 +3,7 @@ import type { Disk } from '../../base/host.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import { firstIndex } from '../../store/consume-queue/consume-queue.ts'
+import { delaySecondsOf, withDelays } from '../../store/consume-queue/delay-levels.ts'
 import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../../store/consume-queue/queue-entry.ts'
 import { TopicFolders } from '../../store/consume-queue/topic-folders.ts'
 import { filesIn } from '../../store/files/file-folders.ts'
@@ -52,7 +53,7 @@ export class QueueFacts {
    * @param set the levels of the settings
    */
   delayLevels(log: LiveLog, set: string): string {
-    const levels: (string | undefined)[] = set.trim().split(/\s+/)
+    const delays = new Map<number, number | undefined>()
     const topicDir = `${this.#dir}/${SystemTopic.SCHEDULE}`
     for (const queueId of this.#idsIn(topicDir)) {
       const dir = `${topicDir}/${queueId}`
@@ -60,10 +61,9 @@ export class QueueFacts {
       if (!entry || !log.has(entry.physicalOffset)) continue
       const walk = new LogWalk(log, entry.physicalOffset, undefined, entry.bytes)
       if (!walk.next() || walk.record.topic !== SystemTopic.SCHEDULE) continue
-      const seconds = (entry.tagsCode - walk.record.storeTimestampMs) / 1000
-      if (Number.isInteger(seconds) && seconds >= 0) levels[walk.record.queueId] = `${seconds}s`
+      delays.set(walk.record.queueId, delaySecondsOf(entry.tagsCode, walk.record.storeTimestampMs))
     }
-    return Array.from(levels, (level) => level ?? levels.at(-1)).join(' ')
+    return withDelays(set, delays)
   }
 
   #idsIn(dir: string): number[] {

@@ -8,6 +8,8 @@ import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { MemoryDisk, type MemoryFile } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { type Disk, type OpenMode, PAGE_BYTES } from '../../base/host.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
+import { deleteBelow } from '../../store/files/delete-below.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { storeTool } from './store-commands.ts'
@@ -63,6 +65,32 @@ describe('storeTool', () => {
     test.store.open()
     assert.equal(test.store.queues.existing('orders', 0)?.maxOffset, 13)
     await test.store.close()
+  })
+
+  it('keeps the due times of custom delay levels, and names the levels that it cannot know', async () => {
+    const host = testHost()
+    const delayLevels = `1s 2h ${'3h '.repeat(18)}5d`
+    const test = new TestStore(host, { ...SETTINGS, delayLevels })
+    test.store.open()
+    const queueIds = [1, 20]
+    for (const queueId of queueIds)
+      await test.send({ topic: SystemTopic.SCHEDULE, queueId, properties: { DELAY: String(queueId + 1) } })
+    await test.store.close()
+    const entries = (): (string | undefined)[] =>
+      queueIds.map((queueId) =>
+        readFile(host.disk, queueFile(host.disk, SystemTopic.SCHEDULE, queueId))?.toString('hex', 0, 20),
+      )
+    const before = entries()
+    const tool = storeTool(host)
+    assert.deepEqual(await tool.rebuild('/store'), { records: 2, setAside: 0 })
+    assert.deepEqual(entries(), before)
+
+    deleteBelow(host.disk, '/store/consumequeue')
+    assert.deepEqual((await tool.rebuild('/store')).assumedLevels, [2, 21])
+    assert.notDeepEqual(entries(), before)
+    await assert.rejects(tool.rebuild('/store', 'soon'), /"soon" is not a delay/)
+    assert.deepEqual(await tool.rebuild('/store', delayLevels), { records: 2, setAside: 0 })
+    assert.deepEqual(entries(), before)
   })
 
   it('reports a queue that cannot be read and what to do, and repairs misplaced files', async () => {

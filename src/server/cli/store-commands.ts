@@ -5,13 +5,14 @@ import type { Disk, Host, Logger } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { Turn } from '../../base/turn.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
+import { DELAY_LEVELS_DEFAULT, DelayLevels, withDelays } from '../../store/consume-queue/delay-levels.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { notedLogFolders } from '../../store/recovery/log-folders.ts'
 import type { RecoveryReport } from '../../store/recovery/recovery.ts'
-import { StoreInspector } from '../../store/store-inspector.ts'
-import { allLogDirs, type LogPlace } from '../../store/store-settings.ts'
+import { type StoreInspection, StoreInspector } from '../../store/store-inspector.ts'
+import { allLogDirs, type LogPlace, type StoreSettings } from '../../store/store-settings.ts'
 import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
@@ -60,30 +61,20 @@ export function storeTool(host: Host): StoreTool {
     },
     convert: (conversion, notify) => convert(host, conversion, notify),
     examine: (file, report, notify) => examineInstallation(host, { file, report, notify }),
-    rebuild: async (dir) => {
+    rebuild: async (dir, delayLevels) => {
       refuseMember(disk, dir)
+      checkLevels(delayLevels)
       const inspector = inspectorOf(dir)
-      const { logFileBytes, queueFileBytes } = inspector
-      const flags = {
-        storePathRootDir: dir,
-        acceptOddPaths: 'true',
-        mappedFileSizeCommitLog: String(logFileBytes),
-        ...(queueFileBytes > 0 && { mappedFileSizeConsumeQueue: String(queueFileBytes) }),
-        ...(process.platform === 'win32' && {
-          maxHashSlotNum: String(WINDOWS_SIZES.maxHashSlotNum),
-          maxIndexNum: String(WINDOWS_SIZES.maxIndexNum),
-        }),
-      }
-      const paths = { file: '', 'run time': '' }
-      const { config } = readConfig({ paths, flags, environment: {}, runTime: {}, file: {} }, host.log)
-      const settings = storeSettingsOf(config, { memoryBytes: host.memoryBytes, processId: 0 })
+      const settings = settingsFor(host, dir, inspector)
+      const { delays, misplaced } = inspector.inspect()
       const store = new MessageStore({ ...host, disk }, new Turn(host.clock), {
         ...settings,
         // as it was locked: settings have other separators on Windows
         rootDir: dir,
         ...log,
         isRebuild: true,
-        misplaced: inspector.inspect().misplaced,
+        misplaced,
+        delayLevels: delayLevels ?? withDelays(DELAY_LEVELS_DEFAULT, delays),
       })
       store.logGuard.check()
       // the folders of queues stay: they have the offsets of expired and damaged messages, which
@@ -92,9 +83,45 @@ export function storeTool(host: Host): StoreTool {
       moveMisplaced({ disk, log: host.log }, dir)
       const { cut, gapCount, scannedRecords: records } = openForRebuild(store)
       await store.close()
-      return { records, setAside: gapCount + (cut ? 1 : 0) }
+      const assumedLevels = delayLevels === undefined ? unknownLevelsIn(delays) : []
+      return {
+        records,
+        setAside: gapCount + (cut ? 1 : 0),
+        ...(assumedLevels.length > 0 && { assumedLevels }),
+      }
     },
   }
+}
+
+/** The default settings, with the sizes that the files of a store have. */
+function settingsFor(
+  host: Host,
+  dir: string,
+  { logFileBytes, queueFileBytes }: StoreInspector,
+): StoreSettings {
+  const flags = {
+    storePathRootDir: dir,
+    acceptOddPaths: 'true',
+    mappedFileSizeCommitLog: String(logFileBytes),
+    ...(queueFileBytes > 0 && { mappedFileSizeConsumeQueue: String(queueFileBytes) }),
+    ...(process.platform === 'win32' && {
+      maxHashSlotNum: String(WINDOWS_SIZES.maxHashSlotNum),
+      maxIndexNum: String(WINDOWS_SIZES.maxIndexNum),
+    }),
+  }
+  const paths = { file: '', 'run time': '' }
+  const { config } = readConfig({ paths, flags, environment: {}, runTime: {}, file: {} }, host.log)
+  return storeSettingsOf(config, { memoryBytes: host.memoryBytes, processId: 0 })
+}
+
+/** @throws MqError badSetting */
+function checkLevels(delayLevels: string | undefined): void {
+  new DelayLevels(delayLevels)
+}
+
+function unknownLevelsIn(delays: StoreInspection['delays']): number[] {
+  const levels = [...delays].flatMap(([queueId, seconds]) => (seconds === undefined ? [queueId + 1] : []))
+  return levels.sort((one, other) => one - other)
 }
 
 /** @param logDirs folders in which its log was expected */
@@ -133,10 +160,11 @@ function refuseMember(disk: Disk, dir: string): void {
 /** The new store gets its name when it is complete, so that no broker starts with a part of it. */
 async function convert(
   host: Host,
-  { dir, dledgerLog, log: folders, target: given }: Conversion,
+  { delayLevels, dir, dledgerLog, log: folders, target: given }: Conversion,
   notify: (text: string) => void,
 ): Promise<ConversionReport> {
   const { disk } = host
+  checkLevels(delayLevels)
   const ledgerLog = ledgerLogOf(disk, dir, dledgerLog)
   const target = given.replace(/(?<=.)[\\/]+$/, '')
   const unfinished = `${target}.unfinished`
@@ -150,7 +178,7 @@ async function convert(
     const tornAt = new LedgerConversion(disk, { rootDir: dir, ledgerLog, plainLogs }, unfinished).run()
     const tool = storeTool(host)
     const release = await tool.take({ dir: unfinished }, notify)
-    const report = await tool.rebuild(unfinished).finally(release)
+    const report = await tool.rebuild(unfinished, delayLevels).finally(release)
     disk.renameSync(unfinished, target)
     disk.syncDirSync(dirname(target))
     return { ...report, tornAt }

@@ -26,6 +26,22 @@ export class DelayLevels {
   }
 }
 
+/** The delay from which a due time was computed, in seconds. Undefined if no level can have it. */
+export function delaySecondsOf(dueMs: number, storedMs: number): number | undefined {
+  const seconds = (dueMs - storedMs) / 1000
+  return Number.isSafeInteger(seconds) && seconds >= 0 ? seconds : undefined
+}
+
+/**
+ * Replaces some delays in a value of `messageDelayLevel`.
+ * @param secondsByQueue the queue of level 1 is 0
+ */
+export function withDelays(text: string, secondsByQueue: ReadonlyMap<number, number | undefined>): string {
+  const levels: (string | undefined)[] = text.trim().split(/\s+/)
+  for (const [queueId, seconds] of secondsByQueue) if (seconds !== undefined) levels[queueId] = `${seconds}s`
+  return Array.from(levels, (level) => level ?? levels.at(-1)).join(' ')
+}
+
 function delayMsOf(text: string): number {
   // RocketMQ, which may open the store with the same file, has no other forms
   const ms = /^\d+[smhd]$/.test(text) ? durationMsOf(text) : undefined
