@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chownSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { type Ended, FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
@@ -61,5 +61,22 @@ describe('ternmq backup and ternmq restore', () => {
     assert.equal((await run(t, 'restore', backups, ...other)).code, 1)
     await assert.rejects(start(t, ...other), /ternmq restore has not finished/)
     assert.equal((await run(t, 'restore', backups, ...other, '--accept-damage')).code, 3)
+  })
+
+  const skip = process.geteuid?.() !== 0 && 'needs root'
+  it('keep root from locking out the user of the broker', { skip }, async (t) => {
+    const dir = testFolder(t)
+    const [backups, store] = [`${dir}/backups`, `${dir}/store`]
+    mkdirSync(`${store}/namesrv`, { recursive: true })
+    writeFileSync(`${store}/namesrv/kvConfig.json`, '{}')
+    chownSync(store, 10_001, 10_001)
+    const backup = (): Promise<Ended> => run(t, 'backup', backups, '--store-path-root-dir', store)
+    assert.equal((await backup()).code, 0)
+    chownSync(backups, 10_001, 10_001)
+    const { code, stderr } = await backup()
+    assert.deepEqual([code, readdirSync(`${backups}/backups`).length], [2, 1])
+    assert.match(stderr, /sudo -u '#10001'/)
+    const { stdout } = await run(t, 'restore', backups, '--store-path-root-dir', `${dir}/new`)
+    assert.match(stdout, /Only root can read .*chown -R/)
   })
 })

@@ -10,6 +10,7 @@ import { checkBackups } from './check-backup.ts'
 import { Job } from './job.ts'
 import { makeBackup } from './make-backup.ts'
 import { backupOutcome, checkOutcome, listOutcome, restoreOutcome } from './outcomes.ts'
+import { ownerAdvice, refuseRoot } from './owners.ts'
 import { restoreBackup } from './restore-backup.ts'
 
 /** What holds after a command has stopped halfway. */
@@ -33,6 +34,12 @@ export async function runBackupCommand(
     return await run(host, job, command)
   } catch (cause) {
     if (errnoOf(cause) === undefined && !terminal.signal.aborted) throw cause
+    if (errnoOf(cause) === 'EACCES')
+      throw new MqError(
+        'notWritable',
+        `${messageOf(cause)}. Run this command as the user of the broker, and give that user the folders of the store and of the backups (chown -R)`,
+        { cause },
+      )
     const fewer = command.kind === 'backup' ? ', or use a lower --keep' : ''
     const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
     throw new MqError('notWritable', `${messageOf(cause)}.${advice} ${AFTERMATH[command.kind]}`, { cause })
@@ -51,8 +58,13 @@ async function run(host: Host, job: Job, command: BackupCommand): Promise<Backup
   // nothing listens, so no address is insecure
   const line = { flags, file, isInsecureOpen: true, environment: process.env, hasBroker: false }
   const { values: config } = await loadConfig(host, line)
-  if (command.kind === 'backup')
+  const { storePathCommitLog, storePathRootDir } = config
+  if (command.kind === 'backup') {
+    refuseRoot(dir, storePathRootDir)
     return backupOutcome(clock, dir, await makeBackup(host, job, { ...command, config }))
+  }
   const order = { ...command, config }
-  return restoreOutcome(clock, order, await restoreBackup(host, job, order))
+  const outcome = restoreOutcome(clock, order, await restoreBackup(host, job, order))
+  const advice = ownerAdvice([storePathRootDir, storePathCommitLog].filter((path) => path !== ''))
+  return { ...outcome, lines: [...outcome.lines, ...advice] }
 }
