@@ -19,9 +19,10 @@ RUN npm pkg delete scripts devDependencies peerDependencies peerDependenciesMeta
 
 FROM ${NODE_IMAGE}
 COPY --from=build --chown=0:0 /home/node/image /opt/ternmq
+# a new volume gets the owner of its mount point. /backups is for an optional one (docs/backup.md)
 RUN chmod 755 /opt/ternmq/dist/program/main.js \
  && ln -s /opt/ternmq/dist/program/main.js /usr/local/bin/ternmq \
- && install -d -o 10001 -g 10001 -m 0700 /data
+ && install -d -o 10001 -g 10001 -m 0700 /data /backups
 
 # With this address, the broker starts only with users, or with --insecure-open.
 ENV TERNMQ_BIND_ADDRESS=0.0.0.0 \
