@@ -18,7 +18,7 @@ import { Client } from './client.ts'
 import { ClientError, clientErrorOf } from './client-error.ts'
 import { ClientInstance } from './cluster/client-instance.ts'
 import { namesrvAddresses } from './cluster/namesrv-list.ts'
-import { toolConnections } from './cluster/tool-connections.ts'
+import { toolConnections, toolTlsNets } from './cluster/tool-connections.ts'
 import type { ToolOrigin } from './cluster/tool-origin.ts'
 import type { Instrumentation } from './instrumentation/instrumentation.ts'
 import { MessageTrace } from './producer/message-trace.ts'
@@ -185,6 +185,7 @@ export async function connectAs(
     if (trace) instance.instruments.add(new MessageTrace(instance, trace === true ? undefined : trace))
     const client = new Client(instance)
     if (origin) toolConnections.set(client, instance.remoting)
+    if (origin && host !== plain) toolTlsNets.set(client, host.net)
     return client
   } catch (error) {
     if (checked.signal?.aborted && error === checked.signal.reason) throw error

@@ -3,7 +3,12 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
+import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
+import { adviceFor } from '#ternmq/admin/doctor/address-checks.ts'
+import { testPem } from '#ternmq/base/host/test-pem.ts'
+import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
 import { freePorts } from '../free-ports.ts'
+import { MUTUAL_TLS } from './mutual-tls.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
 import { TestSystem, until, untilTopic } from './test-system.ts'
@@ -37,6 +42,19 @@ async function mapping(t: TestContext, target?: number): Promise<Mapping> {
   return made
 }
 
+/** Returns the port of a server that begins HTTP/2 at `port` for each client, and then passes the response on. */
+async function decoy(t: TestContext, port: number): Promise<number> {
+  const server = createServer((client) => {
+    const other = connect(port, '127.0.0.1')
+    other.write(encodeGrpcProbe('0'.repeat(16)))
+    pipeline(other, client.resume(), () => undefined)
+    client.on('close', () => other.destroy())
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
 /** An address at which nothing listens. */
 async function closedAddress(): Promise<string> {
   return `127.0.0.1:${(await freePorts()).broker}`
@@ -47,8 +65,10 @@ async function outside(t: TestContext, system: TestSystem): Promise<{ namesrv: s
   return { namesrv: (await mapping(t, Number(system.namesrv.split(':')[1]))).address }
 }
 
-async function doctor(place: { namesrv: string }, what: string): Promise<string> {
-  const rows: Finding[] = JSON.parse((await new TestCli(place).run('doctor', '--read-only', '--json')).out)
+async function doctor(place: { namesrv: string }, what: string, tls?: TestCli['tls']): Promise<string> {
+  const cli = new TestCli(place)
+  cli.tls = tls
+  const rows: Finding[] = JSON.parse((await cli.run('doctor', '--read-only', '--json')).out)
   const row = rows.find((each) => each.what === what) ?? assert.fail(JSON.stringify(rows))
   return `${row.ok}: ${row.finding} | ${row.todo}`
 }
@@ -105,7 +125,12 @@ describe('doctor', () => {
     const system = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
     const [far, what] = [await outside(t, system), 'address of broker-a']
     assert.match(await doctor(far, 'broker broker-a'), /^NO: .* try advertisedAddress=127.0.0.1:PORT/)
-    assert.match(await doctor(system, what), /^skipped: clients get .* does not connect from here/)
+    assert.match(
+      await doctor(system, what),
+      /^skipped: not tested: clients get .* does not connect from here/,
+    )
+    const { error, out } = await new TestCli(system).run('doctor', '--read-only')
+    assert.match(out + error, /Not tested: whether clients reach the addresses/)
 
     const twin = await TestSystem.start(t, { settings: { advertisedAddress: front.address } })
     front.target = twin.brokerAddress.port
@@ -115,9 +140,41 @@ describe('doctor', () => {
     )
     assert.match(await doctor(system, what), /^skipped: .* leads to another server/)
 
+    front.target = Number(system.namesrv.split(':')[1])
+    assert.match(await doctor(far, what), /^NO: .* a NameServer or a proxy answers there/)
+
     front.target = system.brokerAddress.port
     for (const place of [far, system])
       assert.match(await doctor(place, what), /^yes: .* leads to this broker/)
+  })
+
+  it('proposes no loopback in place of another host, and not the port that has failed', async (t) => {
+    const { broker: port } = await freePorts()
+    const system = await TestSystem.start(t, { settings: { advertisedAddress: `localhost:${port}` } })
+    assert.match(
+      await doctor(await outside(t, system), 'broker broker-a'),
+      /try advertisedAddress=localhost:PORT/,
+    )
+    const cluster = new Cluster(await system.client())
+    assert.match(
+      adviceFor(cluster, 'mq.test:1'),
+      /check the spelling of mq.test in advertisedAddress=mq.test:1,/,
+    )
+    assert.match(adviceFor(cluster, 'mq.test:1', { connects: true }), /try advertisedAddress=mq.test:PORT/)
+  })
+
+  it('tests the address for gRPC with TLS if that is enforced', async (t) => {
+    const [front, { http: port }] = [await mapping(t), await freePorts()]
+    const settings = {
+      ...{ ...MUTUAL_TLS, tlsServerNeedClientAuth: 'none' },
+      ...{ advertisedGrpcAddress: front.address, grpcServerPort: String(port) },
+    }
+    const system = await TestSystem.start(t, { settings })
+    const row = (): Promise<string> => doctor(system, 'gRPC of broker-a', { ca: testPem('ca.pem') })
+    front.target = system.brokerAddress.port
+    assert.match(await row(), /^NO: .* does not lead to this broker/)
+    front.target = port
+    assert.match(await row(), /^yes: .* leads to this broker/)
   })
 
   it('tells whether the address for gRPC leads to the broker', async (t) => {
@@ -127,8 +184,11 @@ describe('doctor', () => {
     const what = 'gRPC of broker-a'
     assert.match(
       await doctor(system, what),
-      /^NO: .* does not lead to this broker \| .*advertisedGrpcAddress=/,
+      /^NO: .* does not lead to this broker \| give .*advertisedGrpcAddress=127.0.0.1:PORT/,
     )
+    // another client connects to the right port while the command is at the wrong one
+    front.target = await decoy(t, port)
+    assert.match(await doctor(system, what), /^NO: .* does not lead to this broker/)
     front.target = port
     assert.equal(
       await doctor(system, what),

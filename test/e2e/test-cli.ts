@@ -8,7 +8,7 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
-import type { AdminRequest } from '#ternmq/client/index.ts'
+import type { AdminRequest, ConnectOptions } from '#ternmq/client/index.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
 
@@ -30,6 +30,8 @@ export class TestCli {
   isTerminal = false
   /** False stands for a firewall before the ports that a command tests. */
   isReaching = true
+  /** Stands for `TERNMQ_TLS`. */
+  tls: ConnectOptions['tls']
   /** Columns of the terminal. */
   width = 80
   clock: Clock = new RealClock()
@@ -92,6 +94,7 @@ export class TestCli {
       connect: async (namesrv, origin, side) => {
         const client = await connectAs(origin, {
           namesrv,
+          ...(this.tls && { tls: this.tls }),
           ...(side ? this.sourceCredentials : this.credentials),
         })
         const ask = client.admin.ask.bind(client.admin)

@@ -67,7 +67,6 @@ async function oneContainer({ clients, dir, network }) {
     TERNMQ_ADVERTISED_GRPC_ADDRESS: 'localhost:28081',
   })
   await checkAll('container', { starts: () => untilReady(28082) })
-  // alone, as doctor would take the new gRPC connection of another check for its own
   await checkAll('container', {
     'doctor inside': async () =>
       assert.deepEqual(await addressRows(machine, dir, '127.0.0.1:9876'), ['skipped', 'skipped']),
@@ -216,8 +215,7 @@ function leaderOf(members) {
 
 /** Runs `ternmq doctor`, which must pass. @returns the results of its rows about addresses */
 async function addressRows(machine, dir, namesrv) {
-  // the other NameServers may still list the test topic that the run inside has deleted
-  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv, ...(machine ? [] : ['--read-only'])])
+  const rows = await ternmq(machine, dir, ['doctor', '-n', namesrv])
   assert.deepEqual(
     rows.filter(({ isOk }) => !isOk),
     [],

@@ -7,7 +7,7 @@ import type { ListedBroker } from '../../protocol/frame/broker-listing.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { OUTSIDE_ONLY, type Report } from './report.ts'
+import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
 
 const TIMEOUT_MS = 3000
 
@@ -37,22 +37,28 @@ export async function checkAddress(cluster: Cluster, broker: Answered, report: R
   const stranger = strangerIn(info, address, listedOf(cluster, address))
   const direct = directAddressOf(cluster, address)
   if (stranger !== undefined) {
-    const todo = direct === undefined ? adviceFor(cluster, address) : OWN_HOST
+    const todo = direct === undefined ? adviceFor(cluster, address, { connects: true }) : OWN_HOST
     report(what, `${gets}, but ${stranger} answers ${direct === undefined ? 'there' : `at ${direct}`}`, todo)
     return false
   }
   const problem = direct === undefined ? undefined : await problemAt(cluster, broker)
-  if (problem !== undefined)
-    report(
-      what,
-      `${gets}, which ${problem}. This command runs beside the broker, and uses ${direct}`,
-      OUTSIDE_ONLY,
-    )
+  if (direct !== undefined && problem !== undefined)
+    report(what, untestedText(gets, problem, direct), OUTSIDE_ONLY)
   else {
     const who = info.has(START_ID_INFO) ? ' and leads to this broker' : ''
     report(what, `${gets}, which connects from here${who}${loopbackNote(cluster, address)}`)
   }
   return true
+}
+
+/** Reports an address whose server knows the protocol, but not the requests for brokers. */
+export function reportNoBroker(
+  cluster: Cluster,
+  { address, brokerName }: Omit<Answered, 'info'>,
+  report: Report,
+): void {
+  const finding = `clients get ${address}, but a NameServer or a proxy answers there`
+  report(`address of ${brokerName}`, finding, adviceFor(cluster, address, { connects: true }))
 }
 
 const OWN_HOST =
@@ -64,16 +70,31 @@ export function adviceForSilent(cluster: Cluster, address: string): string {
   return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
 }
 
-/** Names the setting for an address that is wrong from here. The host of the NameServer is known to work. */
-export function adviceFor(cluster: Cluster, address: string, setting = 'advertisedAddress'): string {
-  const known = cluster.client.admin.namesrvAddresses[0] ?? address
-  const value = known.slice(0, known.lastIndexOf(':')) + address.slice(address.lastIndexOf(':'))
-  const host = endpointOf(known).host
-  const example =
-    value === address
-      ? `${setting}=${address.slice(0, address.lastIndexOf(':'))}:PORT, with the port that its container publishes`
-      : `${setting}=${value}, if it runs on ${host} and publishes that port`
-  return `give it the host and port at which clients reach it: try ${example}${loopbackNote(cluster, address, true)}`
+/**
+ * Names the setting for an address that is wrong from here. The host of the NameServer is known to work.
+ * @param connects whether another server answers at the address, so that its port is the likely mistake
+ */
+export function adviceFor(
+  cluster: Cluster,
+  address: string,
+  { connects = false, setting = 'advertisedAddress' } = {},
+): string {
+  const namesrv = cluster.client.admin.namesrvAddresses[0] ?? address
+  const [host, known] = [hostOf(address), hostOf(namesrv)]
+  const [isLocal, isKnownLocal] = [address, namesrv].map((each) => isLoopback(endpointOf(each).host))
+  const isHostRight = isLocal ? isKnownLocal : connects || host === known
+  const advice = 'give it the host and port at which clients reach it'
+  if (isHostRight) return `${advice}: try ${setting}=${host}:PORT, with the port that its container publishes`
+  // loopback would work for this command, and for no other machine
+  if (isKnownLocal)
+    return `${advice}: check the spelling of ${host} in ${setting}=${address}, and that this port is published`
+  const value = known + address.slice(host.length)
+  return `${advice}: try ${setting}=${value}, if it runs on ${known} and publishes that port${loopbackNote(cluster, address, true)}`
+}
+
+/** As it is written in an address, with the brackets of IPv6. */
+function hostOf(address: string): string {
+  return address.slice(0, address.lastIndexOf(':'))
 }
 
 /** @param isWarningOnly whether to say nothing if this command may run on the machine of the broker */

@@ -1,10 +1,11 @@
 import { messageOf } from '../../base/errors.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
 import { type BrokerAddress, isForbidden, isMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { reportOf } from '../cluster/replication-report.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
-import { adviceForSilent, checkAddress } from '../doctor/address-checks.ts'
+import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkGrpc, checkGrpcEverywhere, type InformedBroker } from '../doctor/grpc-checks.ts'
@@ -34,8 +35,9 @@ const doctor = verb('', 'doctor', {
   worksOffline: ({ from }) => from !== undefined,
   async run(context, { expect, from, readOnly }) {
     const rows: Row[] = []
-    const report: Report = (what, finding, todo = '') => {
-      const ok = todo === SKIPPED || todo === OUTSIDE_ONLY ? 'skipped' : todo === '' ? 'yes' : 'NO'
+    const report: Report = (what, finding, todo = '', result = undefined) => {
+      const isSkipped = result === 'skipped' || todo === SKIPPED || todo === OUTSIDE_ONLY
+      const ok = isSkipped ? 'skipped' : todo === '' ? 'yes' : 'NO'
       rows.push({ ok, isOk: ok !== 'NO', what, finding, todo })
     }
     if (from === undefined) await checkCluster(context, { expect, isReadOnly: readOnly }, report)
@@ -43,7 +45,12 @@ const doctor = verb('', 'doctor', {
     const wrong = rows.filter(({ isOk }) => !isOk).length
     const failure = wrong > 0 ? `${wrong} of ${rows.length} checks failed. See the todo column.` : undefined
     const left = new Set(rows.filter(({ isOk }) => !isOk).slice(FAILURES_SHOWN_MAX))
-    const note = left.size > 0 ? `Not shown: ${left.size} more failed checks. --json has all.` : undefined
+    const notes = [
+      left.size > 0 && `Not shown: ${left.size} more failed checks. --json has all.`,
+      rows.some(({ todo }) => todo === OUTSIDE_ONLY) &&
+        'Not tested: whether clients reach the addresses that they get. Run ternmq doctor where the clients run.',
+    ]
+    const note = notes.filter(Boolean).join(' ') || undefined
     const shown = rows.filter((row) => !left.has(row))
     return {
       ...table(shown, ['ok', 'what', 'finding', 'todo'], note),
@@ -81,7 +88,7 @@ async function checkCluster(
   const masters: BrokerAddress[] = []
   const informed: InformedBroker[] = []
   for (const broker of all)
-    if ((await checkListed(context, broker, { known, informed }, report)) && isMaster(broker))
+    if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkGrpcEverywhere(informed, report)
   await checkReplication(cluster, { all, clock }, report)
@@ -91,6 +98,12 @@ async function checkCluster(
   await checkGroups(context, masters, report)
 }
 
+interface Listing {
+  readonly all: readonly BrokerAddress[]
+  readonly informed: InformedBroker[]
+  readonly known: Set<string>
+}
+
 /**
  * Checks a broker at the address that clients get.
  * @returns whether it responds
@@ -98,15 +111,16 @@ async function checkCluster(
 async function checkListed(
   context: VerbContext,
   broker: BrokerAddress,
-  { informed, known }: { readonly informed: InformedBroker[]; readonly known: Set<string> },
+  { all, informed, known }: Listing,
   report: Report,
 ): Promise<boolean> {
   const { clock, cluster } = context
   const { address, brokerId, brokerName } = broker
   const name = brokerId === 0 ? brokerName : `${brokerName} (id ${brokerId})`
   const beganMs = clock.monoMs()
+  let info: ReadonlyMap<string, string> | undefined
   try {
-    const info = await extendedInfo(cluster, address)
+    info = await extendedInfo(cluster, address)
     const tookMs = (clock.monoMs() - beganMs).toFixed(1)
     if (!(await checkAddress(cluster, { address, brokerName: name, info }, report))) return false
     report(`broker ${name}`, `${address} responds in ${tookMs} ms, ${info.get('brokerVersionDesc')}`)
@@ -119,7 +133,8 @@ async function checkListed(
     const isMember = (await reportOf(cluster, clock, broker)).status?.raft !== undefined
     checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
     informed.push({ ...broker, info })
-    await checkGrpc(context, { ...broker, info }, name, report)
+    const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
+    await checkGrpc(context, { ...broker, info, lacksLeader }, name, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {
@@ -127,8 +142,14 @@ async function checkListed(
       report(`broker ${name}`, `${address} responds, but does not show its state: ${error.message}`, todo)
       return true
     }
-    const todo = adviceForSilent(cluster, address)
-    report(`broker ${name}`, `${address} does not respond: ${messageOf(error)}`, todo)
+    if (info === undefined && error instanceof ClientError && error.code === 'notSupported')
+      reportNoBroker(cluster, { address, brokerName: name }, report)
+    else
+      report(
+        `broker ${name}`,
+        `${address} does not respond: ${messageOf(error)}`,
+        adviceForSilent(cluster, address),
+      )
     return false
   }
 }

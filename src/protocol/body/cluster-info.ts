@@ -24,8 +24,8 @@ export const CLIENTS_INFO = 'clients:'
 /** Key in the runtime info of a TernMQ broker: `host:port` for 5.x clients. Missing if gRPC is off. */
 export const GRPC_ADDRESS_INFO = 'grpcAddress'
 
-/** Key in the runtime info of a TernMQ broker: the number of connections that its port for gRPC has accepted. */
-export const GRPC_ACCEPTED_INFO = 'grpcAcceptedCount'
+/** Key in the runtime info of a TernMQ broker: the marks of the last probes at its port for gRPC, joined by spaces. */
+export const GRPC_MARKS_INFO = 'grpcProbeMarks'
 
 /** Key in the runtime info of a TernMQ broker: `host:port` that it registers. */
 export const ADVERTISED_INFO = 'advertisedAddress'

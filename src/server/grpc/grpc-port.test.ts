@@ -11,6 +11,7 @@ import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { testPem, testPemPath } from '../../base/host/test-pem.ts'
 import type { Connection, Host, Net } from '../../base/host.ts'
+import { encodeGrpcProbe } from '../../protocol/bytes/grpc-probe.ts'
 import { loadConfig } from '../config/load-config.ts'
 import { TlsFiles } from '../security/tls-files.ts'
 import { GrpcPort } from './grpc-port.ts'
@@ -90,6 +91,19 @@ describe('the port for gRPC', () => {
     }
     for (const flags of [{ grpcServerPort: '8081' }, { grpcServerMode: 'required' }])
       await assert.rejects(opened(t, flags, net), { kind: 'portTaken' })
+  })
+
+  it('notes the mark of a probe, also if that arrives in pieces', async (t) => {
+    const { grpc, port } = await opened(t, {})
+    const socket = connect(port, '127.0.0.1')
+    t.after(() => socket.destroy())
+    const probe = encodeGrpcProbe('0123456789abcdef')
+    for (const piece of [probe.subarray(0, 45), probe.subarray(45)]) {
+      socket.write(piece)
+      await once(socket, 'data')
+    }
+    assert.equal(await echo(t, connect(port, '127.0.0.1')), 'word')
+    assert.deepEqual(grpc.marks, ['0123456789abcdef'])
   })
 
   it('does not take a port that the broker needs later', async (t) => {

@@ -8,6 +8,9 @@ import { OwnCertificate } from '../security/own-certificate.ts'
 import { securedNet } from '../security/secured-net.ts'
 import { listenFor, type PortUse } from '../system/listening.ts'
 import { grpcTlsOf } from './grpc-tls.ts'
+import { ProbeWatch } from './probe-watch.ts'
+
+const MARKS_MAX = 32
 
 export const GRPC_PORT: PortUse = { what: 'gRPC', setting: 'grpcServerPort' }
 
@@ -32,8 +35,8 @@ export class GrpcPort {
   advertised: Endpoint | undefined
   /** Why gRPC is off. Undefined if the port is open. */
   offReason: string | undefined = 'grpcServerMode is disabled'
-  /** Connections since the start. `ternmq doctor` sees by it that an address leads here. */
-  acceptedCount = 0
+  /** Those of the last probes, oldest first. `ternmq doctor` sees by them that an address leads here. */
+  readonly marks: string[] = []
   #listener: Listener | undefined
   #certificate: OwnCertificate | undefined
 
@@ -78,8 +81,11 @@ export class GrpcPort {
   }
 
   #accept(connection: Connection): void {
-    this.acceptedCount++
-    if (this.onConnection) this.onConnection(connection)
+    if (this.onConnection) this.onConnection(new ProbeWatch(connection, this.#noteMark))
     else connection.destroy()
+  }
+
+  readonly #noteMark = (mark: string): void => {
+    if (this.marks.push(mark) > MARKS_MAX) this.marks.shift()
   }
 }

@@ -12,8 +12,8 @@ import { NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import {
   ADVERTISED_INFO,
-  GRPC_ACCEPTED_INFO,
   GRPC_ADDRESS_INFO,
+  GRPC_MARKS_INFO,
   GRPC_OFF_INFO,
   OWN_USERS_SETTING,
   START_ID_INFO,
@@ -63,8 +63,8 @@ export const rocketmqGateway = {
       extendedFacts: {
         [ADVERTISED_INFO]: endpointText(advertised),
         [START_ID_INFO]: parts.startId,
-        get [GRPC_ACCEPTED_INFO]() {
-          return String(parts.grpcPort.acceptedCount)
+        get [GRPC_MARKS_INFO]() {
+          return parts.grpcPort.marks.join(' ')
         },
         ...grpcFactsOf(parts),
         ...(parts.version && { [TERNMQ_VERSION_INFO]: parts.version }),
