@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
 import { FastClock } from './fast-clock.ts'
 import { RaftGroup } from './raft-group.ts'
@@ -60,6 +61,22 @@ describe("doctor's test message", () => {
     assert.deepEqual(await findings(cli, /^test message/, '--read-only'), [])
     assert.equal((await findings(cli, /^test message/))[0]?.isOk, true)
     assert.equal(system.broker?.topics.get('TERNMQ_DOCTOR')?.puts.count, 1)
+  })
+
+  it('is not misled by a route that a NameServer has kept', async (t) => {
+    const { cli, system } = await setUp(t)
+    const client = await system.client()
+    const queueDatas = [
+      { brokerName: 'broker-a', perm: 6, readQueueNums: 1, writeQueueNums: 1, topicSysFlag: 0 },
+    ]
+    await client.admin.askNamesrv({
+      code: RequestCode.REGISTER_TOPIC_IN_NAMESRV,
+      extFields: { topic: 'TERNMQ_DOCTOR' },
+      body: Buffer.from(JSON.stringify({ brokerDatas: [], queueDatas })),
+    })
+    await untilTopic(client, 'TERNMQ_DOCTOR')
+    assert.match((await findings(cli, /^test message/))[0]?.finding ?? '', /^was sent and received/)
+    assert.equal(system.broker?.topics.get('TERNMQ_DOCTOR'), undefined)
   })
 
   it('fails for a broker that accepts no messages', async (t) => {

@@ -85,7 +85,7 @@ class RoundTrip {
   /** Creates the topic, and waits until clients would get its queue. */
   async #prepare(): Promise<void> {
     const { brokerName } = this.#master
-    this.hasFound = (await this.#permission()) !== undefined
+    this.hasFound = (await this.#permission()) !== undefined && !(await this.#isRouteStale())
     if (!this.hasFound) {
       this.#step = `create topic ${DOCTOR_TOPIC}`
       await this.#context.cluster.client.admin.createTopic({ topic: DOCTOR_TOPIC, queueCount: 1, brokerName })
@@ -103,6 +103,16 @@ class RoundTrip {
       `the route of topic ${DOCTOR_TOPIC} does not let clients ${isWritable(perm) ? 'read from' : 'send to'} this broker`,
       `unless that is intended, run ternmq broker set brokerPermission 6 --broker ${brokerName}, and ternmq namesrv add-write ${brokerName}`,
     )
+  }
+
+  /** A NameServer of RocketMQ keeps the route if the last test has run with another NameServer. */
+  async #isRouteStale(): Promise<boolean> {
+    try {
+      return (await this.#context.cluster.topicConfig(this.#master.address, DOCTOR_TOPIC)) === undefined
+    } catch (error) {
+      if (isForbidden(error)) return false
+      throw error
+    }
   }
 
   /** @returns the time that both took, in ms */
