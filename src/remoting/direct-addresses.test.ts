@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { encodeListing, LISTING_FIELD, type ListedBroker } from '../protocol/frame/broker-listing.ts'
+import { decodeCommand, encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { DirectAddresses } from './direct-addresses.ts'
-import type { RemotingConnection } from './remoting-connection.ts'
 
 async function learn(direct: DirectAddresses, ...brokers: ListedBroker[]): Promise<void> {
   const end = { host: '10.0.0.1', port: 1 }
-  const invoke = async (): Promise<object> => ({ extFields: { [LISTING_FIELD]: encodeListing(brokers) } })
-  await direct.invoke({ local: end, remote: end, invoke } as unknown as RemotingConnection, { code: 0 }, 1)
+  const extFields = { [LISTING_FIELD]: encodeListing(brokers) }
+  const invoke = async () => decodeCommand(encodeCommand({ code: 0, opaque: 1, extFields }))
+  await direct.invoke({ local: end, remote: end, invoke }, { code: 0 }, 1)
 }
 
 describe('DirectAddresses', () => {

@@ -71,7 +71,7 @@ export class DirectAddresses {
    * @throws MqError connectionLost, timeout, badBody
    */
   async invoke(
-    connection: RemotingConnection,
+    connection: Pick<RemotingConnection, 'local' | 'remote' | 'invoke'>,
     command: Omit<CommandParts, 'opaque'>,
     timeoutMs: number,
   ): Promise<RemotingCommand> {
