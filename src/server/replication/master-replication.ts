@@ -4,12 +4,11 @@ import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
-import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
-import type { MessageStore } from '../../store/message-store.ts'
 import { listenFor } from '../system/listening.ts'
+import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { PlainCopies } from './plain-copies.ts'
 import {
@@ -243,16 +242,4 @@ export class MasterReplication implements Replication {
       bytesPerSecond,
     }
   }
-}
-
-/**
- * Age of the oldest message that a slave with the log up to `end` does not have. It is read from
- * the log, so nothing is noted while messages are stored.
- */
-function missingSinceMs(store: MessageStore, end: number): number {
-  if (end >= store.storedEnd) return 0
-  const physicalOffset = Math.max(end, store.log.minOffset)
-  // the slave can have a part of a message: then this finds the next one
-  const storedMs = store.storedMsOf({ physicalOffset, bytes: RECORD_BYTES_MIN, tagsCode: 0 })
-  return storedMs === undefined ? 0 : Math.max(Math.round(store.time.ageMs(storedMs)), 0)
 }
