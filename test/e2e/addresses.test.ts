@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
-import { adviceFor } from '#ternmq/admin/doctor/address-checks.ts'
+import { adviceFor, adviceForSilent } from '#ternmq/admin/doctor/address-checks.ts'
 import { testPem } from '#ternmq/base/host/test-pem.ts'
 import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
 import { freePorts } from '../free-ports.ts'
@@ -161,6 +161,19 @@ describe('doctor', () => {
       /check the spelling of mq.test in advertisedAddress=mq.test:1,/,
     )
     assert.match(adviceFor(cluster, 'mq.test:1', { connects: true }), /try advertisedAddress=mq.test:PORT/)
+  })
+
+  it('blames the certificate if that is what fails', async (t) => {
+    const system = await TestSystem.start(t, { settings: { ...MUTUAL_TLS, tlsServerNeedClientAuth: 'none' } })
+    const cli = new TestCli(system)
+    cli.tls = { ca: testPem('other-ca.pem') }
+    assert.match((await cli.run('doctor')).error, /certificate of the server is not trusted/)
+    const error = new Error('could not connect to mq.test:1: ERR_TLS_CERT_ALTNAME_INVALID')
+    const cluster = new Cluster(await system.client({ tls: { ca: testPem('ca.pem') } }))
+    assert.match(
+      adviceForSilent(cluster, 'mq.test:1', error),
+      /^the certificate .* does not contain this host/,
+    )
   })
 
   it('tests the address for gRPC with TLS if that is enforced', async (t) => {

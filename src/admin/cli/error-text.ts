@@ -1,6 +1,7 @@
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import { NothingDeletedError, type Verb } from '../verb.ts'
 
 /** The verb that failed. */
@@ -138,6 +139,8 @@ function unreachableHint(error: ClientError, { hasTls, namesrv }: FailedCommand)
   const { message } = error
   if (/^no master with topic/.test(message))
     return 'Is its master running, or a majority of its Raft group? ternmq doctor checks all servers.'
+  const advice = certificateAdvice(wholeMessageOf(error))
+  if (advice !== undefined) return `${advice.charAt(0).toUpperCase()}${advice.slice(1)}.`
   if (!hasTls && CLOSED_BY_SERVER.test(wholeMessageOf(error)))
     return 'The server has closed the connection. If it requires TLS, set TERNMQ_TLS to true, or to a file with its CA certificate.'
   if (namesrv.split(';').some((address) => message.includes(address)))

@@ -6,6 +6,7 @@ import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import type { ListedBroker } from '../../protocol/frame/broker-listing.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
 
@@ -65,7 +66,9 @@ const OWN_HOST =
   'set brokerIP1 of this broker to its own name or address in the network of the brokers, and restart it'
 
 /** What to do about a broker that does not respond. */
-export function adviceForSilent(cluster: Cluster, address: string): string {
+export function adviceForSilent(cluster: Cluster, address: string, error: unknown): string {
+  const advice = certificateAdvice(messageOf(error))
+  if (advice !== undefined) return advice
   const isDirect = directAddressOf(cluster, address) !== undefined
   return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
 }

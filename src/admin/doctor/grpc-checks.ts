@@ -8,6 +8,7 @@ import { decodeGrpcRoute } from '../../protocol/body/grpc-route.ts'
 import { encodeGrpcProbe, MARK_BYTES } from '../../protocol/bytes/grpc-probe.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import { clientCountsOf, clientCountsText } from '../cluster/client-counts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
@@ -98,7 +99,7 @@ async function verdictOf(
 function remedyFor(cluster: Cluster, grpcAddress: string, problem: string): string {
   const connects = problem === NOT_THIS_BROKER
   const advice = adviceFor(cluster, grpcAddress, { connects, setting: 'advertisedGrpcAddress' })
-  return connects ? advice : `open that port in the firewall, or ${advice}`
+  return connects ? advice : (certificateAdvice(problem) ?? `open that port in the firewall, or ${advice}`)
 }
 
 /**

@@ -148,7 +148,7 @@ async function checkListed(
       report(
         `broker ${name}`,
         `${address} does not respond: ${messageOf(error)}`,
-        adviceForSilent(cluster, address),
+        adviceForSilent(cluster, address, error),
       )
     return false
   }
