@@ -2,6 +2,16 @@
 // Uses old syntax and no static imports, so that old versions of Node.js print this message instead
 // of a syntax error.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
+if (process.pid === 1) {
+  // Process 1 of a container has no default action for signals, so it would ignore those that no command handles.
+  const endAt = (signal: NodeJS.Signals, exitCode: number): void => {
+    process.on(signal, () => {
+      if (process.listenerCount(signal) === 1) process.exit(exitCode)
+    })
+  }
+  endAt('SIGINT', 130)
+  endAt('SIGTERM', 143)
+}
 if (major < 20 || (major === 20 && minor < 19)) {
   process.stderr.write(`ternmq: Node.js ${process.versions.node} is too old: install 20.19 or newer\n`)
   process.exitCode = 1
