@@ -3,10 +3,11 @@ import { readFileSync, statSync } from 'node:fs'
 import { HUB } from '../faults/cluster/network.ts'
 import { ComposeProject } from './compose-project.ts'
 import { runImage } from './engine.ts'
-import { stdoutOf, type Variables } from './programs.ts'
+import { eventually, type Variables } from './programs.ts'
 import type { Scene } from './scene.ts'
 import {
   type Access,
+  assertNeedsUser,
   createTopic,
   leaderOf,
   rootIn,
@@ -37,11 +38,13 @@ export async function checkOneBroker(scene: Scene): Promise<void> {
   const access = { namesrv: '127.0.0.1:22000' }
   await lab.check('is closed to other machines', () => assertClosed(scene, project, 22_000))
   await lab.check('serves clients at other ports than its own', async () => {
-    stdoutOf(await ternmq(access, ['message', 'send', TOPIC, 'hello']), 'a send to a new topic')
-    assert.deepEqual(await sendByGrpc({ host: '127.0.0.1', port: 22_200 }, undefined), ['127.0.0.1:22200'])
+    await untilSuccess(() => ternmq(access, ['message', 'send', TOPIC, 'hello']), 'a send to a new topic')
+    await sendByGrpc({ host: '127.0.0.1', port: 22_200 }, undefined, ['127.0.0.1:22200'])
     await checkDoctor(project, 'broker', access)
-    const summary = await fetch('http://127.0.0.1:22300/api/v1/topic/summary')
-    assert.match(await summary.text(), new RegExp(`"${TOPIC}"`))
+    await eventually(async () => {
+      const summary = await fetch('http://127.0.0.1:22300/api/v1/topic/summary')
+      assert.match(await summary.text(), new RegExp(`"${TOPIC}"`))
+    })
     return 'remoting, gRPC, API, and doctor inside and outside'
   })
   await checkNeighbour(scene, ['broker'])
@@ -68,7 +71,7 @@ export async function checkGroup(scene: Scene): Promise<void> {
   await lab.check('serves clients at other ports than its own', async () => {
     await checkDoctor(project, 'n1', access)
     await createTopic(access)
-    assert.deepEqual(await sendByGrpc({ host: '127.0.0.1', port: 22_201 }, undefined), grpcAddresses)
+    await sendByGrpc({ host: '127.0.0.1', port: 22_201 }, undefined, grpcAddresses)
     return 'gRPC at 3 members, and doctor inside and outside'
   })
   await checkNeighbour(scene, ['n0', 'n1', 'n2'])
@@ -81,7 +84,11 @@ export async function checkGroup(scene: Scene): Promise<void> {
     // A follower looks up its leader for each new connection, while DNS does not respond for the killed one.
     const others = MEMBERS.filter((index) => `n${index}` !== leader)
     for (let round = 0; round < (scene.isShort ? 2 : 20); round++) {
-      for (const index of others) await sendByGrpcAt({ host: '127.0.0.1', port: 22_200 + index }, undefined)
+      for (const index of others) {
+        const send = (): Promise<void> => sendByGrpcAt({ host: '127.0.0.1', port: 22_200 + index }, undefined)
+        // only the whole test demands that no election comes between
+        await (scene.isShort ? eventually(send) : send())
+      }
       await traffic.continues()
     }
     const figures = await traffic.verify()
@@ -100,26 +107,36 @@ export async function checkGroup(scene: Scene): Promise<void> {
 export async function checkWithUsers(scene: Scene): Promise<void> {
   const { lab, site } = scene
   const cases = [
-    { file: 'compose.yaml', service: 'broker', env: { ...ONE_PORTS, MQ_BIND: '0.0.0.0', MQ_HOST: 'mq' } },
-    { file: 'group.yaml', service: 'n0', env: { ...GROUP_PORTS, MQ_BIND: HUB.host } },
+    {
+      file: 'compose.yaml',
+      service: 'broker',
+      env: { ...ONE_PORTS, MQ_BIND: '0.0.0.0', MQ_HOST: 'mq' },
+      grpc: ['mq:22200'],
+    },
+    {
+      file: 'group.yaml',
+      service: 'n0',
+      env: { ...GROUP_PORTS, MQ_BIND: HUB.host },
+      grpc: MEMBERS.map((index) => `${HUB.host}:${22_200 + index}`),
+    },
   ]
   const passwords = new Set<string>()
-  for (const { env, file, service } of scene.isShort ? cases.slice(0, 1) : cases) {
+  for (const { env, file, grpc, service } of scene.isShort ? cases.slice(0, 1) : cases) {
     await lab.check(`${file} requires a user when other machines reach it`, async () => {
       site.name('mq', HUB.host)
       const project = await ComposeProject.up(scene, file, env)
       const { network } = await site.add(['other-machine'])
       const access = { namesrv: `${HUB.host}:22000`, user: rootIn(project.secretsFile) }
       await untilSuccess(() => ternmq(access, ['doctor'], network), 'doctor on another machine')
-      const refused = await ternmq({ namesrv: access.namesrv }, ['message', 'send', TOPIC, 'hello'], network)
-      assert.equal(refused.status, 1)
-      assert.match(refused.output, /access.?key|signature|signed/i)
+      await assertNeedsUser(() =>
+        ternmq({ namesrv: access.namesrv }, ['message', 'send', TOPIC, 'hello'], network),
+      )
       await createTopic(access)
-      const addresses = await sendByGrpc({ host: HUB.host, port: 22_200 }, access.user)
+      await sendByGrpc({ host: HUB.host, port: 22_200 }, access.user, grpc)
       assert.ok(!project.container(service).log.includes(access.user.secretKey), 'the log has the password')
       assert.ok(!passwords.has(access.user.secretKey), 'two projects have the same password')
       passwords.add(access.user.secretKey)
-      return `doctor passes as root; gRPC at ${addresses.join(' ')}`
+      return `doctor passes as root; gRPC at ${grpc.join(' ')}`
     })
     await lab.cleanup.all()
   }
@@ -138,20 +155,26 @@ async function assertClosed({ site }: Scene, { services }: ComposeProject, port:
 
 async function checkDoctor(project: ComposeProject, service: string, access: Access): Promise<void> {
   await untilSuccess(() => ternmq(access, ['doctor']), 'doctor outside')
-  const inside = await project.container(service).exec(['ternmq', 'doctor'], variablesOf(access.user))
-  stdoutOf(inside, `doctor in ${service}`)
+  const container = project.container(service)
+  await untilSuccess(
+    () => container.exec(['ternmq', 'doctor'], variablesOf(access.user)),
+    `doctor in ${service}`,
+  )
 }
 
 /** An application in another container cannot reach the ports that are published on loopback. */
 function checkNeighbour(scene: Scene, services: readonly string[]): Promise<void> {
   return scene.lab.check('serves a client in another container', async () => {
     const namesrv = services.map((name) => `${name}:9877`).join(';')
-    const client = runImage(scene.lab, await scene.image(), {
-      ...(await scene.site.add(['application'])),
-      hostName: 'application',
-      command: ['-n', namesrv, 'message', 'send', TOPIC, 'hello'],
+    const place = await scene.site.add(['application'])
+    await eventually(async () => {
+      const client = runImage(scene.lab, await scene.image(), {
+        ...place,
+        hostName: 'application',
+        command: ['-n', namesrv, 'message', 'send', TOPIC, 'hello'],
+      })
+      assert.equal(await client.ended, 0, client.log)
     })
-    assert.equal(await client.ended, 0, client.log)
     return `sent by ${namesrv}`
   })
 }
@@ -162,7 +185,7 @@ async function checkOfficialClient({ isShort, lab }: Scene, { namesrv }: Access)
   await lab.check("serves RocketMQ's client for Java", async () => {
     const { OfficialClient } = await import('../faults/cluster/official-client.ts')
     const topic = 'of-java'
-    stdoutOf(await ternmq({ namesrv }, ['topic', 'create', topic, '--queues', '4']), 'topic create')
+    await createTopic({ namesrv }, topic)
     const client = await OfficialClient.start(lab, { language: 'java', mode: 'default', namesrv, topic })
     const sequences = Array.from({ length: 20 }, (_, index) => index)
     for (const sequence of sequences) {

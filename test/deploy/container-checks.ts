@@ -1,16 +1,19 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import type { Lab } from '../faults/lab.ts'
 import { copyBuildContext } from './build-context.ts'
-import type { Container } from './container.ts'
+import type { Container, Mount } from './container.ts'
 import { newVolume, runImage, untilHealthy } from './engine.ts'
 import { type Image, ImageBuild } from './image.ts'
-import { type Command, run, stdoutOf } from './programs.ts'
+import { type Command, eventually, run, stdoutOf, until } from './programs.ts'
 import type { Scene } from './scene.ts'
-import { createTopic, Traffic } from './traffic.ts'
+import { createTopic, TOPIC, Traffic, ternmq, untilSuccess } from './traffic.ts'
 
 /** The default of `docker stop`. */
 const STOP_MS = 10_000
+
+const OPEN = ['start', '--insecure-open']
 
 /** The Dockerfile in the installed package. */
 export async function checkContainer(scene: Scene): Promise<void> {
@@ -41,6 +44,7 @@ export async function checkContainer(scene: Scene): Promise<void> {
     return `${others.length} files`
   })
   await checkImage(scene, await scene.image())
+  await checkBackup(scene, await scene.image())
 }
 
 /** The Dockerfile in this clone. */
@@ -57,26 +61,25 @@ export async function checkClone(scene: Scene): Promise<void> {
 async function checkImage({ isShort, lab, site }: Scene, image: Image): Promise<void> {
   const { address, mounts: names, network } = await site.add(['broker'])
   const [target = ''] = image.volumes
-  const mounts = [...names, { source: newVolume(lab, image, target), target, isReadOnly: false }]
+  const mounts = [...names, volumeAt(lab, image, target)]
   const start = (command?: Command): Container =>
     runImage(lab, image, { hostName: 'broker', mounts, network, command })
-  const open = ['start', '--insecure-open']
   await lab.check('does not start without users', async () => {
     const container = start()
     assert.equal(await container.ended, 1)
     assert.match(container.log, /authentication is off/)
     return 'exit code 1'
   })
-  let container = start(open)
+  let container = start(OPEN)
   await lab.check('runs as process 1 of a user, with a read-only root', async () => {
     await untilHealthy(image, container)
     const status = stdoutOf(await container.exec(['cat', '/proc/1/status', '/proc/1/cmdline']), 'cat')
     assert.match(status, /^Uid:\t10001\t.*^CapEff:\t0+$.*ternmq\0start/ms)
     assert.match((await container.exec(['touch', '/tmp/file'])).output, /Read-only file system/)
-    assert.doesNotMatch(container.log, /"level":[456]0/)
-    stdoutOf(await container.exec(['ternmq', 'doctor']), 'doctor in the container')
+    container.assertNoWarning()
+    await untilSuccess(() => container.exec(['ternmq', 'doctor']), 'doctor in the container')
     // YAML is read and written by a package in node_modules
-    assert.match(stdoutOf(await container.exec(['ternmq', 'export']), 'export'), /^topics:/m)
+    assert.match(await untilSuccess(() => container.exec(['ternmq', 'export']), 'export'), /^topics:/m)
     assert.match(await (await fetch(`http://${address}:8082/`)).text(), /<script /)
     return 'healthy, no warning, doctor passes, dashboard loads'
   })
@@ -85,6 +88,19 @@ async function checkImage({ isShort, lab, site }: Scene, image: Image): Promise<
     assert.equal(status, 1)
     assert.match(output, /ECONNREFUSED/)
     return 'exit code 1'
+  })
+  await lab.check('ends at SIGTERM without a handler', async () => {
+    // a command that has none, like a server in the first moment of its start
+    const top = await eventually(async () => {
+      const command = start(['-n', `${address}:9876`, 'top'])
+      await until(() => command.log !== '' || command.hasEnded, 'the output of top')
+      assert.match(command.log, /broker-a/)
+      return command
+    })
+    await top.signal('SIGTERM')
+    await until(() => top.hasEnded, 'the end of top')
+    assert.equal(await top.ended, 143, top.log)
+    return 'exit code 143'
   })
   // the compose files use the stop signal, too
   if (isShort) return
@@ -95,9 +111,38 @@ async function checkImage({ isShort, lab, site }: Scene, image: Image): Promise<
     for (const end of [() => container.stop(image.stopSignal, STOP_MS), () => container.kill()]) {
       await traffic.continues()
       await end()
-      container = start(open)
+      container = start(OPEN)
       await untilHealthy(image, container)
     }
     return traffic.verify()
   })
+}
+
+function checkBackup({ lab, site }: Scene, image: Image): Promise<void> {
+  return lab.check('restores a backup from a second volume', async () => {
+    const { address, mounts: names, network } = await site.add(['saved'])
+    const access = { namesrv: `${address}:9876` }
+    const backups = volumeAt(lab, image, '/backups')
+    const start = (data: Mount, command: Command): Container =>
+      runImage(lab, image, { hostName: 'saved', mounts: [...names, data, backups], network, command })
+    const first = start(volumeAt(lab, image, '/data'), OPEN)
+    await untilHealthy(image, first)
+    await createTopic(access)
+    await untilSuccess(() => ternmq(access, ['message', 'send', TOPIC, 'saved text']), 'a send')
+    stdoutOf(await first.exec(['ternmq', 'backup', '/backups/broker-a']), 'backup')
+    await first.kill()
+    const data = volumeAt(lab, image, '/data')
+    const restore = start(data, ['restore', '/backups/broker-a'])
+    assert.equal(await restore.ended, 0, restore.log)
+    await untilHealthy(image, start(data, OPEN))
+    assert.match(
+      await untilSuccess(() => ternmq(access, ['message', 'export', TOPIC]), 'export'),
+      /saved text/,
+    )
+    return 'into a new volume, with its topic and message'
+  })
+}
+
+function volumeAt(lab: Lab, image: Image, target: string): Mount {
+  return { source: newVolume(lab, image, target), target, isReadOnly: false }
 }

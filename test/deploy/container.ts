@@ -31,6 +31,8 @@ export interface ContainerOptions {
   readonly network: Command
 }
 
+const OF_THE_MACHINE = /"kind":"disk"|the system clock was set/
+
 const DEVICES = ['/dev/null', '/dev/zero', '/dev/urandom']
 
 /**
@@ -76,6 +78,13 @@ export class Container {
     if (this.hasEnded) throw new Error(`${this.options.hostName} has ended: ${this.log.slice(-1000)}`)
   }
 
+  /** @throws Error if the log has a warning. A disk that fills and a clock that is set are not faults of a recipe. */
+  assertNoWarning(): void {
+    const isWarning = (line: string): boolean => /"level":[456]0/.test(line) && !OF_THE_MACHINE.test(line)
+    const warning = this.log.split('\n').find(isWarning)
+    if (warning) throw new Error(`${this.options.hostName} has logged ${warning}`)
+  }
+
   /** Runs another command in the container, as `docker exec` does. */
   async exec(command: Command, env: Variables = {}): Promise<Result> {
     const processId = await this.#processId
@@ -87,7 +96,7 @@ export class Container {
   /** @throws Error if the exit code is not 0, or if an engine would have killed the container */
   async stop(signal: NodeJS.Signals, graceMs: number): Promise<void> {
     this.assertRunning()
-    await this.#signal(signal)
+    await this.signal(signal)
     const timer = setTimeout(() => void this.kill(), graceMs)
     const status = await this.ended.finally(() => clearTimeout(timer))
     if (status !== 0 || !this.log.includes('"msg":"stopped"'))
@@ -95,11 +104,11 @@ export class Container {
   }
 
   async kill(): Promise<void> {
-    await this.#signal('SIGKILL')
+    await this.signal('SIGKILL')
     await this.ended
   }
 
-  async #signal(signal: NodeJS.Signals): Promise<void> {
+  async signal(signal: NodeJS.Signals): Promise<void> {
     const processId = await this.#processId
     if (!this.hasEnded && existsSync(`/proc/${processId}`)) process.kill(processId, signal)
   }

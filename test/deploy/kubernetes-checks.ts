@@ -5,10 +5,11 @@ import { HUB } from '../faults/cluster/network.ts'
 import { untilStarted } from './engine.ts'
 import { MANIFESTS, type Manifests, readManifests } from './manifests.ts'
 import { Pod } from './pod.ts'
-import { run, stdoutOf, until } from './programs.ts'
+import { run, until } from './programs.ts'
 import type { Scene } from './scene.ts'
 import {
   type Access,
+  assertNeedsUser,
   createTopic,
   rootIn,
   sendByGrpc,
@@ -97,7 +98,8 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
   await lab.check('waits for names that do not resolve yet', async () => {
     for (const pod of cluster.pods) {
       await until(() => pod.passes('startupProbe'), `the start of ${pod.dnsName}`)
-      assert.deepEqual([await pod.passes('livenessProbe'), await pod.passes('readinessProbe')], [true, false])
+      await until(() => pod.passes('livenessProbe'), `the liveness of ${pod.dnsName}`)
+      assert.equal(await pod.passes('readinessProbe'), false)
     }
     const { status } = await cluster.pod(0).container.exec((await scene.image()).healthCheck)
     assert.equal(status, 1, 'the health check of the image without a leader')
@@ -106,9 +108,7 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
   })
   await lab.check('serves only users', async () => {
     await checkDoctor(cluster, access)
-    const refused = await ternmq({ namesrv: access.namesrv }, ['topic', 'list'])
-    assert.equal(refused.status, 1)
-    assert.match(refused.output, /access.?key|signature|signed/i)
+    await assertNeedsUser(() => ternmq({ namesrv: access.namesrv }, ['topic', 'list']))
     await createTopic(access)
     return 'doctor passes as root, in a pod and through the service'
   })
@@ -121,7 +121,7 @@ export async function checkKubernetes(scene: Scene): Promise<void> {
     const figures = await traffic.verify()
     if (!scene.isShort) await checkDoctor(cluster, access)
     const addresses = cluster.pods.map(({ place }) => `${place.address}:8081`)
-    assert.deepEqual(await sendByGrpc({ host, port: 8081 }, access.user), addresses)
+    await sendByGrpc({ host, port: 8081 }, access.user, addresses)
     for (const claim of cluster.claims)
       assert.equal(statSync(join(claim, 'store/auth/secret.key')).mode & 0o777, 0o600, 'mode of secret.key')
     return `${figures}; gRPC has the new addresses; fsGroup has left the files private`
@@ -146,8 +146,8 @@ async function restart(cluster: Cluster, index: number): Promise<void> {
 
 async function checkDoctor(cluster: Cluster, access: Access): Promise<void> {
   await untilSuccess(() => ternmq(access, ['doctor', '--expect', '3']), 'doctor')
-  stdoutOf(
-    await cluster.pod(0).container.exec(['ternmq', 'doctor'], variablesOf(access.user)),
+  await untilSuccess(
+    () => cluster.pod(0).container.exec(['ternmq', 'doctor'], variablesOf(access.user)),
     'doctor in a pod',
   )
 }

@@ -1,9 +1,12 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
 import { waitFor } from '../crash/replication/wait-for.ts'
 
 /** Longest wait for anything but a build. */
 export const PATIENCE_MS = 90_000
+
+const RETRY_MS = 200
 
 export type Command = readonly string[]
 export type Variables = Readonly<Record<string, string>>
@@ -59,6 +62,19 @@ export async function run(command: Command, options?: Options): Promise<string> 
 
 export function until(isDone: () => boolean | Promise<boolean>, what: string): Promise<void> {
   return waitFor(isDone, what, PATIENCE_MS)
+}
+
+/** Repeats steps until they succeed. On a busy machine, a request can time out, and a group can change its leader. */
+export async function eventually<T>(steps: () => Promise<T>): Promise<T> {
+  const deadlineMs = performance.now() + PATIENCE_MS
+  for (;;) {
+    try {
+      return await steps()
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+    }
+    await pause(RETRY_MS)
+  }
 }
 
 /** The first of some commands that exists and succeeds with these arguments. */

@@ -9,7 +9,7 @@ import { environmentOf, pairOf, userOf } from './image.ts'
 import { type Result, resultOf, run, stdoutOf, WITH_REGISTRY } from './programs.ts'
 import type { Scene } from './scene.ts'
 import { WITH_NAMES_OF_MACHINE } from './site.ts'
-import { createTopic, rootIn, Traffic, ternmq } from './traffic.ts'
+import { createTopic, rootIn, Traffic, ternmq, untilSuccess } from './traffic.ts'
 
 const PACKAGE = 'opt/ternmq/node_modules/ternmq'
 
@@ -48,8 +48,8 @@ export async function checkSystemd(scene: Scene): Promise<void> {
     const service = await start()
     assert.match((await ternmq({ namesrv: `${address}:9876` }, ['topic', 'list'])).output, /refused/i)
     stdoutOf(await service.exec(setting('ExecReload').replace('$MAINPID', '1').split(' ')), 'ExecReload')
-    stdoutOf(await ternmq({ namesrv: '127.0.0.1:9876' }, ['doctor'], network), 'doctor')
-    assert.doesNotMatch(service.log, /"level":[456]0/)
+    await untilSuccess(() => ternmq({ namesrv: '127.0.0.1:9876' }, ['doctor'], network), 'doctor')
+    service.assertNoWarning()
     await stop(service)
     return `user ${user.uid}, doctor passes, exit code 0`
   })

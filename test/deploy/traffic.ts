@@ -9,7 +9,15 @@ import { signedBy, TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-cl
 import { assertStatus, message } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { FaultLog } from '../e2e/test-system.ts'
 import type { Lab } from '../faults/lab.ts'
-import { PATIENCE_MS, type Result, resultOf, stdoutOf, until, type Variables } from './programs.ts'
+import {
+  eventually,
+  PATIENCE_MS,
+  type Result,
+  resultOf,
+  stdoutOf,
+  until,
+  type Variables,
+} from './programs.ts'
 
 export const TOPIC = 'orders'
 
@@ -45,35 +53,52 @@ export function ternmq(
   return resultOf([...prefix, ...program, '-n', namesrv, ...words], { env: variablesOf(user) })
 }
 
-export async function createTopic(access: Access): Promise<void> {
-  stdoutOf(await ternmq(access, ['topic', 'create', TOPIC, '--queues', '4']), 'topic create')
+export async function createTopic(access: Access, topic = TOPIC): Promise<void> {
+  await untilSuccess(() => ternmq(access, ['topic', 'create', topic, '--queues', '4']), 'topic create')
 }
 
 /** Repeats a command until it succeeds: members need a second to register with a NameServer that has started. */
-export async function untilSuccess(attempt: () => Promise<Result>, what: string): Promise<string> {
-  let last: Result | undefined
-  const isDone = async (): Promise<boolean> => {
-    last = await attempt()
-    return last.status === 0
-  }
-  await until(isDone, what).catch((error: Error) => assert.fail(`${error.message}: ${last?.output}`))
-  return last?.stdout ?? ''
+export function untilSuccess(attempt: () => Promise<Result>, what: string): Promise<string> {
+  return eventually(async () => stdoutOf(await attempt(), what))
+}
+
+/** Checks that a command fails because it has no user. It must never succeed, but it may time out first. */
+export async function assertNeedsUser(attempt: () => Promise<Result>): Promise<void> {
+  const { output, status } = await eventually(async () => {
+    const result = await attempt()
+    if (result.status !== 0) assert.match(result.output, /access.?key|signature|signed/i)
+    return result
+  })
+  assert.equal(status, 1, output)
 }
 
 /** Name of the leader of a Raft group. */
-export async function leaderOf(access: Access): Promise<string> {
-  const table = await untilSuccess(() => ternmq(access, ['broker', 'replication']), 'broker replication')
-  const row = table.split('\n').find((line) => line.includes('LEADER')) ?? ''
-  return /\bn\d\b/.exec(row)?.[0] ?? assert.fail(`there is no leader: ${table}`)
+export function leaderOf(access: Access): Promise<string> {
+  return eventually(async () => {
+    const table = stdoutOf(await ternmq(access, ['broker', 'replication']), 'broker replication')
+    const row = table.split('\n').find((line) => line.includes('LEADER')) ?? ''
+    return /\bn\d\b/.exec(row)?.[0] ?? assert.fail(`there is no leader: ${table}`)
+  })
 }
 
-/** Sends a message by gRPC to each address in the route of the topic, and returns these addresses. */
-export async function sendByGrpc(first: Endpoint, user: Credentials | undefined): Promise<string[]> {
-  const route = await withGrpc(first, user, (client) => client.ask('QueryRoute', { topic: { name: TOPIC } }))
-  assertStatus(route.status, 'OK')
-  const addresses = route.messageQueues[0]?.broker?.endpoints?.addresses ?? []
-  for (const { host, port } of addresses) await sendByGrpcAt({ host, port }, user)
-  return addresses.map(({ host, port }) => `${host}:${port}`)
+/** Waits until the route of the topic has these addresses, and sends a message by gRPC to each. */
+export function sendByGrpc(
+  first: Endpoint,
+  user: Credentials | undefined,
+  expected: readonly string[],
+): Promise<void> {
+  return eventually(async () => {
+    const route = await withGrpc(first, user, (client) =>
+      client.ask('QueryRoute', { topic: { name: TOPIC } }),
+    )
+    assertStatus(route.status, 'OK')
+    const addresses = route.messageQueues[0]?.broker?.endpoints?.addresses ?? []
+    assert.deepEqual(
+      addresses.map(({ host, port }) => `${host}:${port}`),
+      expected,
+    )
+    for (const { host, port } of addresses) await sendByGrpcAt({ host, port }, user)
+  })
 }
 
 /** Sends a message through a new connection. */
