@@ -58,7 +58,8 @@ spec:
   # a member alone never becomes ready, so the others must not wait for it
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
-  # official clients read their routes every 30 s, and learn of one change at a time
+  # official clients read their routes every 30 s, and learn of one change at a time. Older versions of
+  # Kubernetes ignore this for Parallel
   minReadySeconds: 30
   selector:
     matchLabels: { app.kubernetes.io/name: ternmq }
