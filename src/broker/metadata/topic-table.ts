@@ -36,6 +36,9 @@ import type { MessageType } from '../message/message-type.ts'
 import { type LargeMetadataTable, NEW_VERSION } from './metadata.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 
+/** What has happened to a transactional or timer message for a topic. */
+export type TopicEvent = 'committed' | 'rolledBack' | 'timerIn' | 'timerOut'
+
 /**
  * A topic and its state in the broker. The object lives as long as the topic, so hot paths may keep
  * it and check `isDeleted`.
@@ -57,6 +60,8 @@ export interface Topic {
   readonly puts: QueueTraffic
   /** The part of `puts` that is not normal. */
   typedPuts: Map<MessageType, { count: number; bytes: number }> | undefined
+  /** Counts since the start. Undefined before the first event. */
+  events: Map<TopicEvent, number> | undefined
   isDeleted: boolean
 }
 
@@ -414,6 +419,7 @@ export class TopicTable implements LargeMetadataTable {
       isRetry: isRetryTopic(name),
       puts: new QueueTraffic(),
       typedPuts: undefined,
+      events: undefined,
       isDeleted: false,
     }
   }

@@ -5,7 +5,7 @@ import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import { Traffic, type TrafficUnit } from '../counts/traffic.ts'
 import type { MessageType } from '../message/message-type.ts'
-import type { Topic, TopicTable } from '../metadata/topic-table.ts'
+import type { Topic, TopicEvent, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'
 import { PutLatency } from './put-latency.ts'
@@ -101,6 +101,14 @@ export class BrokerStats {
   delivered(topicName: string, queueId: number, bytes: number, type: 'delay' | 'due' = 'delay'): void {
     const topic = this.#topics.get(topicName)
     if (topic) this.put(topic, queueId, bytes, type)
+  }
+
+  /** Counts an event of a transactional or timer message for its destination, if that still exists. */
+  happened(topicName: string, event: TopicEvent): void {
+    const topic = this.#topics.get(topicName)
+    if (!topic) return
+    topic.events ??= new Map()
+    topic.events.set(event, (topic.events.get(event) ?? 0) + 1)
   }
 
   /** Counts a due message of a delay level. RocketMQ counts it as fetched by a system group. */

@@ -138,6 +138,7 @@ export class TimerDelivery {
     try {
       const copyAt = this.#copier.copy(record, changes, this.#waiter, token)
       this.#loaded.delete(physicalOffset)
+      if (this.weight) this.#stats.happened(this.weight.topic, 'timerOut')
       if (entry.kind !== TimerKind.ROLL)
         this.#stats.delivered(changes.topic.topic, changes.queueId, record.bytes, 'due')
       return copyAt

@@ -71,6 +71,7 @@ export class TimerSchedule implements AppendWaiter {
   readonly #arrivals: Arrivals
   readonly #settings: BrokerSettings
   readonly #counters: BrokerCounters
+  readonly #stats: BrokerStats
   readonly #dir: string
   readonly #index: TimerIndex
   readonly #flights = new TimerFlights()
@@ -134,6 +135,7 @@ export class TimerSchedule implements AppendWaiter {
     this.#arrivals = parts.arrivals
     this.#settings = parts.settings
     this.#counters = parts.counters
+    this.#stats = parts.stats
     this.#dir = `${parts.store.settings.rootDir}/ternmq/timers`
     this.#index = new TimerIndex(parts.disk, this.#dir)
     this.#delivery = new TimerDelivery({ ...parts, waiter: this })
@@ -403,7 +405,9 @@ export class TimerSchedule implements AppendWaiter {
     const earlyMs = entry.kind === TimerKind.DELETE ? this.#setBackMs : 0
     this.#index.add({ ...entry, dueMs: entry.dueMs - earlyMs - movesBy(entry, this.#unmovedMs) })
     this.#counters.timersIn++
-    if (weight) this.#counts.add(weight, this.#clock.nowMs())
+    if (!weight) return
+    this.#counts.add(weight, this.#clock.nowMs())
+    this.#stats.happened(weight.topic, 'timerIn')
   }
 
   get #isHeapFull(): boolean {

@@ -14,6 +14,8 @@ export interface HalfMessage {
   readonly queueOffset: number
   /** Producer group. */
   readonly group: string
+  /** Its destination. */
+  readonly topic: string
   /** Store time by the broker's wall clock. The producer's clock may be wrong. */
   readonly storedMs: number
   /**
@@ -43,6 +45,7 @@ export function halfMessageOf(record: RecordScan, time: StoreClock): HalfMessage
     physicalOffset: record.physicalOffset,
     queueOffset: record.queueOffset,
     group: properties.optionalText(PropertyName.PGROUP) ?? '',
+    topic: properties.optionalText(PropertyName.REAL_TOPIC) ?? '',
     storedMs: time.wallMs(record.storeTimestampMs),
     // -1 means the broker's setting, as in RocketMQ
     immunityMs: immunity && /^\+?\d{1,10}$/.test(immunity) ? Number(immunity) * 1000 : undefined,

@@ -48,6 +48,7 @@ function halfMessage(origin: number, queueOffset: number, checks = 0): HalfMessa
     physicalOffset: 1000 + queueOffset,
     queueOffset,
     group: 'g',
+    topic: 'orders',
     storedMs: 0,
     immunityMs: undefined,
     isTimeOver: checks > 0,

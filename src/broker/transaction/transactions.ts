@@ -15,6 +15,7 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { MessageSender } from '../send/message-sender.ts'
+import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { Ending } from './endings.ts'
 import type { HalfMessage } from './half-message.ts'
 import { type EndRequest, HalfMessages } from './half-messages.ts'
@@ -43,6 +44,7 @@ export interface TransactionParts {
   readonly clients: ClientRegistry
   readonly sender: MessageSender
   readonly copier: MessageCopier
+  readonly stats: BrokerStats
 }
 
 /**
@@ -63,9 +65,6 @@ export class Transactions implements MetadataTable {
   readonly resumed: ResumedMessages
   readonly #parts: TransactionParts
   readonly #table = new TransactionTable()
-  /** Transactions that ended since the start. */
-  committedCount = 0
-  rolledBackCount = 0
   readonly #halves: HalfMessages
   readonly #ops: OpQueue
   readonly #checks: TransactionChecks
@@ -249,8 +248,8 @@ export class Transactions implements MetadataTable {
    */
   #ended(origin: number, ending: Ending, logOffset: number | undefined): void {
     const half = this.#table.ended(origin, ending)
-    if (ending === 'COMMITTED') this.committedCount++
-    else if (ending === 'ROLLED_BACK') this.rolledBackCount++
+    if (half && ending === 'COMMITTED') this.#parts.stats.happened(half.topic, 'committed')
+    else if (half && ending === 'ROLLED_BACK') this.#parts.stats.happened(half.topic, 'rolledBack')
     if (half && logOffset !== undefined) this.#ops.add(ending, half.queueOffset, logOffset)
     this.onChange('')
     this.#respond(origin, undefined)

@@ -3,11 +3,16 @@ import { describe, it } from 'node:test'
 import { TestPops } from '../../broker/pop/test-pops.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
+import { SERIES_MAX } from './metric.ts'
 
 /** All values of a metric, each after its labels. */
-async function valuesOf(test: BrokerFixture, name: string): Promise<string[]> {
+async function valuesOf(
+  test: BrokerFixture,
+  name: string,
+  scrape = new Scrape(test.broker),
+): Promise<string[]> {
   const metric = brokerMetrics.find((each) => each.name === name) ?? assert.fail(`no metric ${name}`)
-  const samples = await metric.samples(new Scrape(test.broker))
+  const samples = await metric.samples(scrape)
   return [...samples]
     .flatMap((sample) => sample ?? [])
     .map(({ labels, value }) => [...Object.values(labels), value].join(' '))
@@ -71,6 +76,46 @@ describe('brokerMetrics', () => {
     assert.deepEqual(latency, ['orders g false false 3000'])
   })
 
+  it('have no lag in a topic that the consumers of a group have left', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    for (const topic of ['old', 'new']) {
+      test.topic(topic)
+      await test.send({ topic })
+      test.broker.offsets.of('g', topic).commit(0, 0)
+    }
+    const name = 'rocketmq_consumer_lag_messages'
+    assert.deepEqual((await valuesOf(test, name)).sort(), ['new g false false 1', 'old g false false 1'])
+    test.consume('g', ['new'])
+    assert.deepEqual(await valuesOf(test, name), ['new g false false 1'])
+  })
+
+  it('show that the lag has reached the limit of series', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders')
+    test.broker.offsets.of('g', 'orders').commit(0, 0)
+    const name = 'ternmq_consumer_lags_at_limit'
+    assert.deepEqual(await valuesOf(test, name), ['0'])
+    class FullScrape extends Scrape {
+      override get lags(): Scrape['lags'] {
+        return super.lags.then(([lag = assert.fail()]) => Array.from({ length: SERIES_MAX }, () => lag))
+      }
+    }
+    assert.deepEqual(await valuesOf(test, name, new FullScrape(test.broker)), ['1'])
+  })
+
+  it('count a rollback for the topic of its message', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders')
+    const physicalOffset = await test.send({ topic: 'orders', properties: { TRAN_MSG: 'true', PGROUP: 'g' } })
+    const half = { group: 'g', queueOffset: 0, physicalOffset, isFromCheck: false }
+    test.broker.transactions.end({ ...half, ending: 'ROLLED_BACK' }, () => undefined)
+    await test.clock.advance(100)
+    assert.deepEqual(await valuesOf(test, 'rocketmq_rollback_messages_total'), ['orders 1'])
+  })
+
   it('include timers, transactions and dead letters', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
@@ -90,8 +135,8 @@ describe('brokerMetrics', () => {
     assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_latency_milliseconds'), ['0'])
     await test.clock.advance(6000)
     assert.deepEqual(await valuesOf(test, 'rocketmq_timing_messages'), [])
-    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_total'), ['1'])
-    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_dequeue_total'), ['1'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_total'), ['orders 1'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_timer_dequeue_total'), ['orders 1'])
     assert.deepEqual(await valuesOf(test, 'rocketmq_timer_enqueue_lag'), ['0'])
     const properties = { TRAN_MSG: 'true', PGROUP: 'g' }
     const physicalOffset = await test.send({ topic: 'orders', properties })
@@ -100,8 +145,8 @@ describe('brokerMetrics', () => {
     test.broker.transactions.end({ ...half, ending: 'COMMITTED' }, () => undefined)
     await test.clock.settle()
     assert.deepEqual(await valuesOf(test, 'rocketmq_half_messages'), ['0'])
-    assert.deepEqual(await valuesOf(test, 'rocketmq_commit_messages_total'), ['1'])
-    assert.deepEqual(await valuesOf(test, 'rocketmq_rollback_messages_total'), ['0'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_commit_messages_total'), ['orders 1'])
+    assert.deepEqual(await valuesOf(test, 'rocketmq_rollback_messages_total'), [])
     await test.send({ topic: 'orders' })
     // RocketMQ counts both only in their system topics
     assert.deepEqual((await valuesOf(test, 'rocketmq_messages_in_total')).sort(), [

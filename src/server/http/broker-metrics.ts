@@ -1,7 +1,7 @@
 import type { Broker } from '../../broker/broker.ts'
 import type { Client } from '../../broker/clients/consumer-group.ts'
 import type { MessageType } from '../../broker/message/message-type.ts'
-import type { Topic } from '../../broker/metadata/topic-table.ts'
+import type { Topic, TopicEvent } from '../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../../broker/offsets/stored-time.ts'
 import type { ConsumeType } from '../../protocol/body/heartbeat-data.ts'
@@ -18,7 +18,7 @@ import {
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
-import { counter, distinct, gauge, type Metric, one, type Samples } from './metric.ts'
+import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from './metric.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 
@@ -172,6 +172,12 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
     ),
   ),
   gauge(
+    'ternmq_consumer_lags_at_limit',
+    '1 if the lag has as many series as a metric may have, so that further groups and topics are missing',
+    [],
+    async ({ lags }) => one(Number((await lags).length >= SERIES_MAX)),
+  ),
+  gauge(
     'rocketmq_storage_size_bytes',
     'Used bytes of the disk of the store',
     STORAGE,
@@ -223,24 +229,13 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
       return one(oldestMs === undefined ? 0 : store.time.ageMs(oldestMs), LOCAL_DISK)
     },
   ),
-  counter('rocketmq_commit_messages_total', 'Transactions committed', [], ({ broker: { transactions } }) =>
-    one(transactions.committedCount),
-  ),
-  counter(
-    'rocketmq_rollback_messages_total',
-    'Transactions rolled back',
-    [],
-    ({ broker: { transactions } }) => one(transactions.rolledBackCount),
-  ),
+  ofEvents('rocketmq_commit_messages_total', 'Transactions committed', 'committed'),
+  ofEvents('rocketmq_rollback_messages_total', 'Transactions rolled back', 'rolledBack'),
   gauge('rocketmq_half_messages', 'Open transactions', [], ({ broker: { transactions } }) =>
     one(transactions.count),
   ),
-  counter('rocketmq_timer_enqueue_total', 'Timer messages indexed', [], ({ broker: { counters } }) =>
-    one(counters.timersIn),
-  ),
-  counter('rocketmq_timer_dequeue_total', 'Timer messages delivered', [], ({ broker: { counters } }) =>
-    one(counters.timersOut),
-  ),
+  ofEvents('rocketmq_timer_enqueue_total', 'Timer messages indexed', 'timerIn'),
+  ofEvents('rocketmq_timer_dequeue_total', 'Timer messages delivered', 'timerOut'),
   gauge('rocketmq_timer_enqueue_lag', 'Timer messages not yet indexed', [], ({ broker: { timers } }) =>
     one(timers.progress.end - timers.progress.indexed),
   ),
@@ -343,6 +338,14 @@ function* released({ broker: { topics } }: Scrape): Samples {
     if (committed) yield { labels: { topic, message_type: 'transaction' }, value: committed.count }
     if (due) yield { labels: { topic, message_type: 'delay' }, value: due.count }
   }
+}
+
+function ofEvents(name: string, help: string, event: TopicEvent): Metric<Scrape> {
+  function* samples({ broker: { topics } }: Scrape): Samples {
+    for (const { events, name: topic } of topics.all())
+      yield events?.has(event) ? { labels: { topic }, value: events.get(event) ?? 0 } : undefined
+  }
+  return distinct(counter(name, help, ['topic'], samples))
 }
 
 function putsByType({ puts, typedPuts }: Topic): [MessageType, Amount][] {

@@ -1,7 +1,7 @@
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
-import { firstUnread, hasLag } from '../../broker/offsets/unread.ts'
+import { firstUnread, hasLag, isSubscribed } from '../../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { type Sample, SERIES_MAX } from './metric.ts'
@@ -45,13 +45,19 @@ class LagReading {
   }
 
   async read(): Promise<Lag[]> {
-    const { offsets: table, topics } = this.#broker
-    for (const offsets of table.all()) {
+    for (const offsets of this.#broker.offsets.all()) {
       if (this.#slices.isDue()) await this.#slices.pause()
-      const lag = topics.get(offsets.topic) && offsets.offsets.length > 0 ? this.#lagOf(offsets) : undefined
+      const lag = this.#isRead(offsets) ? this.#lagOf(offsets) : undefined
       if (lag) await this.#addQueues(lag, offsets)
     }
     return [...this.#lags.values()]
+  }
+
+  /** A group keeps its offsets in a topic that its consumers no longer subscribe to, but has no lag there. */
+  #isRead({ group, offsets, topic }: GroupTopicState): boolean {
+    if (offsets.length === 0 || !this.#broker.topics.get(topic)) return false
+    // consumers that pop do not subscribe to their retry topics
+    return isRetryTopic(topic) || isSubscribed(this.#broker, group, topic)
   }
 
   /** @returns undefined if the page has no room for it */

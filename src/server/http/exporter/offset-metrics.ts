@@ -1,4 +1,3 @@
-import { isSubscribed } from '../../../broker/offsets/unread.ts'
 import { groupOfTopic, hasSystemPrefix, isDlqTopic, isRetryTopic } from '../../../protocol/model/names.ts'
 import type { Lag } from '../consumer-lags.ts'
 import { distinct, gauge, type Metric, type Sample, type Samples } from '../metric.ts'
@@ -100,11 +99,9 @@ function ofLags(
   function* samples(lags: readonly Lag[], scrape: ExporterScrape): Samples {
     const { broker } = scrape
     for (const lag of lags) {
-      const { group, topic } = lag
-      // consumers that pop do not subscribe to their retry topics
-      const isRead = isRetryTopic(topic) || isSubscribed(broker, group, topic)
+      const { group } = lag
       const hasLag = !hasSystemPrefix(group) && !broker.clients.consumerGroup(group)?.isBroadcasting
-      yield isRead && hasLag ? sampleOf(lag, scrape) : undefined
+      yield hasLag ? sampleOf(lag, scrape) : undefined
     }
   }
   return distinct(gauge(name, help, labels, async (scrape) => samples(await scrape.lags, scrape)))
