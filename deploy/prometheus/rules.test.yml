@@ -81,6 +81,31 @@ tests:
           - exp_labels: { severity: warning, instance: a, quantile: '0.99' }
             exp_annotations: { summary: 'Requests wait 200ms at a. See ternmq top.' }
 
+  - name: the first pull of a group is out of range
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_is_master{instance="a"}', values: '1x40' }
+      - { series: 'ternmq_pulls_out_of_range_total{instance="a", topic="t", consumer_group="g"}', values: '_x15 1x15' }
+    alert_rule_test:
+      - { alertname: TernMQMessagesMissed, eval_time: 27m, exp_alerts: [] }
+      - alertname: TernMQMessagesMissed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, topic: t, consumer_group: g }
+            exp_annotations: { summary: 'g has asked for messages that t does not have.' }
+
+  - name: the lag reaches the limit of series
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_consumer_lags_at_limit{instance="a"}', values: '0x11 1x11' }
+    alert_rule_test:
+      - { alertname: TernMQLagsIncomplete, eval_time: 11m, exp_alerts: [] }
+      - alertname: TernMQLagsIncomplete
+        eval_time: 23m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: 'a cannot report the lag of all groups. Delete unused groups, or add brokers.' }
+
   - name: an old count is no alert
     interval: 1m
     input_series:

@@ -77,12 +77,23 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Messages of {{ $labels.topic }} will be deleted before {{ $labels.consumer_group }} has read them.'
+      - alert: TernMQLagsIncomplete
+        expr: ternmq_consumer_lags_at_limit == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot report the lag of all groups. Delete unused groups, or add brokers.'
+      # increase() misses the first value of a new series, so the second part of the next two rules adds it
       - alert: TernMQMessagesMissed
-        expr: sum by (cluster, topic, consumer_group) (increase(ternmq_pulls_out_of_range_total[10m])) > 0
+        expr: |
+          sum by (cluster, topic, consumer_group) (
+            increase(ternmq_pulls_out_of_range_total[10m]) > 0
+            or (ternmq_pulls_out_of_range_total unless ternmq_pulls_out_of_range_total offset 10m)
+              and on (instance) ternmq_is_master offset 10m
+          ) > 0
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.consumer_group }} has asked for messages that {{ $labels.topic }} does not have.'
-      # increase() misses the first value of a new series, so the second part adds it
       - alert: TernMQDeadLetters
         expr: |
           sum by (cluster, topic, consumer_group) (
