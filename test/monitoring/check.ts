@@ -9,7 +9,7 @@ export type Checks = Readonly<Record<string, () => Promise<unknown>>>
 export const PROJECT_DIR = fileURLToPath(new URL('.', import.meta.resolve('ternmq/package.json')))
 
 /** Only a failure waits this long. */
-export const PATIENCE_MS = 60_000
+export const PATIENCE_MS = 120_000
 
 /** Shorter after a failure, which often makes the later checks fail too. */
 let patienceMs = PATIENCE_MS

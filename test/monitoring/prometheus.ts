@@ -22,7 +22,8 @@ export class Prometheus {
 
   static async start(ending: TestEnd, dir: string, brokers: readonly SceneBroker[]): Promise<Prometheus> {
     const config = parse(readFileSync(join(RULES_DIR, 'prometheus.yml'), 'utf8'))
-    config.global = { scrape_interval: '1s', evaluation_interval: '1s' }
+    // the interval is also the time limit of a scrape
+    config.global = { scrape_interval: '2s', evaluation_interval: '2s' }
     config.rule_files = config.rule_files.map((file: string) => join(RULES_DIR, file))
     for (const job of config.scrape_configs)
       job.static_configs[0].targets = brokers.map(({ target }) => target)
@@ -56,13 +57,17 @@ export class Prometheus {
     return (await this.api<{ result: Series[] }>('query', { query })).result
   }
 
-  /** Waits until each query has one series, with this value. */
-  expect(expected: Readonly<Record<string, number>>): Promise<void> {
-    return eventually(async () => {
-      for (const [query, value] of Object.entries(expected)) {
+  /**
+   * Waits until each query has had one series, with this value.
+   * @param prepare runs before each try
+   */
+  async expect(expected: Readonly<Record<string, number>>, prepare?: () => Promise<void>): Promise<void> {
+    for (const [query, value] of Object.entries(expected)) {
+      await eventually(async () => {
+        await prepare?.()
         const values = (await this.query(query)).map((series) => Number(series.value[1]))
         assert.deepEqual(values, [value], `${query} is [${values}], not ${value}`)
-      }
-    })
+      })
+    }
   }
 }

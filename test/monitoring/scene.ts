@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Client, connect } from '#ternmq/client/index.ts'
@@ -9,6 +10,7 @@ import { eventually, PATIENCE_MS } from './check.ts'
 
 export const TOKEN = 'secret-of-the-collector'
 
+type Queues = Awaited<ReturnType<Client['admin']['queues']>>
 type Settings = Readonly<Record<string, string | number | boolean>>
 
 export interface SceneBroker {
@@ -25,9 +27,12 @@ export interface SceneBroker {
  * - `reports` has read 4 messages of each queue.
  * - `archive` has fetched one, and committed none, of the 100,001 messages of `bulk`.
  * - `invoices` has a committed message and a due one. Another timer is waiting.
+ * - `ticks` has a queue on each broker, which `clock` reads.
  */
 export interface Scene {
   readonly brokers: readonly SceneBroker[]
+  /** Sends a message to each queue of `ticks`. Rates are those of the last minute, and a new leader has none. */
+  readonly tick: () => Promise<void>
   /**
    * Does some work while the group `ahead` has a lag of -1. Brokers refuse offsets beyond their stored messages,
    * so it commits one that the suspended slave has not confirmed.
@@ -48,7 +53,7 @@ export async function startScene(
         metricsGrpcExporterHeader: `authorization:Bearer ${TOKEN}`,
         metricGrpcExporterIntervalInMills: 1000,
       },
-      ...{ listenPort: 0, ...settings },
+      ...{ listenPort: 0, dedupWindowMs: 3_600_000, ...settings },
     }
     const file = join(dir, `${name}.conf`)
     writeFileSync(
@@ -87,20 +92,27 @@ export async function startScene(
   )
   const client = await connect({ namesrv })
   ending.after(() => client.close())
-  await eventually(async () => {
-    const page = await fetch(`http://${brokersOf(master)[0]?.target}/metrics`)
-    assert.ok(
-      /^ternmq_slave_in_sync.* 1$/m.test(await page.text()),
-      `no slave:\n${slave.stdout}${slave.stderr}`,
-    )
-  })
+  const slaveInSync = (): Promise<void> =>
+    eventually(async () => {
+      const page = await fetch(`http://${brokersOf(master)[0]?.target}/metrics`)
+      assert.ok(
+        /^ternmq_slave_in_sync.* 1$/m.test(await page.text()),
+        `no slave:\n${slave.stdout}${slave.stderr}`,
+      )
+    })
+  await slaveInSync()
+  const tick = await startTicks(client)
   await makeTraffic(client)
   const brokers = await eventually(() => {
     const found = [shards, master, slave, ...members].flatMap(brokersOf)
     assert.equal(found.length, 7)
     return found
   })
-  return { brokers, whileAhead: (work) => whileAhead(client, slave, work) }
+  return {
+    brokers,
+    tick,
+    whileAhead: (work) => slaveInSync().then(() => whileAhead(client, slave, work)),
+  }
 }
 
 /** Finds the ports in the log. Members have only that of PROM. */
@@ -115,14 +127,40 @@ function brokersOf(process: ServerProcess): SceneBroker[] {
     })
 }
 
-async function makeTraffic(client: Client): Promise<void> {
-  const { admin } = client
-  const queues = await eventually(async () => {
-    await admin.createTopic({ topic: 'orders', queueCount: 2 })
-    const found = await admin.queues('orders')
-    assert.equal(found.length, 8)
+/** Creates a topic on all four brokers. */
+function createEverywhere({ admin }: Client, topic: string, queueCount: number): Promise<Queues> {
+  return eventually(async () => {
+    await admin.createTopic({ topic, queueCount })
+    const found = await admin.queues(topic)
+    assert.equal(found.length, 4 * queueCount)
     return found
   })
+}
+
+async function startTicks(client: Client): Promise<Scene['tick']> {
+  const queues = await createEverywhere(client, 'ticks', 1)
+  const producer = client.producer()
+  void client.consumer({ group: 'clock', topic: 'ticks', from: 'earliest' }).run(() => undefined)
+  const tick = async (): Promise<void> => {
+    for (const queue of queues) await producer.send({ topic: 'ticks', body: 'tick' }, { queue })
+  }
+  await eventually(tick)
+  return tick
+}
+
+/** On a busy machine, sends are repeated after a timeout or an election. The key prevents a second copy. */
+function once(
+  topic: string,
+  body: string,
+): { topic: string; body: string; properties: Record<string, string> } {
+  return { topic, body, properties: { TERN_DEDUP_KEY: randomUUID() } }
+}
+
+async function makeTraffic(client: Client): Promise<void> {
+  const { admin } = client
+  const queues = await createEverywhere(client, 'orders', 2)
+  // its retry and dead letter are counted exactly, so it must not be in the Raft group
+  const poisoned = queues.find(({ brokerName }) => brokerName === 'broker-a-0')
   const places = { bulk: 'broker-a-1', invoices: 'broker-a-1', held: 'broker-m' }
   for (const [topic, brokerName] of Object.entries(places)) {
     await eventually(() => admin.createTopic({ topic, queueCount: 1, brokerName }))
@@ -130,25 +168,25 @@ async function makeTraffic(client: Client): Promise<void> {
   }
   const producer = client.producer({ timeoutMs: PATIENCE_MS })
   for (const queue of queues) {
-    const bodyOf = (index: number): string => (queue === queues[0] && index === 0 ? 'poison' : 'order')
-    const messages = Array.from({ length: 10 }, (_, index) => ({ topic: 'orders', body: bodyOf(index) }))
-    // a busy machine can make the Raft group elect again
-    await eventually(async () => {
-      if ((await admin.maxOffset(queue)) === 0) await producer.sendBatch(messages, { queue })
-    })
+    const bodyOf = (index: number): string => (queue === poisoned && index === 0 ? 'poison' : 'order')
+    const messages = Array.from({ length: 10 }, (_, index) => once('orders', bodyOf(index)))
+    await eventually(() => producer.sendBatch(messages, { queue }))
   }
   const consumer = client.consumer({ group: 'billing', topic: 'orders', from: 'earliest', retriesMax: 1 })
   void consumer.run(({ text }) => assert.notEqual(text, 'poison'))
   for (const length of [...new Array<number>(20).fill(5000), 1])
-    await producer.sendBatch(Array.from({ length }, () => ({ topic: 'bulk', body: 'x' })))
-  for (const delayMs of [1, 3_600_000]) await producer.send({ topic: 'invoices', body: 'timed', delayMs })
+    await producer.sendBatch(Array.from({ length }, () => once('bulk', 'x')))
+  for (const delayMs of [1, 3_600_000]) await producer.send({ ...once('invoices', 'timed'), delayMs })
   const shop = client.transactionProducer({ group: 'shop', check: () => 'commit', timeoutMs: PATIENCE_MS })
-  await shop.send({ topic: 'invoices', body: 'paid' }, () => 'commit')
+  await shop.send(once('invoices', 'paid'), () => 'commit')
   await eventually(() => commit(client, 'reports', 'orders', 4))
-  await producer.send({ topic: 'held', body: 'first' })
-  await fetchFirst(client, 'archive', 'bulk')
-  await fetchFirst(client, 'ahead', 'held')
-  await eventually(() => admin.queues('%DLQ%billing'))
+  await producer.send(once('held', 'first'))
+  await eventually(() => fetchFirst(client, 'archive', 'bulk'))
+  await eventually(() => fetchFirst(client, 'ahead', 'held'))
+  await eventually(async () => {
+    const [letters = assert.fail()] = await admin.queues('%DLQ%billing')
+    assert.ok((await admin.maxOffset(letters)) > 0, 'there is no dead letter')
+  })
 }
 
 async function whileAhead<Result>(
@@ -156,10 +194,10 @@ async function whileAhead<Result>(
   slave: ServerProcess,
   work: () => Promise<Result>,
 ): Promise<Result> {
-  const [queue = assert.fail()] = await client.admin.queues('held')
-  const end = await client.admin.maxOffset(queue)
+  const [queue = assert.fail()] = await eventually(() => client.admin.queues('held'))
+  const end = await eventually(() => client.admin.maxOffset(queue))
   slave.signal('SIGSTOP')
-  const sent = client.producer().send({ topic: 'held', body: 'waits' }, { timeoutMs: 2 * PATIENCE_MS })
+  const sent = client.producer().send(once('held', 'waits'), { timeoutMs: 2 * PATIENCE_MS })
   try {
     await eventually(() => commit(client, 'ahead', 'held', end + 1))
     return await work()
@@ -171,7 +209,7 @@ async function whileAhead<Result>(
 
 /** Fetches one message of a topic with one queue. A board of the exporter lists only groups that have done so. */
 async function fetchFirst(client: Client, consumerGroup: string, topic: string): Promise<void> {
-  await eventually(() => commit(client, consumerGroup, topic, 0))
+  await commit(client, consumerGroup, topic, 0)
   const [broker] = (await client.admin.route(topic)).brokerDatas
   const extFields = {
     ...{ consumerGroup, topic, queueId: '0', queueOffset: '0', maxMsgNums: '1', commitOffset: '0' },

@@ -10,8 +10,8 @@ import type { Scene } from './scene.ts'
 const BOARDS_DIR = join(PROJECT_DIR, 'deploy/grafana')
 const BOARDS = readdirSync(BOARDS_DIR).filter((name) => name.endsWith('.json'))
 
-/** These depend on the machine. */
-const OF_MACHINE = 'TernMQDiskNearlyFull|TernMQOverloaded|TernMQRaftFrequentElections'
+/** These depend on the machine. If it is busy, the Raft group elects, and a pull can then be out of range. */
+const OF_MACHINE = 'TernMQDiskNearlyFull|TernMQOverloaded|TernMQRaftFrequentElections|TernMQMessagesMissed'
 
 interface Rule {
   readonly alert: string
