@@ -10,7 +10,7 @@ import { mapTogether } from './many-requests.ts'
 import { type QueueReader, readersIfThere } from './queue-reader.ts'
 import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
 import { statusAt, statusIfSupported } from './refused-brokers.ts'
-import { Pace, placeOf, resend } from './resend.ts'
+import { Pace, placeOf, placesOf, resend } from './resend.ts'
 
 /** Brokers return fewer if they are large. */
 const LETTERS_PER_PULL = 256
@@ -319,7 +319,7 @@ export function isSelected(
   const ids = [
     properties.get(PropertyName.UNIQ_KEY),
     properties.get(PropertyName.ORIGIN_MESSAGE_ID),
-    placeOf(message),
+    ...placesOf(message),
   ]
   return id === undefined || ids.includes(id)
 }

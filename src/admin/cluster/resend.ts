@@ -1,5 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { formerIdsOf } from '../../protocol/message/import-mark.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import {
   COPIED_FROM,
@@ -16,6 +17,11 @@ import type { Cluster } from './cluster.ts'
 /** The offset id of a message. */
 export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
   return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
+}
+
+/** The offset ids of a message. An imported dead letter also has those of its earlier clusters. */
+export function placesOf(message: MessageExt): string[] {
+  return [placeOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
 }
 
 /**
@@ -58,7 +64,7 @@ export async function copyOf(
 }
 
 export function isCopyOf({ properties }: MessageExt, message: MessageExt): boolean {
-  return properties.get(COPIED_FROM) === placeOf(message)
+  return placesOf(message).includes(properties.get(COPIED_FROM) ?? '')
 }
 
 /** Messages of a topic with the same unique id. None if the message has no such id. */

@@ -1,10 +1,12 @@
 import type { QueueProgress } from '../../protocol/body/import-bodies.ts'
-import { type ImportMark, NO_OWN } from '../../protocol/message/import-mark.ts'
+import { IMPORTED_IDS, type ImportMark, NO_OWN } from '../../protocol/message/import-mark.ts'
 import { encodeMessage, type MessageExt } from '../../protocol/message/message-codec.ts'
+import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
+import { isDlqTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { Pace } from '../cluster/resend.ts'
+import { type Pace, placesOf } from '../cluster/resend.ts'
 import type { ImportJob } from './import-job.ts'
-import { RecordBatch } from './record-batch.ts'
+import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import { type QueueRange, readerOf, type SourceBroker } from './source-broker.ts'
 import type { TakenDelays } from './taken-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
@@ -14,6 +16,9 @@ const OTHER_MESSAGES =
 
 const EXPIRED =
   'Its messages at the target have expired, so it is unknown which ones were imported. Delete the topic at the target to import it again, or use --append.'
+
+/** Room for the mark that the target adds. */
+const MARK_BYTES = 256
 
 /** What the queues of one round share. */
 export interface CopyParts {
@@ -99,7 +104,7 @@ export class QueueCopy {
       for (const message of messages.filter(({ queueOffset }) => queueOffset >= (this.#next ?? 0))) {
         this.#passTo(message.queueOffset, source, parts)
         this.#next = message.queueOffset + 1
-        if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(encodeMessage(message))
+        if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(recordOf(message))
       }
       if (reader.offset > this.position) this.#passTo(reader.offset, source, parts)
       parts.onRead(this.position - before)
@@ -154,4 +159,13 @@ export class QueueCopy {
         isFailure: true,
       })
   }
+}
+
+/** A dead letter keeps its offset id, so that the target does not redrive what the source has redriven. */
+function recordOf(message: MessageExt): Buffer {
+  if (!isDlqTopic(message.topic)) return encodeMessage(message)
+  const properties = new Map(message.properties).set(IMPORTED_IDS, placesOf(message).join(' '))
+  if (propertiesBytesOf(properties).length > PROPERTIES_BYTES_MAX - MARK_BYTES)
+    properties.delete(IMPORTED_IDS)
+  return encodeMessage({ ...message, propertiesBytes: propertiesBytesOf(properties) })
 }

@@ -1,4 +1,5 @@
 import { IMPORT_ENTRIES_MAX } from '../../protocol/body/import-bodies.ts'
+import { NAME_VALUE_SEPARATOR, PROPERTY_SEPARATOR } from '../../protocol/message/message-properties.ts'
 
 const BYTES_MAX = 512 * 1024
 
@@ -33,4 +34,11 @@ export class RecordBatch {
     this.#bytes = 0
     if (records.length > 0) await this.#send(records)
   }
+}
+
+/** The properties of a record. Unlike `propertiesText`, it accepts all values that brokers store. */
+export function propertiesBytesOf(properties: ReadonlyMap<string, string>): Buffer {
+  return Buffer.from(
+    [...properties].map((pair) => pair.join(NAME_VALUE_SEPARATOR) + PROPERTY_SEPARATOR).join(''),
+  )
 }

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { IMPORT_ENTRIES_MAX } from '../../protocol/body/import-bodies.ts'
 import { IMPORTED, importMarkText, NO_OWN } from '../../protocol/message/import-mark.ts'
+import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordRun } from '../../protocol/message/record-run.ts'
@@ -73,7 +74,7 @@ export class ImportedRecords {
     into: ImportQueue,
     records: Buffer,
   ): Promise<Stored & Pick<ImportQueue, 'end' | 'firstOwn'>> {
-    const { stats, store } = this.#broker
+    const { sender, stats, store } = this.#broker
     const { queueId } = into
     const topic = this.#destination(into)
     const queue = store.queues.queue(topic.queues, queueId)
@@ -91,10 +92,10 @@ export class ImportedRecords {
     }
     const stored = this.#store(records, changesOf, (bytes) => stats.put(topic, queueId, bytes, 'normal'))
     const end = queue.nextOffset
-    return {
-      ...(await stored),
-      ...(end > begin ? { end, firstOwn } : { end: into.end, firstOwn: into.firstOwn }),
-    }
+    const { tooLarge } = await stored
+    // a body with this text only causes a needless search
+    if (records.includes(COPIED_FROM)) sender.onImportedCopies()
+    return { tooLarge, ...(end > begin ? { end, firstOwn } : { end: into.end, firstOwn: into.firstOwn }) }
   }
 
   /**

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import { STEPS_PER_READING } from '../../base/work-slices.ts'
+import { formerIdsOf } from '../../protocol/message/import-mark.ts'
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -25,6 +26,8 @@ interface Letters {
   open: number
   /** Whether a search has reached the end. */
   isSearched: boolean
+  /** Value of `#importCount` when the search has begun at the first letter. */
+  importCount: number
   /** The search that is under way. */
   search: Promise<void> | undefined
 }
@@ -40,12 +43,15 @@ export class DeadLetterCounts {
   readonly #open = new Map<number, Letters>()
   /** Start of the log when expired letters were last removed. */
   #sweptFrom = 0
+  /** How often an import has brought copies. They do not name the places that their letters have here. */
+  #importCount = 0
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
 
   constructor(broker: Broker) {
     this.#broker = broker
     broker.sender.onCopy = (original) => this.#close(logOffsetOf(original))
+    broker.sender.onImportedCopies = () => this.#importCount++
   }
 
   /** @returns `open` is undefined while it is unknown */
@@ -63,9 +69,15 @@ export class DeadLetterCounts {
       ends: new Map(),
       open: 0,
       isSearched: false,
+      importCount: this.#importCount,
       search: undefined,
     }
     this.#letters.set(topic, letters)
+    if (!letters.search && letters.importCount !== this.#importCount) {
+      letters.ends.clear()
+      letters.isSearched = false
+      letters.importCount = this.#importCount
+    }
     if (!letters.search && (this.#uncheckedOf(letters) > 0 || this.#sweptFrom !== store.log.minOffset)) {
       letters.search = this.#search(group, letters)
       await this.#waitFor(letters.search)
@@ -146,12 +158,18 @@ export class DeadLetterCounts {
     const origin =
       properties.optionalText(PropertyName.RETRY_TOPIC) ??
       properties.optionalText(PropertyName.DLQ_ORIGIN_TOPIC)
-    const times = { beginMs: this.#record.storeTimestampMs, endMs: Number.MAX_SAFE_INTEGER }
+    const formerIds = formerIdsOf(this.#record, (name) => properties.optionalText(name))
+    // an import may store the copy before its letter
+    const times = {
+      beginMs: formerIds.length > 0 ? 0 : this.#record.storeTimestampMs,
+      endMs: Number.MAX_SAFE_INTEGER,
+    }
     const others = origin === undefined ? [] : [origin, ...popRetryTopicsOf(group, origin, settings.pop)]
     for (const topic of [retryTopicOf(group), ...others.filter((name) => topics.get(name))]) {
       const found = await messages.byKey({ topic, key, isUniqueKey: true, countMax: 0, ...times })
-      const originals = found.map((each) => logOffsetOf(this.#propertiesOf(each)?.optionalText(COPIED_FROM)))
-      if (originals.includes(physicalOffset)) return this.#close(physicalOffset)
+      const originals = found.map((each) => this.#propertiesOf(each)?.optionalText(COPIED_FROM) ?? '')
+      if (originals.some((id) => logOffsetOf(id) === physicalOffset || formerIds.includes(id)))
+        return this.#close(physicalOffset)
     }
   }
 

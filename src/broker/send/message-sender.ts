@@ -79,6 +79,8 @@ export class MessageSender {
   #isCopy = false
   /** Called with the offset id of the original, when a message that was sent again is stored. */
   onCopy: (original: string | undefined) => void = () => undefined
+  /** Called when an import has stored messages that were sent again at its source. */
+  onImportedCopies: () => void = () => undefined
 
   constructor(parts: {
     settings: BrokerSettings

@@ -1,10 +1,14 @@
 import { javaHashCode } from '../bytes/java-hash.ts'
+import { isDlqTopic } from '../model/names.ts'
 
 /** Property of a message that `ternmq import` has copied: its place at the source. */
 export const IMPORTED = 'TERN_IMPORTED'
 
 /** Property of a message that was imported while it waited for its time. Only the command reads its value. */
 export const IMPORTED_DELAY = 'TERN_IMPORTED_DELAY'
+
+/** Property of an imported dead letter: its offset ids in earlier clusters, by which its redriven copies name it. */
+export const IMPORTED_IDS = 'TERN_IMPORTED_IDS'
 
 /** Value of `firstOwn` in a queue that has imported messages only. */
 export const NO_OWN = -1
@@ -48,6 +52,15 @@ export function parseImportMark(text: string | undefined, place: Place): ImportM
     storedMs: Number(storedMs),
     firstOwn: Number(firstOwn),
   }
+}
+
+/**
+ * The offset ids that a dead letter had before it was imported. None for other messages, which may inherit them.
+ * @param textOf returns the value of a property
+ */
+export function formerIdsOf(place: Place, textOf: (name: string) => string | undefined): string[] {
+  const ids = isDlqTopic(place.topic) ? textOf(IMPORTED_IDS) : undefined
+  return ids !== undefined && parseImportMark(textOf(IMPORTED), place) ? ids.split(' ') : []
 }
 
 function checkOf({ queueId, queueOffset, topic }: Place): string {
