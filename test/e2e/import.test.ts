@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
+import { decodeGroupReports } from '#ternmq/protocol/body/reports.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { IMPORTED } from '#ternmq/protocol/message/import-mark.ts'
 import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
@@ -236,6 +238,72 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.deepEqual(await target.texts('%DLQ%billing'), [['dead']])
   })
 
+  it('does not redrive what an earlier cluster has redriven', async (t) => {
+    const { source, target } = await startPair(t)
+    const third = await Side.start(t)
+    const kill = async (
+      { system }: Side,
+      { commitLogOffset: physicalOffset }: MessageExt,
+    ): Promise<unknown> =>
+      system.broker?.retry.sendBack({
+        group: 'billing',
+        physicalOffset,
+        reconsumeTimesMax: 5,
+        isUnitMode: false,
+        delayLevel: -1,
+      })
+    const redrive = async ({ cli }: Side, ...flags: string[]): Promise<string> =>
+      (await cli.run('dlq', 'redrive', 'billing', ...flags)).out.replaceAll(/\s+/g, ' ')
+    const open = async ({ client }: Side): Promise<number | undefined> => {
+      const cluster = new Cluster(client)
+      const fields = { group: 'billing', detail: 'ages' }
+      const { body } = await cluster.broker(
+        (await cluster.firstMaster({})).address,
+        RequestCode.TERN_REPORT_GROUPS,
+        fields,
+      )
+      return decodeGroupReports(body)[0]?.deadLettersOpen
+    }
+    await source.send(numbered(3))
+    for (const message of (await source.messages()).flat()) await kill(source, message)
+    await source.messages('%DLQ%billing')
+    await target.import(source)
+    await until(async () => (await open(target)) === 3)
+    assert.match(await redrive(source, '--max', '1'), /redriven 1/)
+    await target.import(source)
+    await until(async () => (await open(target)) === 2)
+    await target.messages('%DLQ%billing')
+    assert.match(await redrive(target, '--max', '1'), /redriven 1 skipped 1/)
+
+    // this letter inherits the ids of one that was redriven
+    await kill(target, (await target.messages('%RETRY%billing')).flat()[1] as MessageExt)
+    await third.import(target)
+    await third.messages('%DLQ%billing')
+    assert.match(await redrive(third), /redriven 2 skipped 2/)
+  })
+
+  it('reports popped messages and transactions only while they are open, and only the chosen ones', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.client.admin.createTopic({ topic: 'payments', queueCount: 1 })
+    await source.send(numbered(3))
+    const workers = source.client.pop({ group: 'billing', topic: 'orders', invisibleMs: HOUR_MS })
+    const popped = await workers.pull({ max: 3 })
+    for (const message of popped.slice(1)) await workers.ack(message)
+    assert.match(
+      notTakenText(await target.import(source)),
+      /^messages popped by billing on broker-a \(1 message\)/,
+    )
+    assert.deepEqual((await target.import(source, ['--topics', 'payments'])).notTaken, [])
+    for (const message of popped.slice(0, 1)) await workers.ack(message)
+    await workers.close()
+    assert.equal((await target.import(source)).state, 'complete')
+
+    const producer = source.client.transactionProducer({ group: 'shop', check: () => 'unknown' })
+    await producer.send({ topic: 'payments', body: 'open' }, () => 'unknown')
+    assert.match(notTakenText(await target.import(source)), /^transactions up to 1/)
+    assert.equal((await target.import(source, ['--topics', 'orders'])).state, 'complete')
+  })
+
   it('refuses a topic with other messages, and moves no group past one', async (t) => {
     const { source, target } = await startPair(t)
     await source.send(['a', 'b'])
@@ -256,6 +324,8 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
       /^offset billing in orders: The target has messages of its own/,
     )
     assert.deepEqual([await target.texts(), target.offsets('billing')], [[['a', 'b', 'own', 'c', 'd']], [2]])
+    await target.commit('billing', 3)
+    assert.match(notTakenText(await target.import(source)), /The target has messages of its own/)
 
     await source.cli.json('topic', 'delete', 'orders', '--yes')
     await source.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
@@ -277,7 +347,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match(await errorOf(target.system.namesrv), /Source and target are the same/)
     assert.match(await errorOf(source.system.namesrv, '--topics', 'odrers'), /nothing that matches odrers/)
     assert.match(await errorOf('old'), /There is no context old/)
-    assert.match(await errorOf('127.0.0.1:1'), /Cannot read the source 127.0.0.1:1/)
+    assert.match(await errorOf('127.0.0.1:1'), /Cannot read the source 127.0.0.1:1: .*ECONNREFUSED/)
     await target.cli.run('context', 'add', 'old', source.system.namesrv)
     const { out } = await target.cli.run('import', 'old', '--topics', 'ord*', '-n', target.system.namesrv)
     assert.match(out, /Imported 1 topic, 1 group,.*\nNot taken:\n {2}messages ordered: It is a static topic/)

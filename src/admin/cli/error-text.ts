@@ -72,7 +72,7 @@ function textOfGiven({ message }: ClientError, { given, verb }: FailedVerb): str
  * The message with its cause, if it does not contain it: `ENOTFOUND` is more precise than "not
  * reachable".
  */
-function wholeMessageOf(error: unknown): string {
+export function wholeMessageOf(error: unknown): string {
   const message = messageOf(error)
   // the remark of a server can repeat text of clients
   if (error instanceof ClientError && error.responseCode !== undefined) return terminalText(message)

@@ -1,17 +1,13 @@
 import { IMPORTED, IMPORTED_DELAY } from '../../protocol/message/import-mark.ts'
 import { encodeMessage } from '../../protocol/message/message-codec.ts'
-import {
-  NAME_VALUE_SEPARATOR,
-  PROPERTY_SEPARATOR,
-  PropertyName,
-} from '../../protocol/message/message-properties.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { Pace } from '../cluster/resend.ts'
 import { counted } from '../output/rows.ts'
 import { pause } from '../verb.ts'
 import type { ImportJob } from './import-job.ts'
-import { RecordBatch } from './record-batch.ts'
+import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import { recallKeyOf, type SourceDelay, type SourceDelays, timerIdOf } from './source-delays.ts'
 import { TakenDelays } from './taken-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
@@ -44,8 +40,6 @@ interface Parts {
 export class DelayImport {
   /** Number of messages that the target lacks. Known after `survey`. */
   count = 0
-  /** Whether popped messages are invisible. RocketMQ keeps their check points as timers. */
-  hasPopped = false
   readonly #parts: Parts
   readonly #recalled = new Set<string>()
 
@@ -53,12 +47,16 @@ export class DelayImport {
     this.#parts = parts
   }
 
+  /** See `SourceDelays.poppingGroups`. Known after `survey`. */
+  get poppingGroups(): ReadonlySet<string> {
+    return this.#parts.waiting.poppingGroups
+  }
+
   /** Finds the recalls, and counts the other messages. */
   async survey(): Promise<void> {
     const { job, waiting } = this.#parts
     for await (const delay of waiting.read(job.context.signal)) {
       if (delay.isRecall) this.#recalled.add(recallKeyOf(delay))
-      else if (isSystemTopic(delay.topic)) this.hasPopped = true
     }
     // a timer that was stored again counts once, and a recall not at all
     const seen = new TakenDelays()
@@ -145,8 +143,5 @@ function propertiesOf(delay: SourceDelay, mark: string, queueId: number): Buffer
   properties.set(PropertyName.TIMER_DELIVER_MS, String(delay.dueMs))
   properties.set(IMPORTED_DELAY, mark)
   if (delay.isRecall) properties.set(PropertyName.TIMER_DEL_UNIQKEY, timerIdOf(delay))
-  // not `propertiesText`, which refuses some values that brokers store
-  return Buffer.from(
-    [...properties].map((pair) => pair.join(NAME_VALUE_SEPARATOR) + PROPERTY_SEPARATOR).join(''),
-  )
+  return propertiesBytesOf(properties)
 }

@@ -6,10 +6,11 @@ import { BrokerImport, topicsToImport } from './broker-import.ts'
 import { type BrokerPairs, brokerPairsOf, keepPairs } from './broker-pairs.ts'
 import type { DelayImport } from './delay-import.ts'
 import { attempt, type ImportJob } from './import-job.ts'
-import { leavePopped, surveyBroker, surveyGroups } from './left-behind.ts'
+import { surveyBroker, surveyGroups } from './left-behind.ts'
 import { importQueueLists } from './order-import.ts'
 import { Selection } from './selection.ts'
 import { readSource, type SourceBroker } from './source-broker.ts'
+import { surveyPops } from './source-pops.ts'
 import { TargetBroker } from './target-broker.ts'
 
 /** What a round has found at the source. */
@@ -78,7 +79,7 @@ export class ImportSession {
     for (const source of this.#sources)
       await attempt(job, { what: 'broker', name: source.brokerName }, async () => {
         for (const group of await surveyGroups(job, source, this.#selection.groups)) connected.add(group)
-        await surveyBroker(job, source)
+        await surveyBroker(job, source, this.#selection)
       })
     for (const broker of this.#brokers.filter((each) => this.#sourcesOf(each).length === 0))
       job.report.leave({
@@ -91,7 +92,7 @@ export class ImportSession {
   }
 
   /**
-   * Takes the pending delays, unless they are to stay. A round must have run before, and one must follow.
+   * Takes the pending delays, unless they are to stay, and reports popped messages. A round must have run before, and one must follow.
    * @param connected the result of `survey`
    */
   async takeDelays(connected: readonly string[]): Promise<void> {
@@ -103,7 +104,7 @@ export class ImportSession {
         await attempt(job, { what: 'delays', name: source.brokerName }, async () => {
           const delays = await broker.delaysOf(source, this.#selection)
           await delays.survey()
-          if (delays.hasPopped) leavePopped(job, source)
+          await surveyPops(job, source, { groups: this.#selection.groups, inTimers: delays.poppingGroups })
           if (stay !== undefined) delays.leaveAll(stay)
           else if (job.options.dryRun) job.report.counts.delays += delays.count
           else {

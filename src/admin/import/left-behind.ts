@@ -1,25 +1,16 @@
 import { decodeConsumerConnection } from '../../protocol/body/consumer-connection.ts'
 import { decodePendingTransactions, PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { reviveTopicOf, SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
+import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type ImportJob, unlessLacking } from './import-job.ts'
+import type { Selection } from './selection.ts'
 import { rangeOf, type SourceBroker } from './source-broker.ts'
-
-/** Default of RocketMQ's `reviveQueueNum`. */
-const REVIVE_QUEUES = 8
 
 /** Prefix of RocketMQ's light message queues. */
 const LMQ_PREFIX = '%LMQ%'
 
-/** What is reported if a system topic has messages. */
-const SYSTEM_MESSAGES = [
-  {
-    topic: SystemTopic.TRANS_CHECK_MAX_TIME,
-    reason: 'These are parked transactions. Resume them at the source, and run the import again.',
-  },
-  { topic: SystemTopic.TRACE, reason: 'These are message traces. Read them at the source.' },
-] as const
+const PARKED = 'These are parked transactions. Resume them at the source, and run the import again.'
 
 /**
  * Reports the groups that broadcast.
@@ -48,14 +39,20 @@ export async function surveyGroups(
 }
 
 /** Reports what a broker of the source has beside topics, groups, offsets and delays. */
-export async function surveyBroker(job: ImportJob, source: SourceBroker): Promise<void> {
-  const { report } = job
-  const { brokerName } = source
-  for (const { topic, reason } of SYSTEM_MESSAGES) {
-    const count = await countOf(source, topic, 0)
+export async function surveyBroker(
+  { report }: ImportJob,
+  source: SourceBroker,
+  selection: Selection,
+): Promise<void> {
+  const { brokerName, held } = source
+  const leaveSystem = (topic: string, count: number, reason: string): void => {
     if (count > 0) report.leave({ what: 'messages', name: `${topic} (${count} on ${brokerName})`, reason })
   }
-  const open = await openTransactionsOf(source)
+  const parked = held.isTernmq ? PARKED : `${PARKED} RocketMQ also counts those that were resumed.`
+  leaveSystem(SystemTopic.TRANS_CHECK_MAX_TIME, await parkedTransactionsOf(source), parked)
+  const traces = await countOf(source, SystemTopic.TRACE)
+  leaveSystem(SystemTopic.TRACE, traces, 'These are message traces. Read them at the source.')
+  const open = await openTransactionsOf(source, selection)
   if (open > 0)
     report.leave({
       what: 'transactions',
@@ -63,11 +60,6 @@ export async function surveyBroker(job: ImportJob, source: SourceBroker): Promis
       reason:
         'They are open, or not checked yet. Keep their producers connected to the source until they are committed, and run the import again.',
     })
-  const queueIds = Array.from({ length: REVIVE_QUEUES }, (_, queueId) => queueId)
-  const pops = await mapTogether(queueIds, (queueId) =>
-    countOf(source, reviveTopicOf(source.cluster), queueId),
-  )
-  if (pops.some((count) => count > 0)) leavePopped(job, source)
   for (const { topic } of source.offsets.filter(({ topic }) => topic.startsWith(LMQ_PREFIX)))
     report.leave({
       what: 'topic',
@@ -77,29 +69,27 @@ export async function surveyBroker(job: ImportJob, source: SourceBroker): Promis
     })
 }
 
-/** Reports that a broker has groups that pop. */
-export function leavePopped({ report }: ImportJob, { brokerName }: SourceBroker): void {
-  report.leave({
-    what: 'messages',
-    name: `popped on ${brokerName}`,
-    reason:
-      'Those that are not acknowledged reach their retry topic at the source when their invisible time is over. Stop the consumers, wait for that, and run the import again.',
-  })
+async function parkedTransactionsOf(source: SourceBroker): Promise<number> {
+  const { address, held, servers } = source
+  if (!held.isTernmq) return countOf(source, SystemTopic.TRANS_CHECK_MAX_TIME)
+  return Number((await servers.broker(address, RequestCode.TERN_COUNT_PARKED)).extFields.count)
 }
 
-async function countOf(source: SourceBroker, topic: string, queueId: number): Promise<number> {
-  const range = await unlessLacking(rangeOf(source, { topic, queueId }))
+async function countOf(source: SourceBroker, topic: string): Promise<number> {
+  const range = await unlessLacking(rangeOf(source, { topic, queueId: 0 }))
   return range ? range.maxOffset - range.minOffset : 0
 }
 
 /** RocketMQ does not list them. It only shows how far it has checked the half messages. */
-async function openTransactionsOf(source: SourceBroker): Promise<number> {
+async function openTransactionsOf(source: SourceBroker, selection: Selection): Promise<number> {
   const { address, held, offsets, servers } = source
   if (held.isTernmq) {
     const { body } = await servers.broker(address, RequestCode.TERN_LIST_TRANSACTIONS, {
       maxNum: PENDING_COUNT_MAX,
     })
-    return decodePendingTransactions(body).entries.length
+    const { entries, isPartial } = decodePendingTransactions(body)
+    const isAll = !isPartial && entries.length < PENDING_COUNT_MAX
+    return entries.filter(({ topic }) => !isAll || selection.hasTopic(topic)).length
   }
   const topic = SystemTopic.TRANS_HALF
   const checked = offsets

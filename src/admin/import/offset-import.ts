@@ -10,7 +10,7 @@ const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
   consuming:
     'The group has consumers at the target, so it is not moved. They get messages that it has consumed at the source.',
   blocked:
-    'The target has messages of its own among the imported ones. The group stays before the first, and gets the later ones again. ternmq offset reset moves it.',
+    'The target has messages of its own among the imported ones. The group is not moved past them, and gets the later ones again. ternmq offset reset moves it.',
 }
 
 /** The offset of a group in a queue of the source. */

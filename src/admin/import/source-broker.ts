@@ -1,5 +1,6 @@
 import { decodeConsumerOffsets } from '../../protocol/body/consumer-offsets-body.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
+import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -35,6 +36,14 @@ export async function readSource(servers: Cluster, broker: BrokerAddress): Promi
     return { topic: key.slice(0, at), group: key.slice(at + 1), queues }
   })
   return { ...broker, servers, offsets, held: await heldAt(servers, broker.address) }
+}
+
+/** The settings of a broker, as texts. */
+export async function settingsOf({
+  servers,
+  address,
+}: Pick<SourceBroker, 'servers' | 'address'>): Promise<ReadonlyMap<string, string>> {
+  return parseJavaProperties((await servers.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString())
 }
 
 /** The ranges of the first queues of a topic, by queue id. */

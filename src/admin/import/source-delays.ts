@@ -1,14 +1,14 @@
 import { durationMsOf } from '../../base/written/amounts.ts'
 import { decodeDelayOffsets } from '../../protocol/body/consumer-offsets-body.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
-import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { SystemTopic } from '../../protocol/model/names.ts'
+import { reviveTopicOf, SystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { unlessLacking } from './import-job.ts'
-import { rangeOf, readerOf, type SourceBroker } from './source-broker.ts'
+import { rangeOf, readerOf, type SourceBroker, settingsOf } from './source-broker.ts'
+import { poppingGroupOf } from './source-pops.ts'
 
 /** TIMER_OUT_MS is up to this long before the time at which a message is due. */
 const TIMER_SECOND_MS = 1000
@@ -53,6 +53,8 @@ export function recallKeyOf(delay: SourceDelay): string {
  */
 export class SourceDelays {
   readonly source: SourceBroker
+  /** Groups whose check points of pops may still be timers, as RocketMQ keeps them. Known after `read`. */
+  readonly poppingGroups = new Set<string>()
   readonly #ranges: WaitingRange[] = []
   /** Timers were delivered up to this time at least. */
   #deliveredMs = Number.NEGATIVE_INFINITY
@@ -106,9 +108,7 @@ export class SourceDelays {
   async #addLevels(): Promise<void> {
     const { source } = this
     const { address, servers } = source
-    const settings = parseJavaProperties(
-      (await servers.broker(address, RequestCode.GET_BROKER_CONFIG)).body.toString(),
-    )
+    const settings = await settingsOf(source)
     const { offsetTable } = decodeDelayOffsets(
       (await servers.broker(address, RequestCode.GET_ALL_DELAY_OFFSET)).body,
     )
@@ -133,6 +133,10 @@ export class SourceDelays {
     const delay = { message, topic, queueId: Number(properties.get(PropertyName.REAL_QID)) }
     if (delayMs !== undefined) return { ...delay, dueMs: storeTimestamp + delayMs, isRecall: false }
     const outMs = Number(properties.get(PropertyName.TIMER_OUT_MS))
+    if (topic === reviveTopicOf(this.source.cluster) && outMs + TIMER_SECOND_MS >= this.#deliveredMs) {
+      const group = poppingGroupOf(message)
+      if (group !== undefined) this.poppingGroups.add(group)
+    }
     if (outMs >= this.#deliveredMs + PROGRESS_LAG_MS)
       return {
         ...delay,

@@ -16,6 +16,7 @@ import { entryOf } from '../cluster-file/file-entries.ts'
 import { withSecret } from '../verbs/acl-copy-verbs.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
+import { settingsOf } from './source-broker.ts'
 
 const RIGHT_KINDS = [
   { part: 'rights', policyType: 'Custom' },
@@ -28,8 +29,17 @@ const NO_ACL =
 const NO_SECRET =
   'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
 
-const NO_ACCOUNT =
-  'It is an account of ACL 1.0. The source does not return its secret, or the target has no aclEnable. Copy it from plain_acl.yml of the source.'
+const NO_ACCOUNT_SECRET =
+  'It is an account of ACL 1.0, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
+
+const NO_PLAIN_ACL =
+  'It is an account of ACL 1.0. Set aclEnable=true on the target, and run the import again.'
+
+const NO_ACCOUNT_LIST =
+  'The source has aclEnable, but does not list its accounts. Copy plain_acl.yml of the source to the target, which needs aclEnable=true.'
+
+const NO_WHITE_ADDRESSES =
+  'TernMQ has no global white addresses. Give the clients at these addresses an account, and let them sign their requests.'
 
 /** Gives the target the users and permissions that it lacks. Those that it has stay as they are. */
 export class UserImport {
@@ -123,19 +133,37 @@ export class UserImport {
 
   /** Accounts of ACL 1.0. Only some releases of RocketMQ return their secrets. */
   async #accounts(source: BrokerAddress, brokers: readonly string[]): Promise<void> {
-    const { context, report, source: cluster } = this.#job
-    const accounts = (await accountsAt(cluster, source.address)) ?? []
+    const { context, report } = this.#job
+    const accounts = await this.#accountsOf(source)
     for (const address of accounts.length > 0 ? brokers : []) {
-      const known = (await accountsAt(context.cluster, address))?.map((account) => account.text('accessKey'))
+      const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
+        account.text('accessKey'),
+      )
       for (const account of accounts) {
         const name = account.text('accessKey')
         if (known?.includes(name)) continue
         const put = (): Promise<unknown> =>
           context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
-        if (known && account.optionalText('secretKey')) await this.#create('user', name, put)
-        else report.leave({ what: 'user', name, reason: NO_ACCOUNT })
+        if (!account.optionalText('secretKey'))
+          report.leave({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
+        else if (known) await this.#create('user', name, put)
+        else report.leave({ what: 'user', name, reason: NO_PLAIN_ACL })
       }
     }
+  }
+
+  /** The accounts that the source lists. Reports the rest of its ACL 1.0. */
+  async #accountsOf(source: BrokerAddress): Promise<JsonFields[]> {
+    const { report, source: cluster } = this.#job
+    const plain = await plainAclAt(cluster, source.address)
+    if (
+      !plain &&
+      (await settingsOf({ servers: cluster, address: source.address })).get('aclEnable') === 'true'
+    )
+      report.leave({ what: 'user', name: `accounts of ${source.brokerName}`, reason: NO_ACCOUNT_LIST })
+    for (const name of plain?.whiteAddresses ?? [])
+      report.leave({ what: 'permission', name, reason: NO_WHITE_ADDRESSES })
+    return plain?.accounts ?? []
   }
 
   async #create(what: 'user' | 'permission', name: string, put: () => Promise<unknown>): Promise<boolean> {
@@ -151,12 +179,18 @@ function textOf({ actions, decision, from }: FileAcl['rights'][string][string]):
   return `${actions.toSorted()} ${decision} ${from.toSorted()}`
 }
 
-/** Undefined for a broker without ACL 1.0. */
-async function accountsAt(cluster: Cluster, address: string): Promise<JsonFields[] | undefined> {
+/** Undefined for a broker without ACL 1.0, and for one that does not have the request. */
+async function plainAclAt(
+  cluster: Cluster,
+  address: string,
+): Promise<{ accounts: JsonFields[]; whiteAddresses: readonly string[] } | undefined> {
   const response = await unlessLacking(cluster.broker(address, RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG))
-  return (
-    response && JsonFields.ofBody(response.body, 'accounts').objects('plainAccessConfigs', (each) => each)
-  )
+  if (!response) return undefined
+  const fields = JsonFields.ofBody(response.body, 'accounts')
+  return {
+    accounts: fields.objects('plainAccessConfigs', (each) => each),
+    whiteAddresses: fields.texts('globalWhiteAddrs'),
+  }
 }
 
 function fieldsOf(account: JsonFields): Record<string, string | boolean | undefined> {

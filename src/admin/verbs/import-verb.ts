@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
+import { wholeMessageOf } from '../cli/error-text.ts'
 import { tableSizesOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ImportReport } from '../import/import-report.ts'
@@ -67,6 +68,6 @@ async function reachSource({ connectSource }: VerbContext, name: string): Promis
   } catch (error) {
     await source?.client.close()
     if (!(error instanceof ClientError) || error.code === 'invalidParameter') throw error
-    throw new MqError('refused', `Cannot read the source ${name}: ${error.message}\n  ${SOURCE_HINT}`)
+    throw new MqError('refused', `Cannot read the source ${name}: ${wholeMessageOf(error)}\n  ${SOURCE_HINT}`)
   }
 }

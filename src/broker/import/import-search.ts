@@ -87,7 +87,8 @@ export class ImportSearch {
     const isBlocked =
       queue !== undefined && offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
     const now = offsets.find(group, topic)?.get(queueId) ?? -1
-    if (now > offset) return 'ahead'
+    // a group that has read the own messages still gets the imported ones behind them
+    if (now > offset) return isBlocked && now < entry.end ? 'blocked' : 'ahead'
     if (now < offset) {
       if (clients.consumerGroup(group)?.isEmpty === false) return 'consuming'
       queries.commit(group, entry, offset)
