@@ -44,6 +44,25 @@ function onNth(cli: TestCli, code: number, before: number, act: () => void): voi
   }
 }
 
+/** With the properties that client and broker add, a message has no room for the mark. */
+const FULL_PROPERTY_BYTES = 32_650
+
+/**
+ * Lets the first log file of a broker with `fileReservedTime=0` expire.
+ * @returns the first offset that is left in the first queue of `orders`
+ */
+async function expireOldest({ client, system }: Side): Promise<number> {
+  // files are deleted only after a checkpoint
+  await system.stopBroker()
+  await system.startBroker()
+  const queue = { topic: 'orders', brokerName: 'broker-a', queueId: 0 }
+  await until(async () => {
+    await system.broker?.store.deleteExpired()
+    return (await client.admin.minOffset(queue)) > 0
+  })
+  return client.admin.minOffset(queue)
+}
+
 describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPORT_OFFSETS)', () => {
   it('moves three brokers to one: each queue keeps its place, its messages and its groups', async (t) => {
     const { source, target } = await startPair(t, { target: { settings: { brokerName: 'tern' } } })
@@ -99,15 +118,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     const { source, target } = await startPair(t, { source: { settings } })
     const filler = numbered(40).map((name) => name.padEnd(3000))
     await source.send(filler)
-    // files are deleted only after a checkpoint
-    await source.system.stopBroker()
-    await source.system.startBroker()
-    const queue = { topic: 'orders', brokerName: 'broker-a', queueId: 0 }
-    await until(async () => {
-      await source.system.broker?.store.deleteExpired()
-      return (await source.client.admin.minOffset(queue)) > 0
-    })
-    const first = await source.client.admin.minOffset(queue)
+    const first = await expireOldest(source)
     await source.commit('billing', 39)
     assert.equal((await target.import(source)).messages, 40 - first)
     assert.deepEqual(target.offsets('billing'), [39 - first])
@@ -117,6 +128,50 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match(notTakenText(await target.import(source)), /^offset billing in orders: The group is further/)
     assert.deepEqual(target.offsets('billing'), [40 - first])
     assert.deepEqual(await target.texts(), [[...filler.slice(first), 'late']])
+  })
+
+  it('reports in every later run that a message had no room for the mark', async (t) => {
+    const { source, target } = await startPair(t, { queueCount: 2 })
+    const sendFull = (queueId: number): Promise<unknown> =>
+      source.client
+        .producer()
+        .send(
+          { topic: 'orders', body: 'full', properties: { filler: 'x'.repeat(FULL_PROPERTY_BYTES) } },
+          { queue: { topic: 'orders', brokerName: 'broker-a', queueId } },
+        )
+    await source.send(['first'])
+    await sendFull(0)
+    await source.send(['after'])
+    await sendFull(1)
+    const first = await target.import(source)
+    assert.deepEqual([first.state, first.messages, first.exitCode], ['partial', 2, 1])
+
+    // the queue that ends with it is read again, in other requests than the next message
+    await source.send(['late'])
+    await source.send(['late'], { queueId: 1 })
+    assert.equal((await target.import(source, ['--rate', '10'])).messages, 2)
+    const last = await target.import(source)
+    assert.deepEqual(
+      [last.state, last.exitCode, last.notTaken.map(({ name }) => name)],
+      ['partial', 0, ['orders broker-a/0@1', 'orders broker-a/1@0']],
+    )
+    assert.deepEqual(await target.texts(), [['first', 'after', 'late'], ['late']])
+  })
+
+  it('reports in every later run that messages have expired before their import', async (t) => {
+    const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
+    const { source, target } = await startPair(t, { source: { settings } })
+    await source.send(['first'])
+    await target.import(source)
+    await source.send(numbered(40).map((name) => name.padEnd(3000)))
+    await expireOldest(source)
+    assert.match(
+      notTakenText(await target.import(source)),
+      /^messages orders broker-a\/0@1-\d+: The source no/,
+    )
+    const later = await target.import(source)
+    assert.equal(later.state, 'partial')
+    assert.match(notTakenText(later), /^messages orders broker-a\/0@1: The import has left out/)
   })
 
   it('continues after an interruption, a lost response, restarts and another import', async (t) => {

@@ -6,6 +6,7 @@ import { isDlqTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { type Pace, placesOf } from '../cluster/resend.ts'
 import type { ImportJob } from './import-job.ts'
+import type { NotTaken } from './import-report.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
 import { type QueueRange, readerOf, type SourceBroker } from './source-broker.ts'
 import type { TakenDelays } from './taken-delays.ts'
@@ -16,6 +17,9 @@ const OTHER_MESSAGES =
 
 const EXPIRED =
   'Its messages at the target have expired, so it is unknown which ones were imported. Delete the topic at the target to import it again, or use --append.'
+
+const LEFT_OUT =
+  'The import has left out this message before, and perhaps later ones of its queue: they had expired, were damaged, or had no room for its mark. If you have sent them again, nothing is missing.'
 
 /** Room for the mark that the target adds. */
 const MARK_BYTES = 256
@@ -43,6 +47,10 @@ export class QueueCopy {
   firstOwn: number
   /** The offsets of the source that the target has got, by group. */
   groupOffsets: Map<string, number> | undefined
+  /** The entry for the messages that earlier runs have left out, if any. */
+  readonly leftOutEarlier: NotTaken | undefined
+  /** See `ImportMark`. */
+  #firstLeftOut: number | undefined
   /** Offset of the next message at the source. Undefined before the first one. */
   #next: number | undefined
   /** The last message of an earlier run, until it was compared with the source. */
@@ -57,6 +65,11 @@ export class QueueCopy {
     this.queueId = queueId
     this.end = progress?.end ?? 0
     this.firstOwn = mark?.firstOwn ?? NO_OWN
+    this.#firstLeftOut = mark?.firstLeftOut
+    if (mark?.firstLeftOut !== undefined) {
+      const name = `${from.topic} ${mark.brokerName}/${from.queueId}@${mark.firstLeftOut}`
+      this.leftOutEarlier = { what: 'messages', name, reason: LEFT_OUT }
+    }
     this.#next = mark && mark.queueOffset + 1
     this.#unchecked = mark
     this.#hasExpired = !mark && (progress?.minOffset ?? 0) > 0
@@ -128,12 +141,14 @@ export class QueueCopy {
   /** Reports the messages before an offset that the source has not returned. */
   #passTo(offset: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
     const next = this.#next ?? this.range.minOffset
-    if (offset > next)
+    if (offset > next) {
+      this.#firstLeftOut ??= next
       job.report.leave({
         what: 'messages',
         name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${next}-${offset - 1}`,
         reason: 'The source no longer has them: they have expired, or are damaged.',
       })
+    }
     this.#next = offset
   }
 
@@ -146,9 +161,13 @@ export class QueueCopy {
     await pace.step(records.length)
     if (job.context.signal.aborted) return
     const queue = { topic, queueId: this.queueId, source: brokerName, end: this.end, firstOwn: this.firstOwn }
-    const { end, firstOwn, tooLarge } = await target.messages(queue, records)
+    const { end, firstOwn, firstLeftOut, tooLarge } = await target.messages(
+      { ...queue, firstLeftOut: this.#firstLeftOut },
+      records,
+    )
     this.end = end
     this.firstOwn = firstOwn
+    this.#firstLeftOut = firstLeftOut
     job.report.counts.messages += records.length - tooLarge
     if (tooLarge > 0)
       job.report.leave({

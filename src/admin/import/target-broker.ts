@@ -14,6 +14,13 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
 
+/** How far a queue of the target is imported. See `ImportedOffset` and `ImportMark`. */
+interface QueueState {
+  readonly end: number
+  readonly firstOwn: number
+  readonly firstLeftOut: number | undefined
+}
+
 /** The requests of an import to one master of the target. All methods throw ClientError. */
 export class TargetBroker {
   readonly cluster: Cluster
@@ -58,9 +65,9 @@ export class TargetBroker {
 
   /** See `ImportedRecords.messages`. */
   async messages(
-    queue: TopicQueue & { readonly source: string; readonly end: number; readonly firstOwn: number },
+    queue: TopicQueue & QueueState & { readonly source: string },
     records: readonly Buffer[],
-  ): Promise<{ readonly end: number; readonly firstOwn: number; readonly tooLarge: number }> {
+  ): Promise<QueueState & { readonly tooLarge: number }> {
     const { extFields } = await this.#ask(
       RequestCode.TERN_IMPORT_MESSAGES,
       { ...queue },
@@ -69,6 +76,7 @@ export class TargetBroker {
     return {
       end: Number(extFields.end),
       firstOwn: Number(extFields.firstOwn),
+      firstLeftOut: extFields.firstLeftOut === undefined ? undefined : Number(extFields.firstLeftOut),
       tooLarge: Number(extFields.tooLarge),
     }
   }

@@ -71,11 +71,13 @@ export class TopicCopy {
   }
 
   /**
-   * Asks the source how far its queues go.
+   * Asks the source how far its queues go, and reports what earlier runs have left out.
    * @returns why the topic cannot be imported, if so
    * @throws ClientError
    */
   async measure(job: ImportJob): Promise<string | undefined> {
+    for (const { leftOutEarlier } of this.#queues.values())
+      if (leftOutEarlier) job.report.leave(leftOutEarlier)
     for (const part of this.parts) {
       const refusal = await this.#measurePart(part)
       if (refusal) return refusal

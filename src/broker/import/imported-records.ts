@@ -22,6 +22,8 @@ interface ImportQueue extends TopicQueue {
   readonly end: number
   /** See `ImportMark`. */
   readonly firstOwn: number
+  /** See `ImportMark`. It may be after some records of the request. */
+  readonly firstLeftOut: number | undefined
 }
 
 /** Number of records that were left out, because their properties leave no room for the mark. */
@@ -73,7 +75,7 @@ export class ImportedRecords {
   async messages(
     into: ImportQueue,
     records: Buffer,
-  ): Promise<Stored & Pick<ImportQueue, 'end' | 'firstOwn'>> {
+  ): Promise<Stored & Pick<ImportQueue, 'end' | 'firstOwn' | 'firstLeftOut'>> {
     const { sender, stats, store } = this.#broker
     const { queueId } = into
     const topic = this.#destination(into)
@@ -81,21 +83,31 @@ export class ImportedRecords {
     const begin = queue.nextOffset
     if (begin < into.end) throw new MqError('busy', `queue ${queueId} of ${topic.name} has lost messages`)
     const firstOwn = into.firstOwn === NO_OWN && begin > into.end ? into.end : into.firstOwn
+    let { firstLeftOut } = into
     const changesOf = ({
       queueId: from,
       queueOffset,
       storeTimestampMs: storedMs,
     }: RecordScan): CopyChanges => {
-      const mark = { brokerName: into.source, queueId: from, queueOffset, storedMs, firstOwn }
+      // the next run passes the later ones itself
+      const leftOut = firstLeftOut !== undefined && firstLeftOut < queueOffset ? { firstLeftOut } : {}
+      const mark = { brokerName: into.source, queueId: from, queueOffset, storedMs, firstOwn, ...leftOut }
       const text = importMarkText(mark, { topic: topic.name, queueId, queueOffset: queue.nextOffset })
       return { ...UNRELATED, topic: topic.queues, queueId, set: new Map([[IMPORTED, text]]) }
     }
-    const stored = this.#store(records, changesOf, (bytes) => stats.put(topic, queueId, bytes, 'normal'))
+    const stored = this.#store(records, changesOf, ({ bytes, queueOffset }, isCopied) => {
+      if (isCopied) stats.put(topic, queueId, bytes, 'normal')
+      else firstLeftOut = Math.min(firstLeftOut ?? queueOffset, queueOffset)
+    })
     const end = queue.nextOffset
     const { tooLarge } = await stored
     // a body with this text only causes a needless search
     if (records.includes(COPIED_FROM)) sender.onImportedCopies()
-    return { tooLarge, ...(end > begin ? { end, firstOwn } : { end: into.end, firstOwn: into.firstOwn }) }
+    return {
+      tooLarge,
+      firstLeftOut,
+      ...(end > begin ? { end, firstOwn } : { end: into.end, firstOwn: into.firstOwn }),
+    }
   }
 
   /**
@@ -137,7 +149,7 @@ export class ImportedRecords {
   async #store(
     records: Buffer,
     changesOf: (record: RecordScan) => CopyChanges,
-    onCopied?: (bytes: number) => void,
+    onRecord?: (record: RecordScan, isCopied: boolean) => void,
   ): Promise<Stored> {
     const { copier, store } = this.#broker
     checkRecords(records)
@@ -145,11 +157,12 @@ export class ImportedRecords {
     let tooLarge = 0
     for (const run = new RecordRun(records); run.next(); ) {
       const changes = changesOf(run.record)
-      if (copier.fits(run.record, changes)) {
+      const fits = copier.fits(run.record, changes)
+      if (fits) {
         this.#lastRecordAt = copier.copy(run.record, changes, waiter, 0)
         waiter.openCount++
-        onCopied?.(run.record.bytes)
       } else tooLarge++
+      onRecord?.(run.record, fits)
     }
     const failed = await waiter.failure()
     if (failed === undefined) return { tooLarge }

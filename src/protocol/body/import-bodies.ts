@@ -71,6 +71,7 @@ export function decodeQueueProgress(body: Buffer): QueueProgress[] {
         queueOffset: mark.integer('queueOffset'),
         storedMs: mark.integer('storedMs'),
         firstOwn: mark.integer('firstOwn'),
+        firstLeftOut: mark.optionalInteger('firstLeftOut'),
       },
     }
   })

@@ -19,6 +19,13 @@ describe('the mark of an imported message', () => {
       assert.equal(parseImportMark(text, { ...place, ...other }), undefined)
   })
 
+  it('keeps the first message that was left out', () => {
+    for (const firstLeftOut of [0, 1233]) {
+      const after = { ...mark, firstLeftOut }
+      assert.deepEqual(parseImportMark(importMarkText(after, place), place), after)
+    }
+  })
+
   it('is invalid if it is cut', () => {
     const text = importMarkText(mark, place)
     for (let end = 0; end < text.length; end++)

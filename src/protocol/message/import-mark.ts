@@ -22,6 +22,8 @@ export interface ImportMark {
   readonly storedMs: number
   /** Offset of the first message before this one that the target's queue has not got from the import. */
   readonly firstOwn: number
+  /** Offset at the source of the first message before this one that the import has left out, if any. */
+  readonly firstLeftOut?: number | undefined
 }
 
 /** The place of a marked message at the target. */
@@ -31,10 +33,11 @@ interface Place {
   readonly queueOffset: number
 }
 
-/** Formats `broker queueId queueOffset storedMs firstOwn check`. */
+/** Formats `broker queueId queueOffset storedMs firstOwn[,firstLeftOut] check`. */
 export function importMarkText(mark: ImportMark, place: Place): string {
-  const { brokerName, firstOwn, queueId, queueOffset, storedMs } = mark
-  return `${brokerName} ${queueId} ${queueOffset} ${storedMs} ${firstOwn} ${checkOf(place)}`
+  const { brokerName, firstLeftOut, firstOwn, queueId, queueOffset, storedMs } = mark
+  const firsts = firstLeftOut === undefined ? firstOwn : `${firstOwn},${firstLeftOut}`
+  return `${brokerName} ${queueId} ${queueOffset} ${storedMs} ${firsts} ${checkOf(place)}`
 }
 
 /**
@@ -42,15 +45,16 @@ export function importMarkText(mark: ImportMark, place: Place): string {
  * @returns undefined if it is invalid, or was made for another place: retries and other copies inherit it
  */
 export function parseImportMark(text: string | undefined, place: Place): ImportMark | undefined {
-  const match = /^(.+) (\d{1,9}) (\d{1,15}) (\d{1,15}) (-1|\d{1,15}) (\w+)$/.exec(text ?? '')
-  if (!match || match[6] !== checkOf(place)) return undefined
-  const [, brokerName = '', queueId, queueOffset, storedMs, firstOwn] = match
+  const match = /^(.+) (\d{1,9}) (\d{1,15}) (\d{1,15}) (-1|\d{1,15})(?:,(\d{1,15}))? (\w+)$/.exec(text ?? '')
+  if (!match || match[7] !== checkOf(place)) return undefined
+  const [, brokerName = '', queueId, queueOffset, storedMs, firstOwn, firstLeftOut] = match
   return {
     brokerName,
     queueId: Number(queueId),
     queueOffset: Number(queueOffset),
     storedMs: Number(storedMs),
     firstOwn: Number(firstOwn),
+    ...(firstLeftOut === undefined ? {} : { firstLeftOut: Number(firstLeftOut) }),
   }
 }
 

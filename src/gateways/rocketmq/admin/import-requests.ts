@@ -28,6 +28,7 @@ export function importHandlers(broker: Broker): HandlerFamily {
         source: request.text('source'),
         end: request.integer('end'),
         firstOwn: request.integer('firstOwn'),
+        firstLeftOut: request.optionalInteger('firstLeftOut', undefined),
       }
       return withNumbers({ ...(await records.messages(queue, request.body)) })
     },
@@ -46,8 +47,9 @@ export function importHandlers(broker: Broker): HandlerFamily {
   }
 }
 
-function withNumbers(fields: Readonly<Record<string, number>>): Response {
+function withNumbers(fields: Readonly<Record<string, number | undefined>>): Response {
+  const known = Object.entries(fields).filter(([, value]) => value !== undefined)
   return {
-    extFields: Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)])),
+    extFields: Object.fromEntries(known.map(([name, value]) => [name, String(value)])),
   }
 }
