@@ -445,6 +445,38 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     })
   })
 
+  it('gives accounts of ACL 1.0 to the replicas too, and reports one that fails', async (t) => {
+    const { source, target } = await startPair(t)
+    await target.system.startSlave()
+    const servers = new Cluster(target.client)
+    await until(async () => (await servers.brokers()).length === 2)
+    const addresses = (await servers.brokers()).map(({ address }) => address)
+    const written: string[] = []
+    let down: string | undefined
+    // only RocketMQ returns secrets, so the requests about accounts are answered here
+    const ask = Cluster.prototype.broker
+    t.mock.method(
+      Cluster.prototype,
+      'broker',
+      async function (this: Cluster, ...given: Parameters<typeof ask>) {
+        const [address, code] = given
+        if (code === RequestCode.UPDATE_AND_CREATE_ACL_CONFIG) written.push(address)
+        else if (code !== RequestCode.GET_BROKER_CLUSTER_ACL_CONFIG) return ask.apply(this, given)
+        if (address === down) throw new ClientError('timeout', 'no response')
+        const plainAccessConfigs = addresses.includes(address)
+          ? []
+          : [{ accessKey: 'shop', secretKey: 'secret' }]
+        const body = Buffer.from(JSON.stringify({ globalWhiteAddrs: [], plainAccessConfigs }))
+        return { ...(await ask.call(this, address, RequestCode.GET_BROKER_CONFIG)), body }
+      },
+    )
+    assert.equal((await target.import(source)).users, 1)
+    assert.deepEqual(written, addresses)
+
+    down = addresses[1]
+    assert.match(notTakenText(await target.import(source)), /^user accounts at .+ Give this replica/)
+  })
+
   it('continues at the next leader of a Raft group', async (t) => {
     const source = await Side.start(t)
     await source.client.admin.createTopic({ topic: 'orders', queueCount: 1 })

@@ -1,4 +1,5 @@
 import { usernameOf } from '../../auth/acl-table.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -55,11 +56,10 @@ export class UserImport {
   async run({ sources, targets }: BrokerPairs): Promise<void> {
     const job = this.#job
     const { cluster } = job.context
-    const brokers = targets.map(({ address }) => address)
-    const servers = [...brokers]
+    const servers = targets.map(({ address }) => address)
     for (const source of sources)
       await attempt(job, { what: 'user', name: `all of ${source.brokerName}` }, async () => {
-        await this.#accounts(source, brokers)
+        await this.#accounts(source, targets)
         const acl = await heldAcl(job.source, source.address)
         if (!acl) return
         // a user whom these do not know gets no routes
@@ -132,23 +132,36 @@ export class UserImport {
   }
 
   /** Accounts of ACL 1.0. Only some releases of RocketMQ return their secrets. */
-  async #accounts(source: BrokerAddress, brokers: readonly string[]): Promise<void> {
+  async #accounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
     const { context, report } = this.#job
     const accounts = await this.#accountsOf(source)
-    for (const address of accounts.length > 0 ? brokers : []) {
-      const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
-        account.text('accessKey'),
-      )
-      for (const account of accounts) {
-        const name = account.text('accessKey')
-        if (known?.includes(name)) continue
-        const put = (): Promise<unknown> =>
-          context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
-        if (!account.optionalText('secretKey'))
-          report.leave({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
-        else if (known) await this.#create('user', name, put)
-        else report.leave({ what: 'user', name, reason: NO_PLAIN_ACL })
-      }
+    if (accounts.length === 0) return
+    for (const { address } of masters) await this.#copyAccounts(accounts, address)
+    // these are not replicated, and the next leader would refuse their clients
+    const replicas = (await context.cluster.brokers()).filter(({ address, brokerName }) =>
+      masters.some((master) => master.brokerName === brokerName && master.address !== address),
+    )
+    for (const { address } of replicas)
+      await this.#copyAccounts(accounts, address).catch((error: unknown) => {
+        if (!(error instanceof ClientError)) throw error
+        const reason = `${error.message}. Give this replica the plain_acl.yml of its master or leader.`
+        report.leave({ what: 'user', name: `accounts at ${address}`, reason })
+      })
+  }
+
+  async #copyAccounts(accounts: readonly JsonFields[], address: string): Promise<void> {
+    const { context, report } = this.#job
+    const known = (await plainAclAt(context.cluster, address))?.accounts.map((account) =>
+      account.text('accessKey'),
+    )
+    for (const account of accounts) {
+      const name = account.text('accessKey')
+      if (known?.includes(name)) continue
+      const put = (): Promise<unknown> =>
+        context.cluster.broker(address, RequestCode.UPDATE_AND_CREATE_ACL_CONFIG, fieldsOf(account))
+      if (!account.optionalText('secretKey')) report.leave({ what: 'user', name, reason: NO_ACCOUNT_SECRET })
+      else if (known) await this.#create('user', name, put)
+      else report.leave({ what: 'user', name, reason: NO_PLAIN_ACL })
     }
   }
 
