@@ -9,7 +9,9 @@ import type { Config } from './settings.ts'
  */
 export function formerNullFolders(disk: Disk, empty: readonly string[]): Record<string, string> {
   const names = ['storePathRootDir', 'storePathCommitLog'].filter((name) => empty.includes(name))
-  return disk.statSync('null') ? Object.fromEntries(names.map((name) => [name, 'null'])) : {}
+  // a service may have no right to look into its working folder
+  if (names.length === 0 || !disk.statSync('null')) return {}
+  return Object.fromEntries(names.map((name) => [name, 'null']))
 }
 
 /**

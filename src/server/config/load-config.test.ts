@@ -249,6 +249,19 @@ describe('A settings file', () => {
     assert.equal((await read('brokerIP1:\n', file)).storePathRootDir, './data')
   })
 
+  it('is read by a service that may not look into its working folder', async (t) => {
+    const disk = new MemoryDisk({ clock: new VirtualClock(0) })
+    const stat = t.mock.method(disk, 'statSync')
+    const flags = { storePathRootDir: '/shop' }
+    await loadConfig(testHost(disk), { flags, file: undefined, isInsecureOpen: false, environment: {} })
+    const paths = stat.mock.calls.map((call) => call.arguments[0])
+    assert.ok(paths.length > 0)
+    assert.deepEqual(
+      paths.filter((path) => !path.startsWith('/')),
+      [],
+    )
+  })
+
   it('uses the one folder that an earlier start has created for several', async () => {
     const several = 'storePathCommitLog=/a,/b\n'
     const log = `/a,/b/${'0'.repeat(20)}`
