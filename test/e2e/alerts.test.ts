@@ -301,7 +301,15 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await poll(async () => (await cli.run('broker', 'promote', slave.address)).exitCode === 0)
     await poll(async () => (await cli.run('offset', 'skip', 'billing', 'orders', '--yes')).exitCode === 0)
     await receiver.got('noMembers billing solved')
-    assertOnce(receiver.lines, [...ends, 'noMembers billing solved'])
+    // with alertAfterMs=0, each moment in which the slave is out of sync is a problem of its own
+    const behind = receiver.notices.filter(({ kind }) => kind === 'replicaBehind')
+    const later = new Set<unknown>(behind.slice(2))
+    const lines = receiver.lines.filter((_, index) => !later.has(receiver.notices[index]))
+    assertOnce(lines, [...ends, 'noMembers billing solved'])
+    assert.deepEqual(
+      behind.map(({ status }) => status),
+      behind.map((_, index) => (index % 2 === 0 ? 'firing' : 'resolved')),
+    )
   })
 
   it('continue at the next leader of a Raft group, and tell that there is none', async (t) => {

@@ -129,6 +129,8 @@ describe('broker audit (TERN_GET_AUDIT_LOG)', () => {
       'root | AUTH_CREATE_USER | User:shop | ok | userType=Normal password=***',
       'root | AUTH_CREATE_ACL | User:shop | ok | User:shop: Allow Pub on Topic:orders',
       'root | AUTH_GET_USER | User:shop | ok | secretOf=shop',
+      // the command asks the NameServer at which address this machine reaches the broker
+      '- | GET_BROKER_CLUSTER_INFO |  | refused | (check signature failed)',
       '- | UPDATE_BROKER_CONFIG |  | refused | (check signature failed) fileReservedTime=1',
       'shop | UPDATE_BROKER_CONFIG |  | refused | (User:shop has no permission to access Cluster:DefaultCluster from 127.0.0.1) fileReservedTime=1',
     ])
