@@ -60,6 +60,9 @@ describe('ternmq backup and ternmq restore', () => {
     const other = ['--store-path-root-dir', `${dir}/other`]
     assert.equal((await run(t, 'restore', backups, ...other)).code, 1)
     await assert.rejects(start(t, ...other), /ternmq restore has not finished/)
+    const checked = await run(t, 'store', 'check', `${dir}/other`)
+    assert.equal(checked.code, 1)
+    assert.match(checked.stderr, /ternmq restore has not finished/)
     assert.equal((await run(t, 'restore', backups, ...other, '--accept-damage')).code, 3)
   })
 

@@ -173,6 +173,30 @@ describe('a backup', () => {
     assert.deepEqual((await machine.check()).backups, [{ number: 3, isIntact: true }])
   })
 
+  it('does not promise room by a lower keep if the disk has none for the lock', async () => {
+    const { machine } = await withMessages(3)
+    await machine.backup()
+    await machine.backup()
+    const heal = machine.disk.fail(({ kind }) => kind === 'lock', 'ENOSPC')
+    await assert.rejects(machine.backup({ keep: 1 }), /no space even for a lock.*With 64 KiB free/)
+    heal()
+    assert.deepEqual(machine.folder.numbers, [1, 2])
+  })
+
+  it('is restored with a warning if the broker would delete messages for space', async () => {
+    const { machine } = await withMessages(25)
+    await machine.backup()
+    assert.deepEqual((await machine.restore('/roomy')).warnings, [])
+    const { freeBytes, totalBytes } = machine.disk.space('/')
+    machine.disk.capacityBytes = 10 * (totalBytes - freeBytes)
+    const config = configOf('/tight', { diskSpaceCleanForciblyRatio: 10 })
+    const { warnings } = await machine.restore('/tight', { config })
+    assert.match(
+      warnings.join(),
+      /\/tight\/commitlog is \d+ % full\. Above 10 %.*deletes the oldest messages/,
+    )
+  })
+
   it('reports a damaged record and a lost page of the store, and has all other messages', async () => {
     const { bodies, machine } = await withMessages(35)
     machine.disk.corrupt(logFile(0), 200, 1)

@@ -1,7 +1,8 @@
 import { resolve } from 'node:path'
-import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { File, Host } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
+import type { LockedDisk } from '../../base/locked-disk.ts'
 import { offsetName } from '../../store/files/file-sequence.ts'
 import type { Config } from '../config/settings.ts'
 import { BackupFolder } from './backup-folder.ts'
@@ -63,12 +64,32 @@ export async function makeBackup(host: Host, job: Job, order: BackupOrder): Prom
       'notFound',
       `there is no store in ${resolve(config.storePathRootDir)}: give the settings of the broker with -c, or --store-path-root-dir`,
     )
-  new BackupFolder(disk, dir).prepare()
-  const locked = await lockFolder(host, dir, `another backup is writing to ${dir}: wait until it has ended`)
+  const locked = await takeFolder(host, dir)
   try {
     return await new BackupRun(host, job, order, new BackupFolder(locked, dir)).run(beganMs)
   } finally {
     locked.release()
+  }
+}
+
+/**
+ * Creates and locks the folder of the backups. Nothing may be deleted without the lock, so a lower `keep` does
+ * not help on a disk that has no room for it.
+ * @throws MqError; the disk's error
+ */
+async function takeFolder(host: Host, dir: string): Promise<LockedDisk> {
+  const folder = new BackupFolder(host.disk, dir)
+  try {
+    folder.prepare()
+    return await lockFolder(host, dir, `another backup is writing to ${dir}: wait until it has ended`)
+  } catch (cause) {
+    if (!isDiskFull(cause)) throw cause
+    const rest = folder.numbers.length > 1 ? '. With 64 KiB free, a lower --keep can delete old backups' : ''
+    throw new MqError(
+      'notWritable',
+      `the disk of ${dir} has no space even for a lock (${messageOf(cause)}). Nothing was copied or deleted. Free space on that disk${rest}`,
+      { cause },
+    )
   }
 }
 

@@ -64,7 +64,7 @@ export function checkOutcome({ backups, checkedBytes, knownProblems, problems }:
 }
 
 export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: RestoreResult): BackupOutcome {
-  const { knownProblems, manifest, number, problems, records, settingFiles } = result
+  const { knownProblems, manifest, number, problems, records, settingFiles, warnings } = result
   const { storePathCommitLog, storePathRootDir } = config
   const time = localText(clock.localTime(manifest.beganMs))
   const lines = [
@@ -76,8 +76,14 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
         ]
       : []),
     ...startAdvice(manifest, config.mappedFileSizeCommitLog),
+    ...warnings,
   ]
-  const record = { ...summaryOf(clock, number, manifest), messages: records, restoredFiles: settingFiles }
+  const record = {
+    ...summaryOf(clock, number, manifest),
+    messages: records,
+    restoredFiles: settingFiles,
+    warnings,
+  }
   return { lines, record, problems, knownProblems }
 }
 

@@ -7,6 +7,7 @@ import { Turn } from '../../base/turn.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { offsetName, writeAll } from '../../store/files/file-sequence.ts'
 import { MessageStore } from '../../store/message-store.ts'
+import { logSpaceOf, usedRatioOf } from '../../store/retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../../store/store-settings.ts'
 import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
@@ -56,6 +57,8 @@ export interface RestoreResult {
   readonly problems: readonly string[]
   /** Records that were damaged in the store already. */
   readonly knownProblems: readonly string[]
+  /** What a start would do to the restored messages. */
+  readonly warnings: readonly string[]
 }
 
 /**
@@ -79,11 +82,28 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
     target.checkEmpty(disk)
     target.begin({ disk, log: host.log })
     const restored = await run.write(disk, manifest)
+    const warnings = spaceWarnings(host, config, manifest)
     target.finish(disk)
-    return { number, manifest, ...restored, knownProblems: damageIn(manifest, () => true) }
+    return { number, manifest, ...restored, knownProblems: damageIn(manifest, () => true), warnings }
   } finally {
     disk.release()
   }
+}
+
+/** A broker deletes its oldest messages within seconds of its start if their disk is too full. */
+function spaceWarnings({ disk, memoryBytes }: Host, config: Config, { stores }: Manifest): string[] {
+  const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
+  for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
+    const settings = storeSettingsOf(configAt(config, dir), { memoryBytes, processId: 0 })
+    const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
+    const space = logSpaceOf(disk, settings)
+    if (isCleanForciblyEnabled && usedRatioOf(space) > cleanForciblyRatio)
+      return [
+        `Warning: the disk of ${space.dir} is ${percent(usedRatioOf(space))} full. Above ${percent(cleanForciblyRatio)} (diskSpaceCleanForciblyRatio), ` +
+          'the broker deletes the oldest messages. Free space before you start it.',
+      ]
+  }
+  return []
 }
 
 /** @throws MqError notFound, storeUnreadable */

@@ -6,11 +6,11 @@ export function restoreMarkOf(rootDir: string): string {
   return `${rootDir}/restore-unfinished`
 }
 
-/** @throws MqError storeUnreadable */
+/** @throws MqError badSetting, as for a store that is not empty: the advice for unreadable stores does not fit */
 export function refuseUnfinishedRestore(disk: Disk, rootDir: string): void {
   if (!disk.statSync(restoreMarkOf(rootDir))) return
   throw new MqError(
-    'storeUnreadable',
+    'badSetting',
     `${rootDir} has only a part of a store, because ternmq restore has not finished there. Run it again`,
   )
 }

@@ -13,6 +13,7 @@ import { notedLogFolders } from '../../store/recovery/log-folders.ts'
 import type { RecoveryReport } from '../../store/recovery/recovery.ts'
 import { type StoreInspection, StoreInspector } from '../../store/store-inspector.ts'
 import { allLogDirs, type LogPlace, type StoreSettings } from '../../store/store-settings.ts'
+import { refuseUnfinishedRestore } from '../backup/restore-mark.ts'
 import { logPlaceOf, storeSettingsOf } from '../config/broker-config.ts'
 import { readConfig } from '../config/config.ts'
 import { WINDOWS_SIZES } from '../config/file-sizes.ts'
@@ -30,6 +31,7 @@ export function storeTool(host: Host): StoreTool {
   /** Place of the log of the locked store, if it is not in the store's folder. */
   let log: LogPlace | undefined
   const inspectorOf = (dir: string): StoreInspector => {
+    refuseUnfinishedRestore(disk, dir)
     const dirs = log ? allLogDirs(log) : [`${dir}/commitlog`]
     if (dirs.every((each) => disk.statSync(each)?.isDirectory))
       return new StoreInspector({ ...host, disk }, dir, log)
