@@ -113,6 +113,21 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     )
   })
 
+  it('claims no more than was chosen, and refuses a choice of nothing', async (t) => {
+    const { source, target } = await startPair(t)
+    const run = (...flags: string[]): ReturnType<TestCli['run']> =>
+      target.cli.run('import', source.system.namesrv, ...flags)
+    for (const option of ['--topics', '--groups'])
+      for (const list of ['', ' , ']) {
+        const { exitCode, error, out } = await run(option, list)
+        assert.deepEqual([exitCode, out], [2, ''])
+        assert.match(error, new RegExp(`${option} has no name`))
+      }
+    assert.match((await run('--topics', 'orders')).out, /has all messages of the chosen topics and groups/)
+    assert.match((await run('--groups', 'billing')).out, /has all messages of the chosen topics and groups/)
+    assert.match((await run()).out, /has all messages of the source/)
+  })
+
   it('translates the offsets of a queue that does not begin at 0, and never moves a group back', async (t) => {
     const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
     const { source, target } = await startPair(t, { source: { settings } })

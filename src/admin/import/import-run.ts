@@ -28,6 +28,13 @@ const endings = {
   replaced: 'Another import into this target has begun, so this one has stopped.',
 } as const
 
+/** With `--topics` or `--groups`, the source has more than the target gets. */
+const endingsOfChoice = {
+  ...endings,
+  complete: 'The target has all messages of the chosen topics and groups.',
+  partial: 'The target has all other messages of the chosen topics and groups.',
+} as const
+
 /** The states of `--follow`. */
 const followTexts = {
   behind: 'Behind the source',
@@ -72,7 +79,9 @@ export class ImportRun {
 
   #end(state: keyof typeof endings): Output {
     const isFailure = state === 'interrupted' || state === 'replaced'
-    return this.#job.report.output({ state, text: endings[state], isFailure })
+    const { options, report } = this.#job
+    const texts = options.topics === undefined && options.groups === undefined ? endings : endingsOfChoice
+    return report.output({ state, text: texts[state], isFailure })
   }
 
   /** @returns the result, if the import gives up */

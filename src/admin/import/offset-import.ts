@@ -6,7 +6,8 @@ import type { SourceBroker } from './source-broker.ts'
 import type { TargetBroker } from './target-broker.ts'
 
 const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
-  ahead: 'The group is further at the target, and stays there. ternmq offset reset moves it back.',
+  ahead:
+    'The group is further at the target, and stays there. That is right if its consumers have moved there. Otherwise ternmq offset reset moves it back.',
   consuming:
     'The group has consumers at the target, so it is not moved. They get messages that it has consumed at the source.',
   blocked:

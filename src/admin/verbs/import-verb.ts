@@ -7,6 +7,7 @@ import { ImportReport } from '../import/import-report.ts'
 import { ImportRun } from '../import/import-run.ts'
 import { flag, integer, joined, oneOf, optionalInteger, required, text } from '../option.ts'
 import { type Verb, type VerbContext, verb } from '../verb.ts'
+import { partsOf } from './acl-common.ts'
 
 const SOURCE_HINT =
   'The source has its own variables: TERNMQ_SOURCE_ACCESS_KEY and TERNMQ_SOURCE_SECRET_KEY of a super user, and TERNMQ_SOURCE_TLS.'
@@ -39,6 +40,11 @@ const importing = verb('', 'import', {
         'invalidParameter',
         `--follow cannot be combined with ${options.dryRun ? '--dry-run' : '--delays take'}.`,
       )
+    for (const kind of ['topics', 'groups'] as const) {
+      const list = options[kind]
+      if (list !== undefined && partsOf(list).length === 0)
+        throw new MqError('invalidParameter', `--${kind} has no name. Give one, or leave the option out.`)
+    }
     const source = await reachSource(context, options.source)
     try {
       const report = new ImportReport()
