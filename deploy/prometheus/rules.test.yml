@@ -201,6 +201,33 @@ tests:
           - exp_labels: { severity: warning, topic: t, consumer_group: g }
             exp_annotations: { summary: 'g has new dead letters from t.' }
 
+  - name: the first dead letter comes soon after the first scrape
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_is_master{instance="a"}', values: '1x40' }
+      - { series: 'rocketmq_send_to_dlq_messages_total{instance="a", topic="t", consumer_group="g"}', values: '_x2 1x30' }
+    alert_rule_test:
+      - { alertname: TernMQDeadLetters, eval_time: 13m, exp_alerts: [] }
+      - alertname: TernMQDeadLetters
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, topic: t, consumer_group: g }
+            exp_annotations: { summary: 'g has new dead letters from t.' }
+
+  - name: after a restart, the count begins with its old value
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_is_master{instance="a"}', values: '1x14 stale 1x24' }
+      - { series: 'rocketmq_send_to_dlq_messages_total{instance="a", topic="t", consumer_group="g"}', values: '1x14 stale _ 1x23' }
+    alert_rule_test:
+      - { alertname: TernMQDeadLetters, eval_time: 16m, exp_alerts: [] }
+      - { alertname: TernMQDeadLetters, eval_time: 28m, exp_alerts: [] }
+      - alertname: TernMQDeadLetters
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { severity: warning, topic: t, consumer_group: g }
+            exp_annotations: { summary: 'g has new dead letters from t.' }
+
   - name: a short update is no alert
     interval: 1m
     input_series:

@@ -83,13 +83,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot report the lag of all groups. Delete unused groups, or add brokers.'
-      # increase() misses the first value of a new series, so the second part of the next two rules adds it
+      # increase() misses the first value of a new series, so the second part of the next two rules adds it.
+      # A series is new if some scrapes of its broker in the last 10 minutes did not have it.
       - alert: TernMQMessagesMissed
         expr: |
           sum by (cluster, topic, consumer_group) (
             increase(ternmq_pulls_out_of_range_total[10m]) > 0
-            or (ternmq_pulls_out_of_range_total unless ternmq_pulls_out_of_range_total offset 10m)
-              and on (instance) ternmq_is_master offset 10m
+            or ternmq_pulls_out_of_range_total and count_over_time(ternmq_pulls_out_of_range_total[10m])
+              < on (instance) group_left () max by (instance) (count_over_time(ternmq_is_master[10m]))
           ) > 0
         labels: { severity: warning }
         annotations:
@@ -98,8 +99,8 @@ groups:
         expr: |
           sum by (cluster, topic, consumer_group) (
             increase(rocketmq_send_to_dlq_messages_total[10m]) > 0
-            or (rocketmq_send_to_dlq_messages_total unless rocketmq_send_to_dlq_messages_total offset 10m)
-              and on (instance) ternmq_is_master offset 10m
+            or rocketmq_send_to_dlq_messages_total and count_over_time(rocketmq_send_to_dlq_messages_total[10m])
+              < on (instance) group_left () max by (instance) (count_over_time(ternmq_is_master[10m]))
           ) > 0
         labels: { severity: warning }
         annotations:
