@@ -142,7 +142,8 @@ describe('unread messages that expire', () => {
       await deleteAll(test)
     }
     for (let i = 0; i < 5; i++) await test.send({ topic: 'orders', body: 'old' })
-    test.broker.offsets.of('slow', 'orders').commit(0, 2)
+    for (const group of ['slow', 'fast']) test.broker.groups.forUse(group)
+    for (const group of ['slow', 'deleted']) test.broker.offsets.of(group, 'orders').commit(0, 2)
     test.broker.offsets.of('fast', 'orders').commit(0, 5)
     await expire()
     const before = test.broker.store.log.minOffset

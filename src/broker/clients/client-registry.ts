@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
-import { type Client, ConsumerGroup } from './consumer-group.ts'
+import { type Client, ConsumerGroup, withoutRelayedCopies } from './consumer-group.ts'
 import { declarationOf } from './contradictions.ts'
 import { LastSubscriptions } from './last-subscriptions.ts'
 
@@ -174,6 +174,12 @@ export class ClientRegistry {
   /** Returns the producers of a group, with the time of their last heartbeat. */
   producers(group: string): readonly { readonly client: Client; readonly heartbeatMs: number }[] {
     return [...(this.#producerGroups.get(group)?.values() ?? [])]
+  }
+
+  /** Returns the producers of a group for counting: with relays, one producer has several connections. */
+  producerClients(group: string): Client[] {
+    const all = this.producers(group).map(({ client }) => client)
+    return this.hasRelays ? withoutRelayedCopies(all) : all
   }
 
   /** Returns the producer with this client id, of any group. */

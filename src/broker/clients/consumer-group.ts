@@ -29,6 +29,14 @@ export interface Client {
   readonly channel: ClientChannel
 }
 
+/** Leaves out the connections by which other brokers pass on a client that is in the list already. */
+export function withoutRelayedCopies(all: readonly Client[]): Client[] {
+  const direct = all.filter(({ isRelayed }) => !isRelayed)
+  const ids = new Set(direct.map(({ clientId }) => clientId))
+  const relayed = all.filter(({ clientId }) => !ids.has(clientId))
+  return [...direct, ...new Map(relayed.map((client) => [client.clientId, client])).values()]
+}
+
 /** Sorts after other ids. The first member gets the queue of the group's retry topic, which pops do not read. */
 const POPPER_MARK = '~'
 
@@ -97,12 +105,7 @@ export class ConsumerGroup {
   }
 
   get clients(): Client[] {
-    const all = this.connections
-    if (!this.#hasRelays) return all
-    const direct = all.filter(({ isRelayed }) => !isRelayed)
-    const ids = new Set(direct.map(({ clientId }) => clientId))
-    const relayed = all.filter(({ clientId }) => !ids.has(clientId))
-    return [...direct, ...new Map(relayed.map((client) => [client.clientId, client])).values()]
+    return this.#hasRelays ? withoutRelayedCopies(this.connections) : this.connections
   }
 
   /** Returns how the members differ. The group follows the last heartbeat, so they must not. */

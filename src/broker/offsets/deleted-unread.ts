@@ -1,11 +1,14 @@
 import type { Clock, Logger } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 import type { OffsetQueries } from './offset-queries.ts'
+import { groupExists } from './unread.ts'
 
 interface Parts {
   readonly clock: Clock
+  readonly groups: SubscriptionGroupTable
   readonly log: Logger
   readonly offsets: ConsumerOffsets
   readonly queries: OffsetQueries
@@ -35,7 +38,7 @@ export class DeletedUnread {
         messages += Math.max(0, min - (committed ?? 0))
         minSum += min
       }
-      if (messages === 0 || this.#warnedAt.get(state) === minSum) continue
+      if (messages === 0 || !groupExists(this.#parts, group) || this.#warnedAt.get(state) === minSum) continue
       this.#warnedAt.set(state, minSum)
       log.warn(
         { group, topic, messages },

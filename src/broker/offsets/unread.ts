@@ -1,4 +1,6 @@
+import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 
@@ -38,6 +40,11 @@ export function hasLag(
 ): boolean {
   if (!offsets || offsets.offsets.length === 0) return false
   return offsets.get(queueId) !== undefined || !mappings.get(offsets.topic)
+}
+
+/** Whether a group exists. The offsets of a deleted group are kept, but no message waits for it. */
+export function groupExists({ groups }: { readonly groups: SubscriptionGroupTable }, group: string): boolean {
+  return groups.get(group) !== undefined || isSystemGroup(group)
 }
 
 /** Whether a group subscribes to a topic. True if no consumer of the group is connected. */

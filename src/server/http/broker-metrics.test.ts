@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../base/steps.ts'
 import { TestPops } from '../../broker/pop/test-pops.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
@@ -69,6 +70,7 @@ describe('brokerMetrics', () => {
       await test.send({ topic: 'orders', queueId })
       await test.clock.advance(1000)
     }
+    test.broker.groups.forUse('g')
     for (const [queueId, offset] of [1, 0, 0].entries())
       test.broker.offsets.of('g', 'orders').commit(queueId, offset)
     assert.deepEqual(await valuesOf(test, 'rocketmq_consumer_lag_messages'), ['orders g false false 3'])
@@ -79,6 +81,7 @@ describe('brokerMetrics', () => {
   it('have no lag in a topic that the consumers of a group have left', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
+    test.broker.groups.forUse('g')
     for (const topic of ['old', 'new']) {
       test.topic(topic)
       await test.send({ topic })
@@ -90,10 +93,44 @@ describe('brokerMetrics', () => {
     assert.deepEqual(await valuesOf(test, name), ['new g false false 1'])
   })
 
+  it('have no lag for a deleted group, whose offsets are kept', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders')
+    await test.send({ topic: 'orders' })
+    test.broker.groups.forUse('g')
+    test.broker.offsets.of('g', 'orders').commit(0, 0)
+    const name = 'rocketmq_consumer_lag_messages'
+    assert.deepEqual(await valuesOf(test, name), ['orders g false false 1'])
+    test.broker.groups.delete('g')
+    assert.deepEqual(await valuesOf(test, name), [])
+  })
+
+  it('count a producer once if other members pass on its heartbeats', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    const { clients } = test.broker
+    clients.hasRelays = true
+    const direct = test.produce('shop', 1)
+    const data = {
+      clientID: '',
+      consumers: [],
+      producerGroups: ['shop'],
+      withoutSub: false,
+      heartbeatFingerprint: 0,
+    }
+    for (const [index, clientId] of [direct.clientId, direct.clientId, 'other', 'other'].entries()) {
+      const relayed = { ...direct, clientId, connectionId: index + 2, isRelayed: true }
+      runToEnd(clients.takingHeartbeat(relayed, data, 0, () => true))
+    }
+    assert.equal((await valuesOf(test, 'rocketmq_producer_connections')).length, 2)
+  })
+
   it('show that the lag has reached the limit of series', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     test.topic('orders')
+    test.broker.groups.forUse('g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const name = 'ternmq_consumer_lags_at_limit'
     assert.deepEqual(await valuesOf(test, name), ['0'])

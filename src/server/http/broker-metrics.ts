@@ -374,7 +374,7 @@ function* ofGroups(broker: Broker, value: (offsets: GroupTopicState) => number):
 
 function* producerConnections({ broker: { clients } }: Scrape): Samples {
   for (const group of clients.producerGroupNames)
-    for (const { client } of clients.producers(group)) yield { labels: clientLabels(client), value: 1 }
+    for (const client of clients.producerClients(group)) yield { labels: clientLabels(client), value: 1 }
 }
 
 function* consumerConnections({ broker: { clients } }: Scrape): Samples {

@@ -1,7 +1,7 @@
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
-import { firstUnread, hasLag, isSubscribed } from '../../broker/offsets/unread.ts'
+import { firstUnread, groupExists, hasLag, isSubscribed } from '../../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { type Sample, SERIES_MAX } from './metric.ts'
@@ -55,7 +55,8 @@ class LagReading {
 
   /** A group keeps its offsets in a topic that its consumers no longer subscribe to, but has no lag there. */
   #isRead({ group, offsets, topic }: GroupTopicState): boolean {
-    if (offsets.length === 0 || !this.#broker.topics.get(topic)) return false
+    if (offsets.length === 0 || !this.#broker.topics.get(topic) || !groupExists(this.#broker, group))
+      return false
     // consumers that pop do not subscribe to their retry topics
     return isRetryTopic(topic) || isSubscribed(this.#broker, group, topic)
   }

@@ -6,6 +6,7 @@ import type { AddressInfo, Server } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import type { MetricData } from '@opentelemetry/sdk-metrics'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
+import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { startOtlpExport } from './otlp-export.ts'
 import { OtlpReader, POINTS_PER_REQUEST } from './otlp-reader.ts'
 
@@ -86,6 +87,7 @@ describe('the export to OpenTelemetry', () => {
   it("has RocketMQ's names, units and attributes", async (t) => {
     const test = opened(t)
     await test.send({ topic: 'orders' })
+    test.broker.groups.forUse('g')
     test.broker.offsets.of('g', 'orders').commit(0, 0)
     const requests = await requestsOf(test, readerOf(test, false))
     const units = new Map(requests.flat().map(({ descriptor: { name, unit } }) => [name, unit]))
@@ -117,7 +119,10 @@ describe('the export to OpenTelemetry', () => {
 
   it('divides many series into small requests', async (t) => {
     const test = opened(t)
-    for (let id = 0; id < 600; id++) test.broker.offsets.of(`g${id}`, 'orders').commit(0, 0)
+    for (let id = 0; id < 600; id++) {
+      test.broker.groups.put(subscriptionGroupConfig(`g${id}`))
+      test.broker.offsets.of(`g${id}`, 'orders').commit(0, 0)
+    }
     const requests = await requestsOf(test, readerOf(test, false))
     assert.equal(pointsOf(requests, 'rocketmq_consumer_lag_messages').length, 600)
     for (const metrics of requests)

@@ -1,3 +1,4 @@
+import { groupExists } from '../../../broker/offsets/unread.ts'
 import type { ConsumeStatus } from '../../../protocol/body/consumer-running-info.ts'
 import { isSystemGroup } from '../../../protocol/model/names.ts'
 import { distinct, gauge, type Metric, type Samples } from '../metric.ts'
@@ -24,10 +25,11 @@ export const clientMetrics: readonly Metric<ExporterScrape>[] = [
 
 function* producers({ broker: { clients }, names }: ExporterScrape): Samples {
   for (const group of clients.producerGroupNames)
-    yield { labels: { ...names, group }, value: clients.producers(group).length }
+    yield { labels: { ...names, group }, value: clients.producerClients(group).length }
 }
 
-function* consumers({ broker: { clients, offsets } }: ExporterScrape): Samples {
+function* consumers({ broker }: ExporterScrape): Samples {
+  const { clients, offsets } = broker
   for (const { clients: members, name: group } of clients.consumerGroups) {
     const caddr = members.map(({ address }) => address).join()
     const localaddr = members.map(({ clientId }) => clientId).join()
@@ -37,7 +39,7 @@ function* consumers({ broker: { clients, offsets } }: ExporterScrape): Samples {
   for (const { group, offsets: committed } of offsets.all()) {
     const isShown = committed.length > 0 && !offline.has(group) && !clients.consumerGroup(group)
     if (isShown) offline.add(group)
-    yield isShown && !isSystemGroup(group)
+    yield isShown && !isSystemGroup(group) && groupExists(broker, group)
       ? { labels: { caddr: '', localaddr: '', group }, value: 0 }
       : undefined
   }

@@ -63,7 +63,9 @@ describe('the metrics of the exporter', () => {
       await test.send({ topic: 'orders', queueId })
       await test.clock.advance(1000)
     }
-    for (const group of ['late', 'CID_RMQ_SYS_TRANS']) test.broker.offsets.of(group, 'orders').commit(0, 1)
+    for (const group of ['late', 'ahead']) test.broker.groups.forUse(group)
+    for (const group of ['late', 'deleted', 'CID_RMQ_SYS_TRANS'])
+      test.broker.offsets.of(group, 'orders').commit(0, 1)
     for (const queueId of [0, 1]) test.broker.offsets.of('ahead', 'orders').commit(queueId, 5)
     assert.deepEqual(await valuesOf(test, 'producer_offset', 'orders'), ['orders 4'])
     assert.deepEqual(await valuesOf(test, 'consumer_offset'), ['orders late 1', 'orders ahead 10'])
