@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
-import { adviceFor, adviceForSilent } from '#ternmq/admin/doctor/address-checks.ts'
+import { adviceFor, adviceForSilent, checkAddress } from '#ternmq/admin/doctor/address-checks.ts'
 import { testPem } from '#ternmq/base/host/test-pem.ts'
 import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
 import { freePorts } from '../free-ports.ts'
@@ -156,11 +156,21 @@ describe('doctor', () => {
       /try advertisedAddress=localhost:PORT/,
     )
     const cluster = new Cluster(await system.client())
-    assert.match(
-      adviceFor(cluster, 'mq.test:1'),
-      /check the spelling of mq.test in advertisedAddress=mq.test:1,/,
-    )
+    assert.match(adviceFor(cluster, 'mq.test:1'), /check the spelling of mq.test:1$/)
     assert.match(adviceFor(cluster, 'mq.test:1', { connects: true }), /try advertisedAddress=mq.test:PORT/)
+  })
+
+  it('does not propose the address of a container, and warns of one that means any', async (t) => {
+    const cluster = new Cluster(await (await TestSystem.start(t)).client())
+    const findings: string[] = []
+    const broker = { address: '0.0.0.0:10911', brokerName: 'broker-a', info: new Map<string, string>() }
+    await checkAddress(cluster, broker, (_what, finding) => void findings.push(finding))
+    assert.match(findings.join(), /Warning: with 0.0.0.0, a client on another machine connects to itself/)
+    assert.match(
+      adviceFor(cluster, '172.17.0.2:10911'),
+      /in a container, try advertisedAddress=HOST:PORT, .* or 127.0.0.1 if all clients run on it/,
+    )
+    assert.doesNotMatch(adviceFor(cluster, '0.0.0.0:10911'), /spelling/)
   })
 
   it('blames the certificate if that is what fails', async (t) => {

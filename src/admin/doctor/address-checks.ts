@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
 import { toolConnections } from '../../client/cluster/tool-connections.ts'
 import { ADVERTISED_INFO, EXTENDED_INFO, START_ID_INFO } from '../../protocol/body/cluster-info.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
@@ -90,7 +90,11 @@ export function adviceFor(
   if (isHostRight) return `${advice}: try ${setting}=${host}:PORT, with the port that its container publishes`
   // loopback would work for this command, and for no other machine
   if (isKnownLocal)
-    return `${advice}: check the spelling of ${host} in ${setting}=${address}, and that this port is published`
+    return (
+      `${advice}: if it runs in a container, try ${setting}=HOST:PORT, with the port that the container publishes. ` +
+      `HOST is an address of this machine, or ${known} if all clients run on it` +
+      (isWildcard(endpointOf(address).host) ? '' : `. Otherwise check the spelling of ${address}`)
+    )
   const value = known + address.slice(host.length)
   return `${advice}: try ${setting}=${value}, if it runs on ${known} and publishes that port${loopbackNote(cluster, address, true)}`
 }
@@ -103,6 +107,8 @@ function hostOf(address: string): string {
 /** @param isWarningOnly whether to say nothing if this command may run on the machine of the broker */
 function loopbackNote(cluster: Cluster, address: string, isWarningOnly = false): string {
   const { host } = endpointOf(address)
+  if (isWildcard(host))
+    return `. Warning: with ${host}, a client on another machine connects to itself. Set brokerIP1 to an address of the broker`
   if (!isLoopback(host)) return ''
   const isRemote =
     directAddressOf(cluster, address) === undefined &&

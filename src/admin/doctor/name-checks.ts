@@ -55,7 +55,9 @@ export async function checkNamesrvs(cluster: Cluster, report: Report): Promise<v
   }
   if (new Set(known.values()).size <= 1) return
   const finding = [...known].map(([address, brokers]) => `${address}: ${brokers || 'none'}`).join('; ')
-  const todo = 'set namesrvAddr of every broker to all NameServers, joined by ";"'
+  const todo =
+    'if a server has just started, run this command again. ' +
+    'Otherwise set namesrvAddr of every broker to all NameServers, joined by ";"'
   report('NameServers', `have different brokers (${finding})`, todo)
 }
 
