@@ -64,6 +64,14 @@ describe('ternmq backup and ternmq restore', () => {
     assert.equal(checked.code, 1)
     assert.match(checked.stderr, /ternmq restore has not finished/)
     assert.equal((await run(t, 'restore', backups, ...other, '--accept-damage')).code, 3)
+
+    assert.match((await run(t, 'store', 'check', conf)).stderr, /is a file: give the folder/)
+    // Windows reports such a path as missing
+    if (process.platform !== 'win32')
+      assert.match(
+        (await run(t, 'restore', backups, '--store-path-root-dir', conf)).stderr,
+        /is a file: give/,
+      )
   })
 
   const skip = process.geteuid?.() !== 0 && 'needs root'

@@ -40,6 +40,12 @@ export async function runBackupCommand(
         `${messageOf(cause)}. Run this command as the user of the broker, and give that user the folders of the store and of the backups (chown -R)`,
         { cause },
       )
+    if (errnoOf(cause) === 'ENOTDIR')
+      throw new MqError(
+        'badSetting',
+        `${messageOf(cause)}. A part of this path is a file: give folders for the store, its log and the backups`,
+        { cause },
+      )
     const fewer = command.kind === 'backup' ? ', or use a lower --keep' : ''
     const advice = isDiskFull(cause) ? ` Free space on that disk${fewer}.` : ''
     throw new MqError('notWritable', `${messageOf(cause)}.${advice} ${AFTERMATH[command.kind]}`, { cause })

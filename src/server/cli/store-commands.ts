@@ -31,6 +31,8 @@ export function storeTool(host: Host): StoreTool {
   /** Place of the log of the locked store, if it is not in the store's folder. */
   let log: LogPlace | undefined
   const inspectorOf = (dir: string): StoreInspector => {
+    if (disk.statSync(dir)?.isDirectory === false)
+      throw new MqError('storeUnreadable', `${dir} is a file: give the folder of storePathRootDir`)
     refuseUnfinishedRestore(disk, dir)
     const dirs = log ? allLogDirs(log) : [`${dir}/commitlog`]
     if (dirs.every((each) => disk.statSync(each)?.isDirectory))
