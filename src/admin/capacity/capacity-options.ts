@@ -9,6 +9,8 @@ const DAYS = 3
 const DAYS_MAX = 36_500
 const PRODUCERS = 64
 const LOAD_PERCENT = 60
+/** Bodies in flight. A Raft group refuses sends while 24 MiB of its log are not committed. */
+const RAFT_BYTES_MAX = 20 * 1024 * 1024
 
 /** The options of `ternmq bench` that require `--capacity`. None has a default, so that one without it is noticed. */
 export const capacityOptions = {
@@ -69,7 +71,7 @@ export function questionOf(input: Input): Question {
     days: input.days ?? DAYS,
     replicas: input.replicas ?? 1,
     groups: input.groups ?? 1,
-    producers: input.producers ?? PRODUCERS,
+    producers: producersOf(input),
     flushDiskType: input.flushDiskType ?? 'ASYNC_FLUSH',
     loadShare: (input.loadPercent ?? LOAD_PERCENT) / 100,
     dir: input.dir ?? '.',
@@ -79,6 +81,17 @@ export function questionOf(input: Input): Question {
     diskBytes: diskSize,
     networkMbit,
   }
+}
+
+/** @throws MqError invalidParameter */
+function producersOf({ producers, replicas = 1, size }: Input): number {
+  const max = replicas > 2 ? Math.floor(RAFT_BYTES_MAX / size) : Number.POSITIVE_INFINITY
+  if (producers !== undefined && producers > max)
+    throw new MqError(
+      'invalidParameter',
+      `--producers must be at most ${max} with this --size: a Raft group refuses more sends at a time.`,
+    )
+  return producers ?? Math.min(PRODUCERS, max)
 }
 
 function days(about: string): Option<number | undefined> {
