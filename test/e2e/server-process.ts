@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -24,7 +25,8 @@ export interface TestEnd {
 /** Creates a directory, which is deleted at the end of the test. */
 export function testFolder(t: TestEnd): string {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-cli-'))
-  t.after(() => rmSync(dir, { recursive: true, force: true }))
+  // a server of the test is killed only afterwards, and can still create files
+  t.after(() => rm(dir, { recursive: true, force: true, maxRetries: 10 }))
   return dir
 }
 

@@ -77,7 +77,7 @@ export class Brokers {
     this.#relay?.close()
     for (const broker of this.#processes) broker.signal('SIGKILL')
     await Promise.all(this.#processes.map(({ ended }) => ended))
-    for (const run of this.#cleanups.splice(0)) run()
+    for (const run of this.#cleanups.splice(0)) await run()
   }
 
   async #run(command: 'start' | 'broker', ports: Ports, own: Settings): Promise<void> {
