@@ -3,9 +3,11 @@
 import { get } from 'node:http'
 
 const port = /^\d+$/.test(process.env.TERNMQ_HTTP_PORT ?? '') ? process.env.TERNMQ_HTTP_PORT : '8082'
+const bound = process.env.TERNMQ_BIND_ADDRESS?.trim().replace(/^\[|\]$/g, '') ?? ''
+const host = ['', '0.0.0.0', '::'].includes(bound) ? '127.0.0.1' : bound
 
 process.exitCode = 1
-get({ host: '127.0.0.1', port, path: '/readyz', agent: false }, (response) => {
+get({ host, port, path: '/readyz', agent: false }, (response) => {
   if (response.statusCode === 200) process.exitCode = 0
   response.pipe(process.stdout)
 }).on('error', (error) => {

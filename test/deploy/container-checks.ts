@@ -87,6 +87,8 @@ async function checkImage({ isShort, lab, site }: Scene, image: Image): Promise<
     const { output, status } = await container.exec(image.healthCheck, { TERNMQ_HTTP_PORT: '1' })
     assert.equal(status, 1)
     assert.match(output, /ECONNREFUSED/)
+    const bound = { TERNMQ_HTTP_PORT: '1', TERNMQ_BIND_ADDRESS: '127.0.0.2' }
+    assert.match((await container.exec(image.healthCheck, bound)).output, /ECONNREFUSED 127\.0\.0\.2:1/)
     return 'exit code 1'
   })
   await lab.check('ends at SIGTERM without a handler', async () => {
