@@ -8,6 +8,7 @@ import { adviceFor, adviceForSilent, checkAddress } from '#ternmq/admin/doctor/a
 import { testPem } from '#ternmq/base/host/test-pem.ts'
 import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
 import { freePorts } from '../free-ports.ts'
+import { GUARDED } from './guarded.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
 import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { TestCli } from './test-cli.ts'
@@ -139,6 +140,9 @@ describe('doctor', () => {
       /^NO: clients get .* but another broker answers there \| .*advertisedAddress=/,
     )
     assert.match(await doctor(system, what), /^skipped: .* leads to another server/)
+
+    front.target = (await TestSystem.start(t, { settings: GUARDED })).brokerAddress.port
+    assert.match(await doctor(far, 'broker broker-a'), /^NO: .* does not show its state.*advertisedAddress/)
 
     front.target = Number(system.namesrv.split(':')[1])
     assert.match(await doctor(far, what), /^NO: .* a NameServer or a proxy answers there/)

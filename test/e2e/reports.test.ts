@@ -457,7 +457,7 @@ describe('summaries', () => {
         .then(() => cli.run('check', 'lag', 'billing')),
     ])
     assertRows(found, [
-      { kind: 'noMaster', broker: 'broker-b' },
+      { kind: 'noMaster', broker: 'broker-b', command: 'ternmq doctor' },
       { kind: 'brokerDown', severity: 'critical', address },
     ])
     assertRows(brokers, [{ isUp: true }, { isUp: false, product: undefined, inTotal: undefined }])

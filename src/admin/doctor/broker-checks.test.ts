@@ -33,6 +33,12 @@ describe('doctor', () => {
     )
   })
 
+  it('warns of a disk that `cluster problems` reports, and passes', () => {
+    const [row] = findings('disk of b', { commitLogDiskRatio: '0.8' })
+    assert.equal(row?.ok, 'yes')
+    assert.match(row?.finding ?? '', /^80 % in use\. Warning: .* lower fileReservedTime$/)
+  })
+
   it('has one line for a store on one disk, and shows all folders of a log on several disks', () => {
     const one = { 'commitLogDiskRatio_/a': '0.3', consumeQueueDiskRatio: '0.3' }
     const textsOf = (info: Readonly<Record<string, string>>): unknown[] =>

@@ -97,6 +97,9 @@ function checkStore(brokerName: string, { clock, info, isMember }: BrokerState, 
     )
 }
 
+const FILLING =
+  '. Warning: above diskSpaceCleanForciblyRatio the broker deletes unexpired messages. Free disk space, or lower fileReservedTime'
+
 /**
  * Checks disk usage. If the log and the rest of the store are on different disks, a full one is
  * enough to refuse messages.
@@ -113,9 +116,10 @@ function checkDisks(brokerName: string, info: Info, report: Report): void {
       return dirs.length === 1 ? dir : `${dir} ${percentOf(name)} %`
     })
     const isFull = percent >= DISK_PERCENT.critical
+    const warning = percent >= DISK_PERCENT.warn && !isFull ? FILLING : ''
     report(
       `disk of ${brokerName}`,
-      `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}`,
+      `${percent} % in use${each.length === 0 ? '' : `: ${each.join(', ')}`}${warning}`,
       isFull
         ? 'free disk space, or lower fileReservedTime. Above diskSpaceWarningLevelRatio the broker refuses messages'
         : '',

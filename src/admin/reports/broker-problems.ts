@@ -42,7 +42,9 @@ async function masterProblem(
   )
   const advice = slave && (await adviceForMaster(survey, { address: slave.address, brokerName: broker }))
   const finding = `${broker} accepts no messages: it has ${cause}.${advice ? ` To correct it, ${advice}` : ''}`
-  return { severity: 'critical', kind: 'noMaster', broker, finding, command: replicationOf(broker) }
+  // a broker without replicas may run, and have an address that does not lead to it
+  const command = raft || members.length > 1 || slave ? replicationOf(broker) : ternmq('doctor')
+  return { severity: 'critical', kind: 'noMaster', broker, finding, command }
 }
 
 export function downProblems(summary: BrokerSummary, hasMaster: boolean): Problem[] {

@@ -25,6 +25,8 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const FAILURES_SHOWN_MAX = 30
 
+const OTHER_USER = 'use the key of a user who has Get and List on the cluster'
+
 const doctor = verb('', 'doctor', {
   about: 'check a cluster, and show problems and what to do about them',
   options: {
@@ -91,11 +93,17 @@ async function checkCluster(
     if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkGrpcEverywhere(informed, report)
-  await checkReplication(cluster, { all, clock }, report)
-  await checkNames(cluster, known, report)
-  if (!isReadOnly) await checkRoundTrips(context, masters, report)
-  await checkStaticTopics(context, masters, report)
-  await checkGroups(context, masters, report)
+  try {
+    await checkReplication(cluster, { all, clock }, report)
+    await checkNames(cluster, known, report)
+    if (!isReadOnly) await checkRoundTrips(context, masters, report)
+    await checkStaticTopics(context, masters, report)
+    await checkGroups(context, masters, report)
+  } catch (error) {
+    // the rows so far name the broker that refuses
+    if (!isForbidden(error)) throw error
+    report('further checks', `a broker has refused them: ${error.message}`, OTHER_USER)
+  }
 }
 
 interface Listing {
@@ -138,7 +146,7 @@ async function checkListed(
     return true
   } catch (error) {
     if (isForbidden(error)) {
-      const todo = 'use the key of a user who has Get on the cluster'
+      const todo = `${OTHER_USER}. If the broker should accept this command, another one may answer there: check its advertisedAddress`
       report(`broker ${name}`, `${address} responds, but does not show its state: ${error.message}`, todo)
       return true
     }
