@@ -176,7 +176,7 @@ export class ClientRegistry {
     return [...(this.#producerGroups.get(group)?.values() ?? [])]
   }
 
-  /** Returns the producers of a group for counting: with relays, one producer has several connections. */
+  /** Returns each producer of a group once: with relays, one producer has several connections. */
   producerClients(group: string): Client[] {
     const all = this.producers(group).map(({ client }) => client)
     return this.hasRelays ? withoutRelayedCopies(all) : all

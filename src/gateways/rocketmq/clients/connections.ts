@@ -52,12 +52,10 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
     },
     [RequestCode.GET_PRODUCER_CONNECTION_LIST]: (request) => {
       const group = request.text('producerGroup')
-      const producers = clients.producers(group)
+      const producers = clients.producerClients(group)
       if (producers.length > 0)
         return {
-          body: encodeProducerConnection(
-            producers.map(({ client }) => connectionOf(client, request.version)),
-          ),
+          body: encodeProducerConnection(producers.map((client) => connectionOf(client, request.version))),
         }
       return { code: ResponseCode.SYSTEM_ERROR, remark: `the producer group[${group}] not exist` }
     },
