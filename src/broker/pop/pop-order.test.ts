@@ -36,6 +36,14 @@ describe('PopOrder', () => {
     assert.equal(order.freeMs(queue), undefined)
   })
 
+  it('forgets acknowledgements after an open message, also if the next pop takes fewer messages', () => {
+    const order = new PopOrder()
+    order.take(queue, taken([10, 11, 12]), START)
+    for (const offset of [11, 12]) assert.equal(order.ack(queue, offset, START), 10)
+    order.take(queue, taken([10], START + INVISIBLE), START + INVISIBLE)
+    assert.equal(order.ack(queue, 10, START + INVISIBLE), 11)
+  })
+
   it('lets other clients pop after the invisible time, and counts redeliveries', () => {
     const order = new PopOrder()
     assert.deepEqual([...order.take(queue, taken([10, 11]), START)], [])

@@ -74,6 +74,7 @@ export class OrderedPopQueue {
     this.#checkCount(first, place)
     this.#popTimeMs = popTimeMs
     this.#first = first
+    this.#reopenFrom(first.handle.queueOffset)
     this.#lastPopped = popped.map(({ message, handle }, index) => {
       if (handle.queueOffset !== first.handle.queueOffset + index)
         this.#tally.addFault(
@@ -169,9 +170,19 @@ export class OrderedPopQueue {
     this.#tally.addFault('miscounted', `${place}: ${orderCount} after ${before.orderCount}`)
   }
 
+  /**
+   * All messages after the start of a pop are delivered again, also those that were acknowledged
+   * out of order and that this pop has no room for.
+   */
+  #reopenFrom(start: number): void {
+    for (const message of this.#messages.slice(start)) {
+      if (message) Object.assign(message, { notBeforeMs: 0, mayBeAcked: false, isAcked: false })
+    }
+  }
+
   #deliver(message: InOrder, notBeforeMs: number): InOrder {
     if (message.seen++ === 0) this.#tally.delivered++
     else this.#tally.again++
-    return Object.assign(message, { notBeforeMs, mayBeAcked: false, isAcked: false })
+    return Object.assign(message, { notBeforeMs })
   }
 }
