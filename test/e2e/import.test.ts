@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { ClientError } from '#ternmq/client/client-error.ts'
 import { decodeGroupReports } from '#ternmq/protocol/body/reports.ts'
@@ -42,6 +42,26 @@ function onNth(cli: TestCli, code: number, before: number, act: () => void): voi
   cli.onRequest = (request) => {
     if (request.code === code && count++ === before) act()
   }
+}
+
+/** Lets each request with this code wait for something. */
+function beforeRequests(t: TestContext, code: number, act: () => Promise<void>): void {
+  const ask = Cluster.prototype.broker
+  t.mock.method(
+    Cluster.prototype,
+    'broker',
+    async function (this: Cluster, ...given: Parameters<typeof ask>) {
+      if (given[1] === code) await act()
+      return ask.apply(this, given)
+    },
+  )
+}
+
+/** Gives `orders` other messages at the same offsets. */
+async function replaceOrders(side: Side, count: number): Promise<void> {
+  await side.cli.json('topic', 'delete', 'orders', '--yes')
+  await side.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
+  await side.send(numbered(count))
 }
 
 /** With the properties that client and broker add, a message has no room for the mark. */
@@ -306,6 +326,95 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
       [1],
     )
     assert.deepEqual(await target.texts('%DLQ%billing'), [['dead']])
+  })
+
+  it('brings the delays back that were deleted with their topic at the target, and no others', async (t) => {
+    const clock = new FastClock()
+    const { source, target } = await startPair(t, { source: { clock }, target: { clock } })
+    for (const [index, body] of ['deleted', 'next', 'waiting'].entries())
+      await source.client.producer().send({ topic: 'orders', body, delayMs: (index + 1) * HOUR_MS })
+    assert.equal((await target.import(source)).delays, 3)
+    const pass = async (hours: number, atTarget: number): Promise<void> => {
+      clock.aheadMs = (hours + 0.1) * HOUR_MS
+      const queue = { topic: 'orders', queueId: 0 }
+      await until(() => source.system.broker?.queries.max(queue) === hours)
+      await until(() => target.system.broker?.store.queues.existing('orders', 0)?.maxOffset === atTarget)
+    }
+    await pass(1, 1)
+    await target.cli.json('topic', 'delete', 'orders', '--yes')
+    await pass(2, 1)
+    assert.equal((await target.import(source)).messages, 1)
+    await pass(3, 3)
+    assert.equal((await target.import(source)).messages, 0)
+    assert.deepEqual(await target.texts(), [['next', 'deleted', 'waiting']])
+
+    await target.cli.json('topic', 'delete', 'orders', '--yes')
+    assert.equal((await target.import(source)).messages, 3)
+  })
+
+  it('is complete while the source delivers delays that were taken', async (t) => {
+    const clock = new FastClock()
+    const { source, target } = await startPair(t, { source: { clock } })
+    for (let hours = 1; hours <= 8; hours++)
+      await source.client.producer().send({ topic: 'orders', body: `m${hours}`, delayMs: hours * HOUR_MS })
+    assert.equal((await target.import(source)).delays, 8)
+    let due = 0
+    beforeRequests(t, RequestCode.GET_TOPIC_STATS_INFO, async () => {
+      clock.aheadMs = (++due + 0.1) * HOUR_MS
+      await until(() => source.system.broker?.queries.max({ topic: 'orders', queueId: 0 }) === due)
+    })
+    const { state, messages } = await target.import(source)
+    assert.deepEqual([state, messages], ['complete', 0])
+  })
+
+  for (const count of [1, 3])
+    it(`refuses a queue of 2 that the source has replaced by ${count} between two rounds`, async (t) => {
+      const { source, target } = await startPair(t)
+      await source.send(['a', 'b'])
+      target.cli.clock = new HastyClock()
+      let reads = 0
+      beforeRequests(t, RequestCode.GET_ALL_CONSUMER_OFFSET, async () => {
+        // the session reads once before its first round
+        if (++reads === 3) await replaceOrders(source, count)
+        if (reads === 4) target.cli.interruption.abort()
+      })
+      const { out, exitCode } = await target.cli.run('import', source.system.namesrv, '--follow')
+      assert.match(out, /ms\. Not taken: topic orders\.[\s\S]*Its imported messages are not those/)
+      assert.deepEqual([exitCode, await target.texts()], [1, [['a', 'b']]])
+    })
+
+  it('refuses a queue that the source has replaced by as many messages', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.send(['a', 'b'])
+    await target.import(source)
+    await source.cli.json('topic', 'perm', 'orders', '2')
+    assert.equal((await target.import(source)).state, 'complete', 'a closed queue is not compared')
+    await replaceOrders(source, 2)
+    assert.match(notTakenText(await target.import(source)), /^topic orders: Its imported messages are not/)
+  })
+
+  it('forgets after a failure of the source what is no longer so', async (t) => {
+    const { source, target } = await startPair(t)
+    await source.send(['a'])
+    await source.cli.json('topic', 'perm', 'orders', '2')
+    target.cli.clock = new HastyClock()
+    let reads = 0
+    beforeRequests(t, RequestCode.GET_ALL_CONSUMER_OFFSET, async () => {
+      if (++reads !== 3) return
+      await source.cli.json('topic', 'perm', 'orders', '6')
+      throw new ClientError('timeout', 'no response in time')
+    })
+    const { state, notTaken, messages } = await target.import(source)
+    assert.deepEqual([state, notTaken, messages], ['complete', [], 1])
+  })
+
+  it('reports queues on another broker of the target, which move the keys', async (t) => {
+    const { source, target } = await startPair(t)
+    await target.system.addBroker('broker-b')
+    await target.cli.json('topic', 'create', 'orders', '--queues', '1')
+    assert.match(notTakenText(await target.import(source)), /^topic orders on broker-b: .* keys move/)
+    await target.cli.json('topic', 'perm', 'orders', '4', '--broker', 'broker-b')
+    assert.doesNotMatch(notTakenText(await target.import(source)), /topic orders/)
   })
 
   it('does not redrive what an earlier cluster has redriven', async (t) => {

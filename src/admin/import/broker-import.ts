@@ -1,4 +1,5 @@
 import { groupOfTopic } from '../../protocol/model/names.ts'
+import { isWritable } from '../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
@@ -30,9 +31,9 @@ export class BrokerImport {
   readonly target: TargetBroker
   readonly #job: ImportJob
   readonly #names: SharedNames
-  readonly #delays: TakenDelays
   readonly #topics = new Map<string, TopicCopy>()
   #sources: readonly SourceBroker[] = []
+  #delays: TakenDelays
   #held: Held
   #hasPlanned = false
 
@@ -66,6 +67,13 @@ export class BrokerImport {
     )
   }
 
+  /** Whether producers can send to a topic here, although it gets no queues of the source. */
+  hasOwnQueues(topic: string): boolean {
+    const config = this.#held.configs.get(topic)
+    if (!config || this.#topics.get(topic)?.parts.length) return false
+    return config.writeQueueNums > 0 && isWritable(config.perm)
+  }
+
   /** Number of messages to copy. */
   get behind(): number {
     return this.#queues.reduce((sum, { queue }) => sum + queue.behind, 0)
@@ -78,10 +86,15 @@ export class BrokerImport {
    */
   async plan(sources: readonly SourceBroker[], topics: ReadonlySet<string>): Promise<void> {
     const { cluster, broker } = this.target
+    const before = this.#held.configs
     if (this.#hasPlanned) this.#held = await heldAt(cluster, broker.address)
     this.#hasPlanned = true
     this.#sources = sources
     // the import of a topic that was deleted at the target begins again
+    const isDeleted = ({ topic, hasImported }: TopicCopy): boolean =>
+      (hasImported || before.has(topic)) && !this.#held.configs.has(topic)
+    if ([...this.#topics.values()].some(isDeleted))
+      this.#delays = await TakenDelays.of(this.target, this.#job.context.signal)
     for (const topic of this.#topics.keys())
       if (!topics.has(topic) || !this.#held.configs.has(topic)) this.#topics.delete(topic)
     await this.#load([...topics].filter((topic) => !this.#topics.has(topic)))

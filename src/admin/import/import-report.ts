@@ -29,6 +29,9 @@ export class ImportReport {
   /** Called for each new entry. */
   onNotTaken: (entry: NotTaken) => void = () => undefined
   readonly #notTaken = new Map<string, NotTaken>()
+  /** Keys of the entries that only one session can find, as it has passed their messages. */
+  readonly #passed = new Set<string>()
+  readonly #announced = new Set<string>()
 
   /** Whether no messages were left out. */
   get isComplete(): boolean {
@@ -38,11 +41,31 @@ export class ImportReport {
     )
   }
 
+  /** The things that were refused, as a text. Undefined if there are none. */
+  get failures(): string | undefined {
+    const names = [...this.#notTaken.values()].flatMap(({ isFailure, name, what }) =>
+      isFailure ? [`${what} ${name}`] : [],
+    )
+    return names.length > 0 ? firstFew(names).join(', ') : undefined
+  }
+
   /** Adds an entry, or replaces that of the same thing. */
   leave(entry: NotTaken): void {
-    const key = `${entry.what} ${entry.name} ${entry.isFailure === true}`
-    if (!this.#notTaken.has(key)) this.onNotTaken(entry)
+    const key = keyOf(entry)
+    if (!this.#announced.has(key)) this.onNotTaken(entry)
+    this.#announced.add(key)
     this.#notTaken.set(key, entry)
+  }
+
+  /** Adds an entry for messages that the import has gone past. */
+  pass(entry: NotTaken): void {
+    this.#passed.add(keyOf(entry))
+    this.leave(entry)
+  }
+
+  /** Forgets what a new session finds again if it is still so. */
+  beginAgain(): void {
+    for (const key of this.#notTaken.keys()) if (!this.#passed.has(key)) this.#notTaken.delete(key)
   }
 
   /** @param end how the import has ended, and a sentence about it */
@@ -59,9 +82,8 @@ export class ImportReport {
       ...(notTaken.length > 0 ? ['Not taken:', ...linesOf(notTaken)] : []),
       ...(end.isFailure ? [] : [end.text]),
     ]
-    const failures = notTaken.filter(({ isFailure }) => isFailure).map(({ what, name }) => `${what} ${name}`)
-    const incomplete =
-      failures.length > 0 ? `The import is not complete: ${firstFew(failures).join(', ')}.` : undefined
+    const { failures } = this
+    const incomplete = failures && `The import is not complete: ${failures}.`
     const record = {
       state: end.state,
       ...counts,
@@ -70,6 +92,10 @@ export class ImportReport {
     }
     return { ...done(lines, record), failure: end.isFailure ? end.text : incomplete }
   }
+}
+
+function keyOf({ isFailure, name, what }: NotTaken): string {
+  return `${what} ${name} ${isFailure === true}`
 }
 
 /** One line for all entries with the same reason. */

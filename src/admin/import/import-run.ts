@@ -51,7 +51,7 @@ export class ImportRun {
   #copiedAtFailure = 0
   #hasBegun = false
   /** The last state that `--follow` has printed, and the monotonic time of that. */
-  #shown: { readonly state: string; readonly atMs: number } | undefined
+  #shown: { readonly state: string; readonly failures: string | undefined; readonly atMs: number } | undefined
 
   constructor(job: ImportJob) {
     this.#job = job
@@ -154,10 +154,15 @@ export class ImportRun {
     const { context, report } = this.#job
     const atMs = context.clock.monoMs()
     const shown = this.#shown
-    if (shown?.state === state && (state === 'idle' || atMs - shown.atMs < STATUS_INTERVAL_MS)) return
-    this.#shown = { state, atMs }
+    const { failures } = report
+    const isSame = shown?.state === state && shown.failures === failures
+    if (isSame && (state === 'idle' || atMs - shown.atMs < STATUS_INTERVAL_MS)) return
+    this.#shown = { state, failures, atMs }
     const text = `${followTexts[state]}. Imported ${counted(report.counts.messages, 'message')}; the last round took ${lagMs} ms.`
-    context.print({ state, lagMs, ...report.counts }, text)
+    context.print(
+      { state, lagMs, ...report.counts, failures },
+      failures ? `${text} Not taken: ${failures}.` : text,
+    )
   }
 }
 

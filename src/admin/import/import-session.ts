@@ -1,4 +1,5 @@
 import { firstFew } from '../../base/written/first-few.ts'
+import { groupOfTopic } from '../../protocol/model/names.ts'
 import { Pace } from '../cluster/resend.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import type { FileGroup } from '../cluster-file/group-entry.ts'
@@ -15,6 +16,7 @@ import { TargetBroker } from './target-broker.ts'
 
 /** What a round has found at the source. */
 export interface Round {
+  /** Without the deliveries of delays that the target has already. */
   readonly messages: number
   readonly offsets: number
 }
@@ -46,6 +48,7 @@ export class ImportSession {
     await session.#readSources()
     if (job.accepted.size === 0) session.#selection.check()
     job.report.brokers = pairs.names
+    job.report.beginAgain()
     if (!job.options.dryRun) await keepPairs(job, pairs)
     const names = { refusedTopics: new Set<string>(), refusedGroups: new Set<string>() }
     for (const target of targets) session.#brokers.push(await BrokerImport.begin(job, target, names))
@@ -59,9 +62,11 @@ export class ImportSession {
     const topics = topicsToImport(this.#job, this.#sources, this.#selection)
     await this.#eachBroker((broker) => broker.plan(this.#sourcesOf(broker), topics))
     if (!context.signal.aborted) await this.#createTables()
-    const messages = this.#brokers.reduce((sum, { behind }) => sum + behind, 0)
-    if (options.dryRun) report.counts.messages = messages
-    else await this.#copyMessages(messages)
+    const behind = this.#brokers.reduce((sum, broker) => sum + broker.behind, 0)
+    const before = options.dryRun ? 0 : report.counts.messages
+    if (options.dryRun) report.counts.messages = behind
+    else await this.#copyMessages(behind)
+    const messages = report.counts.messages - before
     if (context.signal.aborted) return { messages, offsets: 0 }
     const counts = await this.#eachBroker((broker) => broker.copyOffsets(this.#selection))
     const offsets = counts.reduce((sum, count) => sum + count, 0)
@@ -86,7 +91,7 @@ export class ImportSession {
         what: 'broker',
         name: broker.target.broker.brokerName,
         reason:
-          'This broker of the target gets no queues. Add them with ternmq topic create after the import.',
+          'This broker of the target gets no queues. Add them after the move with ternmq topic create --broker. Keys then go to other queues, so let groups that need order finish first.',
       })
     return [...connected]
   }
@@ -151,8 +156,22 @@ export class ImportSession {
       topics.map((copy) => ({ brokerName: target.broker.brokerName, copy })),
     )
     for (const { copy } of placed) accepted.add(copy.topic)
+    this.#noteOwnQueues(new Set(placed.map(({ copy }) => copy.topic)))
     if (newTopics > 0 || !this.#hasQueueLists) await importQueueLists(this.#job, placed)
     this.#hasQueueLists = true
+  }
+
+  /** Producers choose among the queues of all brokers. */
+  #noteOwnQueues(topics: ReadonlySet<string>): void {
+    for (const topic of topics)
+      for (const broker of groupOfTopic(topic) === undefined ? this.#brokers : [])
+        if (broker.hasOwnQueues(topic))
+          this.#job.report.leave({
+            what: 'topic',
+            name: `${topic} on ${broker.target.broker.brokerName}`,
+            reason:
+              'The source does not have these queues, so keys move to other queues, and can overtake their imported messages. If order matters, close them with ternmq topic perm --broker until its groups have finished these.',
+          })
   }
 
   async #copyMessages(total: number): Promise<void> {

@@ -40,7 +40,7 @@ export async function surveyGroups(
 
 /** Reports what a broker of the source has beside topics, groups, offsets and delays. */
 export async function surveyBroker(
-  { report }: ImportJob,
+  { options, report }: ImportJob,
   source: SourceBroker,
   selection: Selection,
 ): Promise<void> {
@@ -52,7 +52,8 @@ export async function surveyBroker(
   leaveSystem(SystemTopic.TRANS_CHECK_MAX_TIME, await parkedTransactionsOf(source), parked)
   const traces = await countOf(source, SystemTopic.TRACE)
   leaveSystem(SystemTopic.TRACE, traces, 'These are message traces. Read them at the source.')
-  const open = await openTransactionsOf(source, selection)
+  // while producers run, some are always open, and later rounds copy them
+  const open = options.follow ? 0 : await openTransactionsOf(source, selection)
   if (open > 0)
     report.leave({
       what: 'transactions',

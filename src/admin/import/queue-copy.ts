@@ -53,8 +53,10 @@ export class QueueCopy {
   #firstLeftOut: number | undefined
   /** Offset of the next message at the source. Undefined before the first one. */
   #next: number | undefined
-  /** The last message of an earlier run, until it was compared with the source. */
-  #unchecked: ImportMark | undefined
+  /** The last message that was read. Each copy begins with it, as the source may have lost it meanwhile. */
+  #last: Pick<ImportMark, 'queueOffset' | 'storedMs'> | undefined
+  /** Whether that message is of an earlier session, and was not compared with the source yet. */
+  isUnchecked: boolean
   /** Whether the target may have had its messages, until that was checked. */
   #hasExpired: boolean
 
@@ -71,7 +73,8 @@ export class QueueCopy {
       this.leftOutEarlier = { what: 'messages', name, reason: LEFT_OUT }
     }
     this.#next = mark && mark.queueOffset + 1
-    this.#unchecked = mark
+    this.#last = mark
+    this.isUnchecked = mark !== undefined
     this.#hasExpired = !mark && (progress?.minOffset ?? 0) > 0
   }
 
@@ -85,14 +88,14 @@ export class QueueCopy {
     return Math.max(this.range.maxOffset - this.position, 0)
   }
 
-  /** Whether there are messages to copy, or to report as expired. */
+  /** Whether there are messages to copy, to compare, or to report as expired. */
   get hasWork(): boolean {
-    return (this.#next ?? this.range.minOffset) < this.range.maxOffset
+    return this.isUnchecked || (this.#next ?? this.range.minOffset) < this.range.maxOffset
   }
 
   /** Why the queue cannot be continued, as far as its range shows that. */
   get conflict(): string | undefined {
-    return this.#unchecked && this.#unchecked.queueOffset >= this.range.maxOffset ? OTHER_MESSAGES : undefined
+    return this.#last && this.#last.queueOffset >= this.range.maxOffset ? OTHER_MESSAGES : undefined
   }
 
   /**
@@ -103,20 +106,19 @@ export class QueueCopy {
   async copy(source: SourceBroker, parts: CopyParts): Promise<string | undefined> {
     const { context, options } = parts.job
     this.#passTo(this.position, source, parts)
-    const reader = readerOf(
-      source,
-      this.from,
-      Math.max(this.#unchecked?.queueOffset ?? this.position, this.range.minOffset),
-    )
+    this.isUnchecked = false
+    const from = Math.max(this.#last?.queueOffset ?? this.position, this.range.minOffset)
+    const reader = readerOf(source, this.from, from)
     const batch = new RecordBatch(options.rate, (records) => this.#send(source, records, parts))
     while (reader.offset < this.range.maxOffset && !context.signal.aborted) {
       const before = this.position
-      const messages = await reader.next(batch.countMax)
+      const messages = await reader.next(batch.countMax + Number(reader.offset < before))
       const conflict = messages[0] && this.#conflictOf(messages[0], parts)
       if (conflict) return conflict
       for (const message of messages.filter(({ queueOffset }) => queueOffset >= (this.#next ?? 0))) {
         this.#passTo(message.queueOffset, source, parts)
         this.#next = message.queueOffset + 1
+        this.#last = { queueOffset: message.queueOffset, storedMs: message.storeTimestamp }
         if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(recordOf(message))
       }
       if (reader.offset > this.position) this.#passTo(reader.offset, source, parts)
@@ -128,8 +130,7 @@ export class QueueCopy {
   }
 
   #conflictOf(first: MessageExt, { job, target }: CopyParts): string | undefined {
-    const last = this.#unchecked
-    this.#unchecked = undefined
+    const last = this.#last
     if (last?.queueOffset === first.queueOffset && last.storedMs !== first.storeTimestamp)
       return OTHER_MESSAGES
     // the copy of a later message would still be in the log of the target
@@ -143,7 +144,7 @@ export class QueueCopy {
     const next = this.#next ?? this.range.minOffset
     if (offset > next) {
       this.#firstLeftOut ??= next
-      job.report.leave({
+      job.report.pass({
         what: 'messages',
         name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${next}-${offset - 1}`,
         reason: 'The source no longer has them: they have expired, or are damaged.',
@@ -170,7 +171,7 @@ export class QueueCopy {
     this.#firstLeftOut = firstLeftOut
     job.report.counts.messages += records.length - tooLarge
     if (tooLarge > 0)
-      job.report.leave({
+      job.report.pass({
         what: 'messages',
         name: `${topic} ${brokerName}/${this.from.queueId} (${tooLarge} before offset ${this.position})`,
         reason:

@@ -19,8 +19,19 @@ export class TakenDelays {
   /** Hashes of messages, of their places at the source, and of the keys that recall them. */
   readonly #hashes = new Set<string>()
 
-  /** Reads them from the timers of the broker. */
-  static async of({ cluster, broker }: TargetBroker, signal: AbortSignal): Promise<TakenDelays> {
+  /** Reads them from the timers of the broker. Those that were delivered to a topic before its deletion are gone. */
+  static async of(target: TargetBroker, signal: AbortSignal): Promise<TakenDelays> {
+    const { cluster, broker } = target
+    const deletions = new Map<string, Awaited<ReturnType<TargetBroker['deletionOf']>>>()
+    const isGone = async ({ commitLogOffset, properties }: MessageExt): Promise<boolean> => {
+      const topic = properties.get(PropertyName.REAL_TOPIC) ?? ''
+      const deletion = deletions.get(topic) ?? (await target.deletionOf(topic))
+      deletions.set(topic, deletion)
+      const { deletedEnd = 0, deletedMs = 0 } = deletion
+      return (
+        commitLogOffset < deletedEnd && Number(properties.get(PropertyName.TIMER_DELIVER_MS)) <= deletedMs
+      )
+    }
     const taken = new TakenDelays()
     const queue = { topic: SystemTopic.TIMER, queueId: 0 }
     const { extFields } = await cluster.broker(broker.address, RequestCode.GET_MIN_OFFSET, queue)
@@ -32,7 +43,10 @@ export class TakenDelays {
     while (reader.offset < end && !signal.aborted) {
       const messages = await reader.next(READ_COUNT)
       if (messages.length === 0) break
-      for (const { properties } of messages) taken.add(properties.get(IMPORTED_DELAY))
+      for (const timer of messages) {
+        const mark = timer.properties.get(IMPORTED_DELAY)
+        if (mark !== undefined && !(await isGone(timer))) taken.add(mark)
+      }
     }
     return taken
   }
@@ -53,8 +67,8 @@ export class TakenDelays {
   }
 
   /** @param mark a result of `markOf` */
-  add(mark: string | undefined): void {
-    for (const hash of mark?.split(' ') ?? []) this.#hashes.add(hash)
+  add(mark: string): void {
+    for (const hash of mark.split(' ')) this.#hashes.add(hash)
   }
 
   /** Whether the target lacks a message that waits at the source, or the recall of one that it has. */

@@ -63,6 +63,13 @@ export class TargetBroker {
     return found
   }
 
+  /** When a topic was last deleted. */
+  async deletionOf(topic: string): Promise<Pick<QueueProgress, 'deletedEnd' | 'deletedMs'>> {
+    const query = encodeImportEntries([{ topic, queueId: 0, before: 0 }])
+    const { body } = await this.#ask(RequestCode.TERN_GET_IMPORT_PROGRESS, {}, query)
+    return decodeQueueProgress(body)[0] ?? {}
+  }
+
   /** See `ImportedRecords.messages`. */
   async messages(
     queue: TopicQueue & QueueState & { readonly source: string },

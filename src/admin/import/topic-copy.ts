@@ -37,6 +37,11 @@ export class TopicCopy {
     return this.#progress.flatMap(({ mark }) => mark?.brokerName ?? [])
   }
 
+  /** Whether the target has got messages of it. */
+  get hasImported(): boolean {
+    return [...this.#queues.values()].some(({ end }) => end > 0)
+  }
+
   /** The settings of the first source, with the queues of all. */
   get config(): TopicConfig {
     const configs = this.parts.map(({ config }) => config)
@@ -102,11 +107,19 @@ export class TopicCopy {
       const queue = queues[queueId] as QueueCopy
       queue.range = range
       if (queue.conflict) return queue.conflict
-      if (queue.behind === 0) continue
-      if (!isReadable(config.perm)) return 'It is not readable at the source. Give it the permission R there.'
-      if (queueId >= config.readQueueNums)
-        return 'It has messages in queues that are not readable at the source. Raise its number of read queues there.'
+      const unreadable = whyUnreadable(config, queueId)
+      if (unreadable === undefined) continue
+      if (queue.behind > 0) return unreadable
+      // it may be closed after its import
+      queue.isUnchecked = false
     }
     return undefined
   }
+}
+
+function whyUnreadable({ perm, readQueueNums }: TopicConfig, queueId: number): string | undefined {
+  if (!isReadable(perm)) return 'It is not readable at the source. Give it the permission R there.'
+  return queueId < readQueueNums
+    ? undefined
+    : 'It has messages in queues that are not readable at the source. Raise its number of read queues there.'
 }

@@ -12,6 +12,7 @@ import {
   NO_OWN,
   parseImportMark,
 } from '../../protocol/message/import-mark.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
@@ -59,7 +60,27 @@ export class ImportSearch {
   }
 
   /** Searches a queue backwards for its last imported message. */
-  async progress({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {
+  async progress(query: ProgressQuery): Promise<QueueProgress> {
+    const found = await this.#lastImported(query)
+    const deletedEnd = this.#broker.store.deletions.all.get(query.topic)
+    if (deletedEnd === undefined) return found
+    return { ...found, deletedEnd, deletedMs: await this.#deletedMs(query.topic, deletedEnd) }
+  }
+
+  /** The store does not keep the time of a deletion. No timer was delivered between it and the next record. */
+  async #deletedMs(topic: string, deletedEnd: number): Promise<number> {
+    const { host, store } = this.#broker
+    const nowMs = host.clock.nowMs()
+    const origin = deletedEnd < store.log.end ? await this.#originOf(deletedEnd) : undefined
+    if (!origin) return nowMs
+    const isDelivery = origin.isImportedDelay && !origin.mark && this.#record.topic === topic
+    const dueMs = Number(this.#properties.optionalText(PropertyName.TIMER_DELIVER_MS))
+    return isDelivery && Number.isSafeInteger(dueMs)
+      ? dueMs - 1
+      : Math.round(store.time.wallMs(this.#record.storeTimestampMs))
+  }
+
+  async #lastImported({ before, queueId, topic }: ProgressQuery): Promise<QueueProgress> {
     const queue = this.#broker.store.queues.existing(topic, queueId)
     if (!queue) return { minOffset: 0, end: 0, mark: undefined, hasOthers: false }
     let end = Math.min(before ?? queue.maxOffset, queue.maxOffset)
@@ -118,13 +139,17 @@ export class ImportSearch {
   }
 
   async #originAt(queue: ConsumeQueue, queueOffset: number): Promise<Origin> {
-    const { search } = this.#broker.store
-    const [record, properties] = [this.#record, this.#properties]
     await this.#pause()
-    const entry = await search.entry(queue, queueOffset)
-    const bytes = entry && (await search.recordAt(entry.physicalOffset))
-    if (!bytes || record.read(bytes, 0, bytes.length, entry.physicalOffset) !== 'message')
-      return { mark: undefined, isImportedDelay: false }
+    const entry = await this.#broker.store.search.entry(queue, queueOffset)
+    const origin = entry && (await this.#originOf(entry.physicalOffset))
+    return origin ?? { mark: undefined, isImportedDelay: false }
+  }
+
+  /** Reads a record into the scans. Undefined if there is none. */
+  async #originOf(physicalOffset: number): Promise<Origin | undefined> {
+    const [record, properties] = [this.#record, this.#properties]
+    const bytes = await this.#broker.store.search.recordAt(physicalOffset)
+    if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return {
       mark: parseImportMark(properties.optionalText(IMPORTED), record),

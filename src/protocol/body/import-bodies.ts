@@ -20,6 +20,10 @@ export interface QueueProgress {
   readonly mark: ImportMark | undefined
   /** Whether the search has passed messages that no import has brought, not even as delayed ones. */
   readonly hasOthers: boolean
+  /** End of the log when a topic of this name was last deleted, if its records can still be there. */
+  readonly deletedEnd?: number | undefined
+  /** The timers that were due up to this time had been delivered then, so their messages are gone. */
+  readonly deletedMs?: number | undefined
 }
 
 /** An entry of TERN_IMPORT_OFFSETS. */
@@ -65,6 +69,8 @@ export function decodeQueueProgress(body: Buffer): QueueProgress[] {
       minOffset: fields.integer('minOffset'),
       end: fields.integer('end'),
       hasOthers: fields.flag('hasOthers'),
+      deletedEnd: fields.optionalInteger('deletedEnd'),
+      deletedMs: fields.optionalInteger('deletedMs'),
       mark: mark && {
         brokerName: mark.text('brokerName'),
         queueId: mark.integer('queueId'),
