@@ -42,6 +42,7 @@ import { OffsetQueries } from './offsets/offset-queries.ts'
 import { settleOffsetsAhead } from './offsets/offsets-ahead.ts'
 import { OwnCommits } from './offsets/own-commits.ts'
 import { ReadersAhead } from './offsets/readers-ahead.ts'
+import { RestorePoint } from './offsets/restore-point.ts'
 import { SlaveReads } from './offsets/slave-reads.ts'
 import { MessageRequestModes } from './pop/message-request-modes.ts'
 import { PopNotifications } from './pop/pop-notifications.ts'
@@ -137,6 +138,7 @@ export class Broker {
   /** The tables as slaves copy them. */
   readonly tableCopies: TableCopies
   readonly #ownCommits = new OwnCommits()
+  readonly #restorePoint = new RestorePoint()
   readonly slaveReads: SlaveReads
   readonly #readersAhead: ReadersAhead
   readonly #metadata: Metadata
@@ -359,6 +361,7 @@ export class Broker {
       this.requestModes,
       this.previousHolders,
       this.#ownCommits,
+      this.#restorePoint,
       this.alerts,
       this.ownAlerts,
       ...(this.settings.isRaftMember ? [this.announcedDeletions] : []),
@@ -407,7 +410,7 @@ export class Broker {
       return
     }
     const hasLost = (this.store.recovery?.lostCountMax ?? 0) > 0
-    if (this.#ownCommits.isIncomplete || hasLost) this.#readersAhead.expect(this.store.log.end)
+    this.#expectReaders(this.#ownCommits.isIncomplete || hasLost)
     this.#ownCommits.isIncomplete = false
     this.tableCopies.forgetOwnCommits()
     this.#settleOffsets(hasLost)
@@ -429,6 +432,16 @@ export class Broker {
     this.pops.start()
     this.deletions.abandoned.isActive = true
     this.#expiry.start()
+  }
+
+  /** @param hasLost whether the end of the log may have been lost since a broker last added to it */
+  #expectReaders(hasLost: boolean): void {
+    const { log, settings } = this.store
+    const [point, readers, nowMs] = [this.#restorePoint, this.#readersAhead, this.host.clock.nowMs()]
+    if (point.begin(this.host.disk, settings.rootDir, { logEnd: log.end, nowMs }))
+      readers.expectAfterRestore(log.end, undefined)
+    else if (hasLost) readers.expect(log.end)
+    else if (!point.isUnused) readers.expectAfterRestore(point.logEnd, nowMs - point.beganMs)
   }
 
   /** This can open each queue. A new leader does it in slices: while it is silent, the others elect the next. */

@@ -41,7 +41,7 @@ describe('ternmq backup and ternmq restore', () => {
     await first.ask('topic', 'create', 'orders')
     await first.ask('message', 'send', 'orders', 'saved')
     const made = await run(t, 'backup', backups, '-c', conf, '--json')
-    const { messages, number, settingFiles } = JSON.parse(made.stdout)
+    const { messages, number, settingFiles, stores } = JSON.parse(made.stdout)
     assert.deepEqual([made.code, number, messages, settingFiles], [0, 1, 1, [conf]])
     await first.server.stop('SIGTERM')
     rmSync(store, { recursive: true })
@@ -53,6 +53,13 @@ describe('ternmq backup and ternmq restore', () => {
     const second = await start(t, '-c', conf, '--replicas', '1')
     assert.match(await second.ask('message', 'print', 'orders'), /saved/)
     await second.server.stop('SIGTERM')
+    // the new group counts its terms anew, so only its id tells the backups apart
+    const later = await run(t, 'backup', `${dir}/later`, '--store-path-root-dir', `${store}/replica-0`)
+    assert.equal(later.code, 0, later.stderr)
+    const listed = (await run(t, 'backup', `${dir}/later`, '--list')).stdout
+    assert.match(listed, /Raft group [0-9a-f]{16}, term \d+, log end \d+/)
+    assert.match(stores.at(-1).raftGroup, /^[0-9a-f]{16}$/)
+    assert.ok(!listed.includes(stores.at(-1).raftGroup))
 
     const [piece] = readdirSync(`${backups}/log`)
     const path = `${backups}/log/${piece}`

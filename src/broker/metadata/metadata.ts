@@ -22,6 +22,8 @@ interface JournaledTable extends FiledTable {
   readonly isVital: boolean
   /** Whether the table belongs to this broker alone, so that slaves do not copy it. */
   readonly isOwn?: boolean
+  /** Whether the table has never had content, and needs neither a file nor a copy. */
+  readonly isUnused?: boolean
   /** Version of the table, if it has one. A slave takes over that of its master. */
   dataVersion?: DataVersion
   /** Applies a line of the journal, without its first letter. */
@@ -163,7 +165,7 @@ export class Metadata {
       return outdated
     }
     for (const table of this.#tables)
-      if (replayed.has(table) || this.#files.isSmall(table))
+      if (replayed.has(table) || (this.#files.isSmall(table) && !table.isUnused))
         outdated.push([table, yield* this.#files.encode(table)])
     return outdated
   }
@@ -203,7 +205,7 @@ export class Metadata {
 
   /** The content of all tables that slaves copy, by the name of their file. */
   contents(): (readonly [string, FastJsonObject])[] {
-    return this.#copied.map((table) => [table.fileName, table.content()])
+    return this.#copied.filter(({ isUnused }) => !isUnused).map((table) => [table.fileName, table.content()])
   }
 
   /** Lines with the present versions of the tables that these lines have changed. */

@@ -25,8 +25,9 @@ const BEGUN_MAX = 100_000
 
 /**
  * Finds consumers that have read messages which this log does not have: those of a master that was
- * lost, or those that a power cut has removed. The log has new messages with these offsets, which
- * the consumers would miss. So they continue where the log ended when this broker started.
+ * lost, those that a power cut has removed, or those after a restored backup. The log has new messages
+ * with these offsets, which the consumers would miss. So they continue where the log ended when this
+ * broker started.
  *
  * A consumer can also have read the new messages at a slave. So the slaves are asked first.
  */
@@ -38,6 +39,8 @@ export class ReadersAhead {
   /** End of the log at the start. Later messages cannot have been read before. */
   #logEnd = Number.POSITIVE_INFINITY
   #untilMs = 0
+  /** `resumed`: restored, and an earlier broker has begun to expect the consumers. */
+  #cause: 'loss' | 'restore' | 'resumed' = 'loss'
   /** Offsets at the start, by queue id. */
   readonly #before = new Map<GroupTopicState, readonly number[]>()
   /** Groups and queues for which a client has asked where to begin, and there was no offset. */
@@ -77,6 +80,17 @@ export class ReadersAhead {
     for (const group of this.#offsets.all()) this.#before.set(group, [...group.offsets])
   }
 
+  /**
+   * Like `expect`, for a restored log.
+   * @param passedMs time since an earlier broker began to add to it; undefined if none has
+   */
+  expectAfterRestore(logEnd: number, passedMs: number | undefined): void {
+    if (Math.abs(passedMs ?? 0) >= EXPECTED_MS) return
+    this.expect(logEnd)
+    this.#untilMs -= Math.max(passedMs ?? 0, 0)
+    this.#cause = passedMs === undefined ? 'restore' : 'resumed'
+  }
+
   /** Called when a group has no offset in a queue. It is new there, and may begin anywhere. */
   begins(group: string, queue: TopicQueue): void {
     if (this.isExpecting && this.#begun.size < BEGUN_MAX) this.#begun.add(keyOf(group, queue))
@@ -111,7 +125,9 @@ export class ReadersAhead {
     if (isNew || isSystemGroup(group.group)) return false
     if (this.#isAsking(group.group, queue, pull)) return true
     // the first offset of a group can have been lost with the master. Then its client may know it
-    const processed = group.get(queueId) ?? (pull.commitOffset > 0 ? pull.commitOffset : queue.minOffset)
+    // after a restore, it is rather a broadcasting consumer, which must not get the whole queue again
+    const unknown = this.#cause === 'loss' ? queue.minOffset : end
+    const processed = group.get(queueId) ?? (pull.commitOffset > 0 ? pull.commitOffset : unknown)
     const offset = Math.min(before < 0 ? processed : before, end)
     this.#log.warn(
       { group: group.group, topic: group.topic, queueId, pullOffset, offset },
@@ -139,9 +155,16 @@ export class ReadersAhead {
   }
 
   #reachedBy(connectionId: number, group: string, queue: ConsumeQueue): number {
+    if (this.#wasChecked(group, queue)) return Number.POSITIVE_INFINITY
     const key = keyOf(group, queue)
     const reached = Math.max(this.#reached.get(`${connectionId} ${key}`) ?? 0, this.#reached.get(key) ?? 0)
     return Math.max(this.#endOf(queue), reached)
+  }
+
+  /** Whether an earlier broker has accepted a commit of the group beyond the restored messages. */
+  #wasChecked(group: string, queue: ConsumeQueue): boolean {
+    const state = this.#cause === 'resumed' ? this.#offsets.find(group, queue.topic) : undefined
+    return state !== undefined && (this.#before.get(state)?.[queue.queueId] ?? -1) > this.#endOf(queue)
   }
 
   #note(key: string, offset: number): void {

@@ -61,7 +61,8 @@ function withoutLeader(self: Candidate, begun: string): string {
     return `its store is empty, and the group has no leader that it could copy. Start the other members. ${IF_MAJORITY_LOST}`
   return (
     `its store has messages, but the group exists already at ${begun}, without a leader. ` +
-    `To give up that group and continue with this store, start ${begun} with an empty folder. Otherwise start this member with one`
+    `That group may have newer messages. To give them up and continue with this store, start ${begun} with an empty folder. ` +
+    `Otherwise start this member with one. ${IF_MAJORITY_LOST}`
   )
 }
 

@@ -34,7 +34,9 @@ export function listOutcome(clock: Clock, folder: BackupFolder): BackupOutcome {
     const manifest = folder.manifestOf(number)
     if (!manifest) problems.push(`${folder.manifestPathOf(number)} is damaged`)
     else {
-      lines.push(`${number}  ${localText(clock.localTime(manifest.beganMs))}  ${contentText(manifest)}`)
+      lines.push(
+        `${number}  ${localText(clock.localTime(manifest.beganMs))}  ${contentText(manifest)}${memberText(manifest)}`,
+      )
       backups.push(summaryOf(clock, number, manifest))
       newest = manifest
     }
@@ -98,7 +100,7 @@ function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
       ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
       : '',
     !hasReplicas && stores.some(({ raftTerm }) => raftTerm !== undefined)
-      ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder.'
+      ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder. If only one member is left, its store is probably newer than this one.'
       : '',
   ].filter((line) => line !== '')
 }
@@ -109,8 +111,10 @@ function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
     ...{ number, began: isoText(clock.localTime(beganMs), beganMs), beganMs },
     ...{ messages: recordsIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
     ...{ storePathRootDir, storePathCommitLog, settingFiles: settingFiles.map(({ path }) => path) },
-    stores: manifest.stores.flatMap(({ brokerName, dir, log, raftTerm }) =>
-      log ? [{ dir, brokerName, logFrom: log.files[0]?.start ?? 0, logEnd: log.end, raftTerm }] : [],
+    stores: manifest.stores.flatMap(({ brokerName, dir, log, raftGroup, raftTerm }) =>
+      log
+        ? [{ dir, brokerName, logFrom: log.files[0]?.start ?? 0, logEnd: log.end, raftGroup, raftTerm }]
+        : [],
     ),
   }
 }
@@ -119,6 +123,13 @@ function contentText(manifest: Manifest): string {
   const names = manifest.stores.map(({ brokerName }) => brokerName).filter((name) => name !== '')
   const messages = counted(recordsIn(piecesIn(manifest)), 'message')
   return `${messages}${names.length > 0 ? ` of ${names.join(', ')}` : ''}, ${sizeText(bytesIn(storedIn(manifest)))}`
+}
+
+/** What decides between the backups of the members of a Raft group. */
+function memberText({ stores }: Manifest): string {
+  const own = stores.find(({ dir }) => dir === '')
+  if (own?.raftGroup === undefined) return ''
+  return `, Raft group ${own.raftGroup}, term ${own.raftTerm}, log end ${own.log?.end ?? 0}`
 }
 
 function sizeText(bytes: number): string {

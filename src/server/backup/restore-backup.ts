@@ -5,6 +5,7 @@ import type { Disk, File, Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { firstFew } from '../../base/written/first-few.ts'
+import { restoredSignOf } from '../../broker/offsets/restore-point.ts'
 import { offsetName, writeAll } from '../../store/files/file-sequence.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { logSpaceOf, usedRatioOf } from '../../store/retention/retention-plan.ts'
@@ -183,6 +184,11 @@ class RestoreRun {
     await writeFiles(true)
     const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
     await writeFiles(false)
+    if (log) {
+      const sign = restoredSignOf(settings.rootDir)
+      this.#makeDir(disk, dirname(sign))
+      await writing(disk, sign, () => Promise.resolve())
+    }
     return records
   }
 

@@ -19,6 +19,7 @@ const LEFT_OUT = new RegExp(
   `\\.(tmp|part)$|^ternmq/(lock-owner.*|(${[
     ...['positions', 'queues', 'queue-ends', 'queue-file-size', 'log-folders', 'settled-damage'],
     ...['unsaved', 'sync-failed', 'reserve', 'reserve-start', 'name-refused', 'raft', 'expired', 'aside'],
+    'restored',
   ].join('|')})(\\.bak)?)$`,
 )
 

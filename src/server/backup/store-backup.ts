@@ -18,7 +18,7 @@ import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, Stored } from './
 import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
 import { faultOf, type OpenFile, openStateFiles, saveFile } from './state-files.ts'
-import { raftTermOf, refuseIncomplete, type Source } from './store-layout.ts'
+import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
 
 /** How often a step begins again because the broker has changed its files. */
 const ATTEMPTS_MAX = 100
@@ -105,7 +105,7 @@ export class StoreBackup {
     const { disk, folder, job, onCopied } = this.#parts
     const { dir, hasBroker } = this.#source
     const chain = new PieceChain({ folder, job, onCopied: (pieces, piece) => onCopied(piece, pieces) }, known)
-    const store = { dir, brokerName: this.brokerName, raftTerm: raftTermOf(disk, this.#settings.rootDir) }
+    const store = { dir, brokerName: this.brokerName }
     return this.#repeat(async () => {
       this.problems = []
       if (!hasBroker)
@@ -116,12 +116,14 @@ export class StoreBackup {
         await chain.extend(log, log.completeEnd)
         return log.findLastRecord()
       })
+      // after the bulk, which can take long, and before the end of the log, which must reach this term
+      const place = raftPlaceOf(disk, this.#settings.rootDir)
       const cut = await this.#cut(lastAt)
       try {
         const files = await this.#save(cut.files)
         const log = await this.#saveLog(cut, chain)
         refuseIncomplete(disk, this.#settings.rootDir)
-        return { ...store, files, log }
+        return { ...store, ...place, files, log }
       } finally {
         cut.log.close()
       }

@@ -10,6 +10,7 @@ import { isMemberStore, replicasIn } from '../config/replica-folder.ts'
 import type { Config } from '../config/settings.ts'
 import { withStoreOf } from '../system/broker-plans.ts'
 import { holdsMessages } from '../system/store-contents.ts'
+import type { SavedStore } from './manifest.ts'
 
 const READS_MAX = 5
 
@@ -84,9 +85,12 @@ function raftStateOf(disk: Disk, rootDir: string): Found {
   }
 }
 
-/** See `SavedStore.raftTerm`. */
-export function raftTermOf(disk: Disk, rootDir: string): number | undefined {
-  return isMemberStore(disk, rootDir) ? rankOf(disk, rootDir)[0] : undefined
+/** The place of a member's store in the history of its group. Empty for other stores. */
+export function raftPlaceOf(disk: Disk, rootDir: string): Pick<SavedStore, 'raftGroup' | 'raftTerm'> {
+  const found = raftStateOf(disk, rootDir)
+  if (found.kind !== 'journal') return {}
+  const { entries, snapshot, state } = found.journaled
+  return { raftGroup: state.groupId, raftTerm: (entries.at(-1) ?? snapshot).term }
 }
 
 function compareRanks(one: readonly number[], other: readonly number[]): number {
