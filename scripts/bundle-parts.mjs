@@ -9,6 +9,7 @@ const PARTS = {
   exporter: 'dist/server/http/exporter/exporter-code.js',
   otlp: 'dist/server/otlp/otlp-code.js',
   grpc: 'dist/server/grpc/gateway-code.js',
+  kafka: 'dist/server/kafka/kafka-code.js',
   dashboard: 'dist/server/dashboard/dashboard-code.js',
 }
 

@@ -1,8 +1,8 @@
 // Bundles the compiled files: loading some 300 modules one by one took more than half of a start
 // (docs/decisions/0013).
 // - `dist/program`: the program. `cli.cjs` is loaded by each command, `server.cjs` by servers and
-//   store commands, `grpc.cjs` for the first 5.x client, `dashboard.cjs` for the first request for
-//   the dashboard, `api-worker.js` by the thread that runs its verbs.
+//   store commands, `grpc.cjs` for the first 5.x client, `kafka.cjs` if the port for Kafka clients is set,
+//   `dashboard.cjs` for the first request for the dashboard, `api-worker.js` by the thread that runs its verbs.
 // - `dist/entry-points`: what package.json publishes, as ES modules that share their common parts
 //   (docs/decisions/0015).
 // - `dist/types`: the types of the entry points.
@@ -47,6 +47,9 @@ const common = {
 const cached = {
   ...common,
   format: 'cjs',
+  // V8 keeps the source in memory. Names stay, for stack traces
+  minifyWhitespace: true,
+  lineLimit: 160,
   // code from V8's cache cannot use import()
   supported: { 'dynamic-import': false },
   banner: { js: "(function (require, module, bundleUrl) { 'use strict';" },

@@ -1,6 +1,6 @@
 // Runs what scripts/bundle.mjs has bundled, and keeps the code that V8 compiled. Arguments: what to
 // run, and the folder.
-// - `program`: a server on free ports with a temporary store, until a gRPC call has its response
+// - `program`: a server on free ports with a temporary store, until calls of gRPC and Kafka have their responses
 // - `commands`: some commands of that server; started by `program`
 // - `broker`: a test broker, until a message is consumed
 import { execFile } from 'node:child_process'
@@ -11,6 +11,9 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { realHost } from '../dist/base/host/real/real-host.js'
+import { ApiVersions } from '../dist/gateways/kafka/api-versions.js'
+import { TestKafkaClient } from '../dist/gateways/kafka/test-kit/test-client.js'
+import { Metadata } from '../dist/gateways/kafka/topics/metadata.js'
 import { codeCacheOf, loadBundledProgram } from '../dist/server/bundled-program.js'
 import { freePort } from '../dist/server/system/free-ports.js'
 
@@ -33,9 +36,11 @@ const runs = {
     // a server writes its log directly to the descriptor, so its ports cannot be read from there
     const namesrvPort = await freePort(machine, '127.0.0.1', new Set())
     const grpcPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort]))
+    const kafkaPort = await freePort(machine, '127.0.0.1', new Set([namesrvPort, grpcPort]))
     const ports = [
       `--namesrv-port=${namesrvPort}`,
       `--grpc-server-port=${grpcPort}`,
+      `--kafka-listen-port=${kafkaPort}`,
       '--listen-port=0',
       '--http-port=0',
     ]
@@ -46,6 +51,8 @@ const runs = {
     keep(scripts.get('server'), new URL('server.cache', folder))
     await queryRoute(grpcPort)
     keep(scripts.get('grpc'), new URL('grpc.cache', folder))
+    await describeTopic(kafkaPort)
+    keep(scripts.get('kafka'), new URL('kafka.cache', folder))
     // not process.kill: on Windows that ends the process without its handlers
     process.emit('SIGTERM')
   },
@@ -86,6 +93,14 @@ function queryRoute(port) {
     call.on('error', resolve).on('close', () => session.close())
     call.resume().end(Buffer.from('00000000050a03120174', 'hex'))
   })
+}
+
+/** Asks for the topic `t`, as a Kafka client does first. */
+async function describeTopic(port) {
+  const client = new TestKafkaClient(await machine.net.connect({ host: '127.0.0.1', port }, 10_000))
+  await client.ask(ApiVersions, {})
+  await client.ask(Metadata, { topics: [{ name: 't' }] })
+  client.close()
 }
 
 /** Runs a function without its standard output. */

@@ -1,7 +1,8 @@
 // Runs all examples, or those whose names contain an argument, each in its own process. The server
 // is NAMESRV_ADDR, or one that the script starts: TernMQ, or Apache RocketMQ with --rocketmq
 // (requires a JDK and Maven). --official adds the examples with the official Java and Go clients
-// (requires Maven and Go). The last line is: N passed, N failed.
+// (requires Maven and Go). With NAMESRV_ADDR, the example for Kafka requires KAFKA_BOOTSTRAP_SERVERS.
+// The last line is: N passed, N failed.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -24,7 +25,8 @@ const settings = {
 }
 
 /** Examples of features that RocketMQ does not have. */
-const ternmqOnly = ['13-deduplication']
+const KAFKA_EXAMPLE = '18-kafka'
+const ternmqOnly = ['13-deduplication', KAFKA_EXAMPLE]
 
 const official = {
   'go-client': ['go', 'run', '.'],
@@ -43,12 +45,14 @@ const { values: options, positionals: only } = parseArgs({
   options: { official: { type: 'boolean', default: false }, rocketmq: { type: 'boolean', default: false } },
   allowPositionals: true,
 })
+const lacksKafka = process.env.NAMESRV_ADDR && !process.env.KAFKA_BOOTSTRAP_SERVERS
 const names = [
-  ...readdirSync('examples').filter((name) => existsSync(join('examples', name, 'main.ts'))),
+  ...readdirSync('examples').filter((name) => programOf(name) !== undefined),
   ...(options.official ? Object.keys(official) : []),
 ]
   .filter((name) => only.length === 0 || only.some((part) => name.includes(part)))
   .filter((name) => !options.rocketmq || !ternmqOnly.includes(name))
+  .filter((name) => !lacksKafka || name !== KAFKA_EXAMPLE)
 if (names.length === 0) throw new Error(`no example in examples/ matches "${only.join(' ')}"`)
 
 const folder = mkdtempSync(join(tmpdir(), 'ternmq-examples-'))
@@ -60,7 +64,7 @@ let failed = 0
 try {
   for (const name of names) {
     process.stdout.write(`--- ${name}\n`)
-    if (await run(name, process.env.NAMESRV_ADDR ?? server?.namesrv)) passed++
+    if (await run(name, server)) passed++
     else failed++
   }
 } finally {
@@ -70,12 +74,24 @@ try {
 process.stdout.write(`${passed} passed, ${failed} failed\n`)
 process.exitCode = failed === 0 ? 0 : 1
 
+/** The file that Node.js runs. Undefined for other folders. */
+function programOf(name) {
+  if (existsSync(join('examples', name, 'main.ts'))) return join('dist/examples', name, 'main.js')
+  const plain = join('examples', name, 'main.mjs')
+  return existsSync(plain) ? plain : undefined
+}
+
 /** Runs an example. Returns whether it ended without an error. */
-async function run(name, namesrv) {
-  const [command, ...args] = official[name] ?? [process.execPath, join('dist/examples', name, 'main.js')]
+async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = {}) {
+  const [command, ...args] = official[name] ?? [process.execPath, programOf(name)]
   const child = spawn(command, args, {
     cwd: name in official ? join('examples', name) : undefined,
-    env: { ...process.env, NAMESRV_ADDR: namesrv, ROCKETMQ_GO_LOG_LEVEL: 'error' },
+    env: {
+      ...process.env,
+      NAMESRV_ADDR: namesrv,
+      ...(kafkaServers && { KAFKA_BOOTSTRAP_SERVERS: kafkaServers }),
+      ROCKETMQ_GO_LOG_LEVEL: 'error',
+    },
     stdio: ['ignore', 'inherit', 'inherit'],
   })
   const msMax = name in official ? OFFICIAL_MS_MAX : EXAMPLE_MS_MAX
@@ -93,7 +109,7 @@ async function run(name, namesrv) {
 }
 
 async function startTernmq() {
-  const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
+  const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0', '--kafka-listen-port', '0']
   const conf = join(folder, 'broker.conf')
   const lines = Object.entries({ ...settings, dedupWindowMs: 600_000 }).map(
     ([key, value]) => `${key}=${value}\n`,
@@ -105,14 +121,14 @@ async function startTernmq() {
   })
   const exited = once(child, 'exit')
   for await (const line of createInterface({ input: child.stdout })) {
-    const { clients } = JSON.parse(line)
+    const { clients, kafkaServers } = JSON.parse(line)
     if (clients === undefined) continue
     child.stdout.resume()
     const stop = async () => {
       child.kill('SIGTERM')
       await exited
     }
-    return { namesrv: clients.replace('NAMESRV_ADDR=', ''), stop }
+    return { namesrv: clients.replace('NAMESRV_ADDR=', ''), kafkaServers, stop }
   }
   throw new Error('the server did not start')
 }

@@ -21,13 +21,14 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   client: ['base', 'protocol', 'transport', 'remoting'],
   'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
   'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
+  'gateways/kafka': ['base', 'protocol', 'transport', 'auth', 'broker'],
   admin: ['base', 'protocol', 'auth', 'client'],
   dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
   mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
   nestjs: ['base', 'client'],
   server: [
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
-    ...['gateways/rocketmq', 'gateways/grpc', 'admin', 'dashboard', 'mcp', 'replication'],
+    ...['gateways/rocketmq', 'gateways/grpc', 'gateways/kafka', 'admin', 'dashboard', 'mcp', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
 }
@@ -55,6 +56,7 @@ const withoutPackages = [
   'client',
   'gateways/rocketmq',
   'gateways/grpc',
+  'gateways/kafka',
   'dashboard',
 ]
 

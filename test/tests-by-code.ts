@@ -8,6 +8,8 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/alerts.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
+  'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
+  'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
   'src/server/grpc/grpc-cluster.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
   'test/e2e/import.test.ts': [
@@ -17,6 +19,8 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_IMPORT_DELAYS',
     'TERN_IMPORT_OFFSETS',
   ],
+  'test/e2e/import-kafka.test.ts': ['TERN_GET_COMMITTED_RANGES', 'TERN_READ_COMMITTED'],
+  'test/e2e/kafka-verbs.test.ts': ['TERN_LIST_KAFKA_TRANSACTIONS', 'TERN_GET_RECORD_KIND'],
   'test/e2e/explain.test.ts': ['TERN_GET_MESSAGE_PROGRESS'],
   'src/client/producer/request-reply.test.ts': ['RECALL_MESSAGE'],
   'src/gateways/rocketmq/admin/cold-read-requests.test.ts': [

@@ -31,7 +31,7 @@ ENV TERNMQ_BIND_ADDRESS=0.0.0.0 \
 # a number, so that Kubernetes can verify runAsNonRoot
 USER 10001:10001
 VOLUME /data
-# NameServer, broker, broker for old clients, gRPC, HTTP
+# NameServer, broker, broker for old clients, gRPC, HTTP. For Kafka clients, set TERNMQ_KAFKA_LISTEN_PORT and publish it
 EXPOSE 9876 10911 10909 8081 8082
 
 # a recovery after a crash can take minutes

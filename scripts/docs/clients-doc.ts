@@ -50,6 +50,7 @@ export const clientsDoc: readonly string[] = [
   '| gRPC: Node.js, `rocketmq-client-nodejs` | 1.0.8 | works |',
   '| gRPC: Rust, `rocketmq` | 5.0.0 | works |',
   '| gRPC: C++, C#, PHP; `rocketmqpy`, `dpyrocketmq` | | not tested |',
+  "| [Kafka's clients](kafka.md) | [versions](../test/kafka/README.md#suites) | work |",
   '| `rocketmq-client-python`, `apache-rocketmq` (npm) | 2.0.0 | not tested: they require a `librocketmq` that must be installed separately |',
   '| [connectors](connectors.md): Debezium Server, Canal, Flink, Loggie, `rocketmq-logappender` | see there | work, with the limits on that page |',
   '| connectors: Spark, Storm, Filebeat, Logstash, Fluentd and others | | not tested. TernMQ has none of its own |',

@@ -29,6 +29,17 @@ function mayDo(
 }
 
 describe('PlainAccounts', () => {
+  it('applies a name of Kafka to its alias, and the stricter of both spellings', () => {
+    const topicPerms = ['a.b=DENY', 'c%d=DENY', 'c.d=PUB', 'e.f=DENY', 'e%f=PUB']
+    const account = { defaultTopicPerm: 'PUB', topicPerms, groupPerms: ['shop.tx:1=PUB'] }
+    const topics = ['a%b', 'c%d', 'e%f', 'g%h']
+    assert.deepEqual(
+      topics.filter((name) => mayDo(account, 'Topic', name, 'Pub')),
+      ['g%h'],
+    )
+    assert.equal(mayDo(account, 'Group', 'shop%tx|3A1', 'Pub'), true)
+  })
+
   it('uses the permission for a topic or group, or else the default one', () => {
     const topics = ['topicA', 'topicB', 'topicC', 'other']
     const groups = ['groupA', 'groupB', 'groupC', 'other']

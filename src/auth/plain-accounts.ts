@@ -2,6 +2,7 @@ import { MqError } from '../base/errors.ts'
 import type { Authority, Principal, Verdict } from './authority.ts'
 import type { Access, Action } from './policy.ts'
 import { RemotePattern } from './remote-pattern.ts'
+import { meantNameOf } from './resource.ts'
 
 /** An account of ACL 1.0, as in plain_acl.yml (RocketMQ PlainAccessConfig). */
 export interface PlainAccount {
@@ -102,8 +103,8 @@ class PlainPrincipal implements Principal {
     this.isSuper = admin
     this.#remote = whiteRemoteAddress.trim() === '' ? undefined : new RemotePattern(whiteRemoteAddress)
     this.#perms = {
-      Topic: permTable(accessKey, account.topicPerms),
-      Group: permTable(accessKey, account.groupPerms),
+      Topic: withAliases('Topic', permTable(accessKey, account.topicPerms)),
+      Group: withAliases('Group', permTable(accessKey, account.groupPerms)),
     }
     this.#defaults = {
       Topic: permOf(accessKey, account.defaultTopicPerm || 'DENY'),
@@ -161,6 +162,16 @@ function permTable(accessKey: string, lines: readonly string[]): Map<string, Per
       )
     }
     table.set(name, permOf(accessKey, perm))
+  }
+  return table
+}
+
+/** Adds the aliases of Kafka's names. A name that is listed in both spellings gets what both allow. */
+function withAliases(type: 'Topic' | 'Group', written: ReadonlyMap<string, Perm>): Map<string, Perm> {
+  const table = new Map(written)
+  for (const [name, perm] of written) {
+    const alias = meantNameOf(type, name)
+    table.set(alias, table.get(alias)?.filter((action) => perm.includes(action)) ?? perm)
   }
   return table
 }

@@ -1,8 +1,17 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { isAddressRange, isInRange } from './address-range.ts'
-import { type Access, type Action, aclJson, decodeAcl, isAllowed, type Policies } from './policy.ts'
-import { parseResourcePattern, resourcePatternText } from './resource.ts'
+import {
+  type Access,
+  type Action,
+  aclJson,
+  decodeAcl,
+  isAllowed,
+  type Policies,
+  withEntries,
+  withoutEntry,
+} from './policy.ts'
+import { isSameResource, parseResourcePattern, resourcePatternText } from './resource.ts'
 
 interface Line {
   readonly resource: string
@@ -26,6 +35,70 @@ function pub(name: string, ...anyOf: Action[]): Access {
 }
 
 const SOMEWHERE = '10.0.0.1'
+
+describe('policies with names of Kafka', () => {
+  const mayPub = (given: Policies, name: string, type: 'Topic' | 'Group' = 'Topic'): boolean =>
+    isAllowed(given, { resource: { type, name }, anyOf: ['Pub'] }, SOMEWHERE)
+  const textsOf = (given: Policies) =>
+    given.get('Custom')?.map(({ resource }) => resourcePatternText(resource))
+
+  it('apply to the aliases, and still to the names as they are written', () => {
+    for (const [resource, type, name] of [
+      ['Topic:orders.created', 'Topic', 'orders%created'],
+      ['Topic:orders.*', 'Topic', 'orders%created'],
+      ['Topic:%DLQ%shop.billing:v2', 'Topic', '%DLQ%shop%billing|3Av2'],
+      ['Group:shop.billing:v2', 'Group', 'shop%billing|3Av2'],
+      ['Group:shop%billing|3Av2', 'Group', 'shop%billing|3Av2'],
+      ['Group:tx:*', 'Group', 'tx|3A1'],
+      ['Group:billing+orders', 'Group', 'billing+orders'],
+      ['Group:billing+*', 'Group', 'billing+orders'],
+    ] as const) {
+      const denying = policies([{ resource: '*' }, { resource, decision: 'Deny' }])
+      assert.deepEqual(
+        [mayPub(denying, name, type), mayPub(denying, 'orders', type)],
+        [false, true],
+        resource,
+      )
+      assert.equal(mayPub(policies([{ resource }]), name, type), true, resource)
+    }
+  })
+
+  it('prefer the longer prefix in any spelling', () => {
+    const given = policies([{ resource: 'Group:a|3A*' }, { resource: 'Group:a:b*', decision: 'Deny' }])
+    assert.deepEqual([mayPub(given, 'a|3Abc', 'Group'), mayPub(given, 'a|3Ac', 'Group')], [false, true])
+  })
+
+  it('keep a Deny of a table that has both spellings', () => {
+    for (const [denied, allowed] of [
+      ['a.b', 'a%b'],
+      ['a%b', 'a.b'],
+    ]) {
+      const given = policies([
+        { resource: `Topic:${denied}`, decision: 'Deny' },
+        { resource: `Topic:${allowed}` },
+      ])
+      assert.equal(mayPub(given, 'a%b'), false)
+      const left = withoutEntry(given, 'Custom', parseResourcePattern(`Topic:${allowed}`))
+      assert.deepEqual(textsOf(left), [`Topic:${denied}`])
+    }
+  })
+
+  it('are replaced and removed by either spelling', () => {
+    const before = policies([{ resource: 'Topic:a%b' }, { resource: 'Topic:a%b*' }])
+    const after = withEntries(before, policies([{ resource: 'Topic:a.b' }]))
+    assert.deepEqual(textsOf(after), ['Topic:a%b*', 'Topic:a.b'])
+    assert.deepEqual(textsOf(withoutEntry(after, 'Custom', parseResourcePattern('Topic:a%b'))), [
+      'Topic:a%b*',
+    ])
+    const held = ['Topic:a%b', 'Topic:a.b', 'Topic:a%b*', 'Group:a%b', 'Topic:*', '*']
+    assert.deepEqual(
+      ['topic:a.b', 'Topic:a.b*', 'topic:*', '*'].map((text) =>
+        held.filter((each) => isSameResource(each, text)),
+      ),
+      [['Topic:a%b', 'Topic:a.b'], ['Topic:a%b*'], ['Topic:*'], ['*']],
+    )
+  })
+})
 
 describe('policies', () => {
   it('deny an access without a matching entry', () => {

@@ -9,6 +9,7 @@ import {
   type Resource,
   type ResourcePattern,
   resourcePatternText,
+  storedPatternText,
 } from './resource.ts'
 
 /** Actions on a resource (RocketMQ Action). */
@@ -90,23 +91,36 @@ function isBefore(one: PolicyEntry, other: PolicyEntry): boolean {
   return order < 0 || (order === 0 && one.decision === 'Deny')
 }
 
-/** Returns the policies with additional entries, which replace those of the same resource. */
+/**
+ * Returns the policies with additional entries, which replace those of the same resource in any spelling. If the
+ * additional ones have both spellings, both stay, so that no Deny of a stored table is lost.
+ */
 export function withEntries(policies: Policies, added: Policies): Policies {
   const merged = new Map(policies)
   for (const [type, entries] of added) {
     const byResource = new Map<string, PolicyEntry>()
-    for (const entry of [...(policies.get(type) ?? []), ...entries]) {
-      byResource.set(resourcePatternText(entry.resource), entry)
-    }
+    const spellings = new Set(entries.map(({ resource }) => resourcePatternText(resource)))
+    const replaced = new Set(entries.map(({ resource }) => storedPatternText(resource)))
+    // an entry with the same spelling keeps its place in the list
+    const kept = (policies.get(type) ?? []).filter(
+      ({ resource }) =>
+        spellings.has(resourcePatternText(resource)) || !replaced.has(storedPatternText(resource)),
+    )
+    for (const entry of [...kept, ...entries]) byResource.set(resourcePatternText(entry.resource), entry)
     merged.set(type, [...byResource.values()])
   }
   return merged
 }
 
-/** Returns the policies without the entry of a resource. */
+/** Returns the policies without the entry of a resource: the one with this spelling, or else with the other. */
 export function withoutEntry(policies: Policies, type: PolicyType, resource: ResourcePattern): Policies {
-  const text = resourcePatternText(resource)
-  const left = (policies.get(type) ?? []).filter((entry) => resourcePatternText(entry.resource) !== text)
+  const entries = policies.get(type) ?? []
+  const others = (textOf: (pattern: ResourcePattern) => string): PolicyEntry[] => {
+    const text = textOf(resource)
+    return entries.filter((entry) => textOf(entry.resource) !== text)
+  }
+  const exact = others(resourcePatternText)
+  const left = exact.length < entries.length ? exact : others(storedPatternText)
   const rest = new Map(policies)
   if (left.length > 0) rest.set(type, left)
   else rest.delete(type)

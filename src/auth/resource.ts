@@ -1,4 +1,5 @@
 import { MqError } from '../base/errors.ts'
+import { meantGroupOf, meantTopicOf } from '../protocol/model/written-names.ts'
 
 /** Types of resources to which permissions apply (RocketMQ ResourceType). */
 export const RESOURCE_TYPES = ['Any', 'Cluster', 'Namespace', 'Topic', 'Group'] as const
@@ -11,8 +12,10 @@ export type PatternKind = 'literal' | 'prefixed' | 'any'
 export interface ResourcePattern {
   readonly type: ResourceType
   readonly kind: PatternKind
-  /** '' for all names. */
+  /** As it was written. '' for all names. */
   readonly name: string
+  /** Only if `name` is one of Kafka that the broker stores under another. The pattern matches both. */
+  readonly alias?: string
 }
 
 /** A single resource. */
@@ -43,8 +46,42 @@ export function parseResourcePattern(text: string): ResourcePattern {
     )
   }
   return name.endsWith('*')
-    ? { type, kind: 'prefixed', name: name.slice(0, -1) }
-    : { type, kind: 'literal', name }
+    ? patternOf(type, 'prefixed', name.slice(0, -1))
+    : patternOf(type, 'literal', name)
+}
+
+function patternOf(type: ResourceType, kind: PatternKind, name: string): ResourcePattern {
+  const alias = meantNameOf(type, name)
+  return alias === name ? { type, kind, name } : { type, kind, name, alias }
+}
+
+/** The name with which requests for a resource are checked. */
+export function meantNameOf(type: ResourceType, written: string): string {
+  if (type === 'Topic') return meantTopicOf(written)
+  return type === 'Group' ? meantGroupOf(written) : written
+}
+
+/** The text with the stored name. It is the same for both spellings of a resource. */
+export function storedPatternText(pattern: ResourcePattern): string {
+  return resourcePatternText({ ...pattern, name: storedNameOf(pattern) })
+}
+
+/**
+ * Whether two texts are spellings of one resource.
+ * @param held by a broker. One of RocketMQ may have texts that are not valid here
+ * @throws MqError invalidParameter if `written` is not valid
+ */
+export function isSameResource(held: string, written: string): boolean {
+  const pattern = parseResourcePattern(written)
+  const { kind, type } = pattern
+  if (type === 'Any' || !held.startsWith(`${type}:`)) return held === resourcePatternText(pattern)
+  const isPrefix = held.endsWith('*')
+  const name = held.slice(type.length + 1, isPrefix ? -1 : undefined)
+  return isPrefix === (kind !== 'literal') && meantNameOf(type, name) === storedNameOf(pattern)
+}
+
+function storedNameOf({ alias, name }: ResourcePattern): string {
+  return alias ?? name
 }
 
 export function resourcePatternText({ type, kind, name }: ResourcePattern): string {
@@ -55,8 +92,10 @@ export function resourcePatternText({ type, kind, name }: ResourcePattern): stri
 export function matchesResource(pattern: ResourcePattern, resource: Resource): boolean {
   if (pattern.type === 'Any') return true
   if (pattern.type !== resource.type) return false
-  if (pattern.kind === 'literal') return resource.name === pattern.name
-  return resource.name.startsWith(pattern.name)
+  const { alias, kind, name } = pattern
+  // the written name can be that of a request too: the retry topic of a pop is checked as `group+topic`
+  if (kind === 'literal') return resource.name === name || (alias !== undefined && resource.name === alias)
+  return resource.name.startsWith(name) || (alias !== undefined && resource.name.startsWith(alias))
 }
 
 /**
@@ -64,7 +103,7 @@ export function matchesResource(pattern: ResourcePattern, resource: Resource): b
  * before a prefix, a longer prefix before a shorter one.
  */
 export function comparePrecedence(one: ResourcePattern, other: ResourcePattern): number {
-  return rankOf(one) - rankOf(other) || other.name.length - one.name.length
+  return rankOf(one) - rankOf(other) || storedNameOf(other).length - storedNameOf(one).length
 }
 
 function rankOf({ type, kind }: ResourcePattern): number {

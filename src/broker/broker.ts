@@ -4,6 +4,7 @@ import { LongRequests } from '../base/long-requests.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import { runToEnd, StepRunner, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
+import { KEPT_TOPIC, PRODUCER_TRANSACTION_TOPIC } from '../protocol/model/names.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../store/message-store.ts'
 import { refuseForeignLog } from '../store/recovery/foreign-log.ts'
@@ -25,6 +26,7 @@ import { ConsumerFilters } from './filter/consumer-filters.ts'
 import { FilterBudget } from './filter/filter-budget.ts'
 import { FilterSelection } from './filter/filter-selection.ts'
 import { GroupMembers } from './groups/group-members.ts'
+import { KafkaGroups } from './groups/kafka-groups.ts'
 import { Leftovers } from './leftovers/leftovers.ts'
 import { OffsetCommitGuard } from './locks/offset-commit-guard.ts'
 import { PreviousLockHolders } from './locks/previous-lock-holders.ts'
@@ -37,6 +39,7 @@ import { TableCopies } from './metadata/table-copies.ts'
 import { TopicTable } from './metadata/topic-table.ts'
 import { ConsumerOffsets } from './offsets/consumer-offsets.ts'
 import { DeletedUnread } from './offsets/deleted-unread.ts'
+import { KafkaOffsets } from './offsets/kafka-offsets.ts'
 import { OffsetChanges } from './offsets/offset-changes.ts'
 import { OffsetQueries } from './offsets/offset-queries.ts'
 import { settleOffsetsAhead } from './offsets/offsets-ahead.ts'
@@ -48,11 +51,20 @@ import { MessageRequestModes } from './pop/message-request-modes.ts'
 import { PopNotifications } from './pop/pop-notifications.ts'
 import { PopRequests } from './pop/pop-requests.ts'
 import { PopService } from './pop/pop-service.ts'
+import { ProducerIds } from './producer-transactions/producer-ids.ts'
+import { type LogEnd, ProducerTransactions } from './producer-transactions/producer-transactions.ts'
+import { Producers } from './producers/producers.ts'
+import { replayRestoredMarks } from './producers/restored-marks.ts'
 import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
+import { RangeReader } from './pull/range-reader.ts'
 import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import type { Replication } from './replication/replication.ts'
+import { Carrier } from './retention/carrier.ts'
+import { KeptRecords } from './retention/kept-records.ts'
+import { StartMover } from './retention/start-mover.ts'
+import { TopicPolicies } from './retention/topic-policies.ts'
 import { MessageRetry } from './retry/message-retry.ts'
 import { redriveDiversion } from './retry/redriven-letters.ts'
 import { BatchSender } from './send/batch-sender.ts'
@@ -62,6 +74,7 @@ import { Sends } from './send/sends.ts'
 import { QueueMappings } from './static-topics/queue-mappings.ts'
 import { BrokerCounters } from './stats/broker-counters.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
+import type { KafkaFigures } from './stats/kafka-figures.ts'
 import { MessageRecall } from './timer/message-recall.ts'
 import { timerDiversion } from './timer/timer-message.ts'
 import { TimerSchedule } from './timer/timer-schedule.ts'
@@ -89,11 +102,15 @@ export class Broker {
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly mappings: QueueMappings
+  readonly policies = new TopicPolicies()
+  readonly kept: KeptRecords
   readonly groups: SubscriptionGroupTable
   readonly offsets: ConsumerOffsets
   readonly offsetChanges: OffsetChanges
   readonly clients = new ClientRegistry()
   readonly members: GroupMembers
+  readonly kafkaGroups: KafkaGroups
+  readonly kafkaOffsets: KafkaOffsets
   readonly arrivals = new Arrivals()
   readonly locks = new QueueLocks()
   readonly previousHolders = new PreviousLockHolders()
@@ -110,8 +127,12 @@ export class Broker {
   readonly recalls: MessageRecall
   readonly retry: MessageRetry
   readonly transactions: Transactions
+  readonly producerIds: ProducerIds
+  readonly producers: Producers
+  readonly producerTransactions: ProducerTransactions
   readonly puller: MessagePuller
   readonly pulls: Pulls
+  readonly ranges: RangeReader
   readonly queries: OffsetQueries
   readonly messages: MessageQuery
   readonly files: StoreAdmin
@@ -131,6 +152,8 @@ export class Broker {
   readonly ownAlerts = new AlertTable('own')
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
+  /** Undefined without a port for Kafka clients. */
+  kafkaFigures: KafkaFigures | undefined
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
   /** Set by the gateway that registers the broker. */
@@ -143,6 +166,8 @@ export class Broker {
   readonly #readersAhead: ReadersAhead
   readonly #metadata: Metadata
   readonly #notices: RebalanceNotices
+  readonly #carrier: Carrier
+  readonly #startMover: StartMover
   readonly #leftovers: Leftovers
   readonly #settling: StepRunner
   readonly #expiry: ClientExpiry
@@ -172,6 +197,7 @@ export class Broker {
     this.groups = new SubscriptionGroupTable(settings, clock)
     this.offsets = new ConsumerOffsets(clock, addWork)
     this.offsetChanges = new OffsetChanges(clock)
+    this.kafkaGroups = new KafkaGroups(this.clients, clock)
     this.counters = new BrokerCounters(clock)
     const { arrivals, clients, counters, groups, locks, offsets, topics } = this
     this.stats = new BrokerStats({
@@ -185,6 +211,8 @@ export class Broker {
     this.consumerFilters = new ConsumerFilters(clock)
     this.consumerFilters.isCopy = settings.isSlave ?? false
     this.filters = new FilterSelection(settings, this.consumerFilters)
+    const storeHost = (): Buffer => this.sender.storeHost
+    this.producers = new Producers({ clock, log, store, arrivals, storeHost })
     // each feature declares which of these it uses
     const core = {
       settings,
@@ -198,10 +226,12 @@ export class Broker {
       clients,
       counters,
       groups,
+      kafkaGroups: this.kafkaGroups,
       locks,
       offsets,
       topics,
       mappings: this.mappings,
+      producers: this.producers,
       stats: this.stats,
       filters: this.filters,
       filterBudget: new FilterBudget(clock),
@@ -215,10 +245,19 @@ export class Broker {
     const copying = { ...core, copier: this.copier, sender: this.sender, storeHost: this.sender.storeHost }
     this.delays = new DelaySchedule(copying)
     this.timers = new TimerSchedule(copying)
-    store.waitingFrom = (minOffset) => this.#waitingFrom(minOffset)
+    const retaining = { ...copying, policies: this.policies }
+    this.kept = new KeptRecords({ ...retaining, log: new SparseLog(log, clock) })
+    this.#carrier = new Carrier({ ...retaining, kept: this.kept, random: random.fork('kept') })
+    this.#startMover = new StartMover({ ...retaining, kept: this.kept })
+    // a full disk could not store the messages again that wait for their delivery
+    store.waitingFrom = async (minOffset, isForced) => {
+      const end = isForced ? minOffset : Math.min(minOffset, await this.#waitingFrom(minOffset))
+      return this.#carrier.waitingFrom(end, isForced)
+    }
     this.recalls = new MessageRecall(copying)
     this.retry = new MessageRetry({ ...copying, random: random.fork('retry') })
     this.transactions = new Transactions(copying)
+    this.producerIds = new ProducerIds(clock, random.fork('producer ids'))
     this.batches = new BatchSender(copying)
     this.sends = new Sends({ ...copying, batches: this.batches, retry: this.retry })
     // an uncommitted message is not delayed yet: its delay begins at the commit
@@ -247,8 +286,14 @@ export class Broker {
     })
     this.coldReads = new ColdReads(settings.cold, host)
     this.pulls = new Pulls({ ...requests, coldReads: this.coldReads, puller: this.puller, isMasterUp })
-    this.queries = new OffsetQueries({ ...core, readersAhead })
-    const deletedUnread = new DeletedUnread({ ...core, queries: this.queries })
+    this.ranges = new RangeReader(store, this.kept)
+    this.queries = new OffsetQueries({ ...core, kept: this.kept, readersAhead })
+    this.kafkaOffsets = new KafkaOffsets({ ...core, queries: this.queries })
+    this.producerTransactions = new ProducerTransactions({
+      ...{ ...requests, storeHost: this.sender.storeHost, bootId: host.bootId },
+      ...{ ids: this.producerIds, kafkaOffsets: this.kafkaOffsets },
+    })
+    const deletedUnread = new DeletedUnread({ ...core, kept: this.kept, kafkaGroups: this.kafkaGroups })
     // the offsets of a slave are behind those of its master
     store.onDeleted = async () => {
       if (settings.isSlave) return
@@ -265,7 +310,7 @@ export class Broker {
     this.#notices = new RebalanceNotices(clock)
     this.#expiry = new ClientExpiry({ ...core, members: this.members, previousHolders: this.previousHolders })
     this.closingQueues = new ClosingQueues({ ...core, queries: this.queries })
-    this.messages = new MessageQuery(store)
+    this.messages = new MessageQuery(store, this.producers)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({
       ...copying,
@@ -301,6 +346,7 @@ export class Broker {
       copiedEnd,
       delays.waitingFrom,
       transactions.waitingFrom,
+      this.producers.waitingFrom,
       await timers.waitingFrom(minOffset),
     )
   }
@@ -319,6 +365,7 @@ export class Broker {
     this.consumerFilters.clockSet(byMs)
     this.timers.clockSet(byMs)
     this.transactions.clockSet(byMs)
+    this.producerTransactions.clockSet(byMs)
     this.pops.clockSet(byMs)
   }
 
@@ -350,12 +397,18 @@ export class Broker {
   get #tables(): readonly StoredTable[] {
     return [
       this.topics,
+      this.policies.table,
+      this.kept.starts.table,
       this.mappings,
       this.groups,
       this.offsets,
       this.offsetChanges,
+      this.kafkaGroups.table,
+      this.kafkaOffsets.table,
       this.delays,
       this.transactions,
+      this.producerIds.table,
+      ...this.producerTransactions.tables,
       this.consumerFilters,
       this.pops.order,
       this.requestModes,
@@ -364,6 +417,7 @@ export class Broker {
       this.#restorePoint,
       this.alerts,
       this.ownAlerts,
+      this.producers.table,
       ...(this.settings.isRaftMember ? [this.announcedDeletions] : []),
     ]
   }
@@ -399,20 +453,37 @@ export class Broker {
     this.#roleBeganMs = clock.nowMs()
     const { settings } = this.store
     if (!settings.acceptsLostLog) refuseForeignLog(this.host.disk, settings, () => this.#metadata.isThere)
-    return yield* this.store.opening(this.#metadata.opening())
+    this.store.watchedTopics = () => this.#watchedTopics()
+    const report = yield* this.store.opening(this.#metadata.opening())
+    replayRestoredMarks(this.host.disk, this.store)
+    this.producers.open()
+    return report
   }
 
-  /** Begins to deliver delayed messages, to check transactions, and so on. A slave begins to copy. */
-  begin(): void {
+  /** The loss of such a queue must be found before its log files expire, or before its offsets are used again. */
+  *#watchedTopics(): Steps<ReadonlySet<string>> {
+    const { table } = this.policies
+    yield* this.#metadata.loadAhead(table)
+    return new Set([...table.all.keys(), KEPT_TOPIC, PRODUCER_TRANSACTION_TOPIC])
+  }
+
+  /**
+   * Begins to deliver delayed messages, to check transactions, and so on. A slave begins to copy.
+   * @param isInDoubt whether its Raft group may have lost committed entries
+   */
+  begin(isInDoubt = false): void {
     this.#leftovers.start()
     if (this.settings.isSlave) {
       this.#openSlave()
       return
     }
     const hasLost = (this.store.recovery?.lostCountMax ?? 0) > 0
-    this.#expectReaders(this.#ownCommits.isIncomplete || hasLost)
+    const { isIncomplete } = this.#ownCommits
+    const isRestored = this.#expectReaders(isIncomplete || hasLost)
     this.#ownCommits.isIncomplete = false
     this.tableCopies.forgetOwnCommits()
+    this.#startMover.start(this.settings.isRaftMember ?? false)
+    this.#carrier.start()
     this.#settleOffsets(hasLost)
     const adopted = this.topics.adopt(() => this.store.queues.idEnds())
     if (adopted.length > 0)
@@ -423,25 +494,41 @@ export class Broker {
     this.previousHolders.start(this.#roleBeganMs)
     this.topics.addSystemTopics()
     this.groups.addSystemGroups()
+    const logEnd = this.#logEnd(isInDoubt || isIncomplete || isRestored)
+    this.kafkaGroups.start(logEnd.mayHaveLost)
     this.closingQueues.start()
     this.stats.start()
     this.delays.start()
     this.timers.start()
     this.transactions.start()
+    this.producerTransactions.start(logEnd)
     this.dedup.start()
     this.pops.start()
     this.deletions.abandoned.isActive = true
     this.#expiry.start()
   }
 
-  /** @param hasLost whether the end of the log may have been lost since a broker last added to it */
-  #expectReaders(hasLost: boolean): void {
+  /** What the recovery of a member of a Raft group removes was not committed, or comes back from the others. */
+  #logEnd(mayHaveLost: boolean): LogEnd {
+    const { recovery, settings } = this.store
+    if (this.settings.isRaftMember || !recovery) return { mayHaveLost, isUnsynced: false, hasCrashed: false }
+    const hasCrashed = !recovery.wasCleanStop
+    const isUnsynced = hasCrashed && settings.flushDiskType === 'ASYNC_FLUSH'
+    return { mayHaveLost: mayHaveLost || recovery.lostCountMax > 0, isUnsynced, hasCrashed }
+  }
+
+  /**
+   * @param hasLost whether the end of the log may have been lost since a broker last added to it
+   * @returns whether the log is as a restore has left it
+   */
+  #expectReaders(hasLost: boolean): boolean {
     const { log, settings } = this.store
     const [point, readers, nowMs] = [this.#restorePoint, this.#readersAhead, this.host.clock.nowMs()]
-    if (point.begin(this.host.disk, settings.rootDir, { logEnd: log.end, nowMs }))
-      readers.expectAfterRestore(log.end, undefined)
+    const isRestored = point.begin(this.host.disk, settings.rootDir, { logEnd: log.end, nowMs })
+    if (isRestored) readers.expectAfterRestore(log.end, undefined)
     else if (hasLost) readers.expect(log.end)
     else if (!point.isUnused) readers.expectAfterRestore(point.logEnd, nowMs - point.beganMs)
+    return isRestored
   }
 
   /** This can open each queue. A new leader does it in slices: while it is silent, the others elect the next. */
@@ -459,21 +546,23 @@ export class Broker {
   follow(): void {
     this.#leftovers.start()
     this.dedup.beginCopy()
+    this.#startMover.follow()
     this.stats.start()
   }
 
   /**
    * Begins to work as the leader of a Raft group, as after a restart. Clients keep their queue locks. The
    * settings must be those of a master now.
+   * @param isInDoubt see `begin`
    */
-  lead(): void {
+  lead(isInDoubt = false): void {
     this.topics.isCopy = false
     this.consumerFilters.isCopy = false
     this.#ownCommits.isIncomplete = false
     this.#roleBeganMs = this.host.clock.nowMs()
     this.stats.stop()
     const { holdings } = this.previousHolders
-    this.begin()
+    this.begin(isInDoubt)
     for (const { clientId, group, ...queue } of holdings)
       this.locks.lock(group, clientId, [queue], this.#roleBeganMs)
     this.deletions.finishAnnounced()
@@ -536,6 +625,8 @@ export class Broker {
     this.#expiry.stop()
     this.#settling.stop()
     this.#leftovers.stop()
+    this.#carrier.stop()
+    this.#startMover.stop()
     this.deletions.abandoned.isActive = false
     this.stats.stop()
     this.#notices.stop()
@@ -544,9 +635,11 @@ export class Broker {
       this.delays.stop()
       await this.timers.close()
       this.transactions.stop()
+      this.producerTransactions.stop()
       this.dedup.stop()
       this.pops.stop()
     }
+    this.producers.close()
     await this.#metadata.close()
     await this.store.close()
   }

@@ -78,7 +78,9 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'Recent changes of the offsets of groups, with the id and broker that offset_undo needs.',
   ),
   'delay list': list('Delayed and timer messages that are not due yet, those due first.'),
-  'transaction pending': list('Transactional messages whose producer has neither committed nor rolled back.'),
+  'transaction pending': list(
+    'Transactional messages whose producer has neither committed nor rolled back, and open Kafka transactions, which hold up the consumers of their queues.',
+  ),
   'transaction parked': list(
     'Transactional messages that the broker has stopped checking, after too many checks.',
   ),

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import type { DiskOp } from '../base/host/simulated/disk-faults.ts'
 import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { RecordMagic } from '../protocol/message/record-draft.ts'
+import { imageOf } from '../store/test-kit/test-crash.ts'
 import type { TestStore } from '../store/test-kit/test-store.ts'
 import { Epochs } from './epochs.ts'
 import { logBytes, TestGroup } from './test-kit/test-group.ts'
@@ -174,6 +175,36 @@ describe('a slave', () => {
     assert.deepEqual(master.slaves, [])
   })
 
+  for (const isTernmq of [true, false])
+    it(`learns where queues without messages continue, ${isTernmq ? 'when it begins' : 'if it began without that'}`, async () => {
+      const group = new TestGroup()
+      const { test } = await group.master()
+      for (let i = 0; i < 7; i++) await test.send({ topic: 'quiet' })
+      await fill(test, 100)
+      await group.clock.advance(60_000)
+      await test.store.log.files.deleteFirst()
+      // so the master lets a slave with RocketMQ's protocol begin there
+      const earlier = group.slave(2)
+      await group.clock.advance(3000)
+      earlier.slave.stop()
+      await group.clock.advance(1000)
+      let copy = group.slave(1, { isTernmq, logStart: test.store.log.minOffset })
+      const restart = async (): Promise<void> => {
+        await group.clock.advance(3000)
+        copy.slave.stop()
+        await group.close(copy.test)
+      }
+      if (!isTernmq) {
+        await restart()
+        copy = group.slave(1, { disk: copy.disk })
+      }
+      await restart()
+      const promoted = group.alone(copy.disk)
+      assert.equal((await promoted.send({ topic: 'quiet', body: 'next' })).queueOffset, 7)
+      assert.deepEqual(await promoted.bodies('quiet'), ['next'])
+      assert.deepEqual(await promoted.bodies('orders'), await test.bodies('orders'))
+    })
+
   it('is refused with another secret', async () => {
     const group = new TestGroup()
     const { master } = await group.master()
@@ -241,4 +272,34 @@ describe('a master that waits for a slave', () => {
     assert.equal(outcome, 'stored')
     assert.equal(group.clock.monoMs(), beganMs)
   })
+})
+
+describe('a slave that knows where the log begins, but has no byte of it', () => {
+  for (const hasExpired of [false, true])
+    for (const isKilled of [false, true])
+      it(`starts again after a ${isKilled ? 'kill' : 'stop'}${hasExpired ? ', with the ends of expired queues' : ''}`, async () => {
+        const group = new TestGroup()
+        const { test } = await group.master()
+        await fill(test, 3)
+        while (test.store.log.end < 3 * 4096) await test.send({ topic: 'other', body: 'x'.repeat(1000) })
+        await group.clock.advance(11_000)
+        await test.store.log.files.deleteFirst()
+        const { minOffset } = test.store.log
+        assert.ok(minOffset > 0)
+        const first = new FaultyDisk({ clock: group.clock })
+        const early = group.alone(first)
+        early.store.beginAt(minOffset)
+        if (hasExpired) await early.store.expiredQueues.take(await test.store.expiredQueues.encode())
+        await group.clock.advance(11_000)
+        if (!isKilled) await group.close(early)
+        first.crash()
+        const { test: copy } = group.slave(1, { disk: imageOf(first, 'kill') })
+        await group.clock.advance(3000)
+        assertSame(test, copy)
+        assert.equal(copy.store.queues.existing('orders', 0)?.maxOffset, 1)
+        await fill(test, 3)
+        await group.clock.advance(3000)
+        assert.equal(copy.store.queues.existing('orders', 0)?.minOffset, 1)
+        assert.equal(copy.store.queues.existing('orders', 0)?.maxOffset, 2)
+      })
 })

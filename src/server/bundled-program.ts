@@ -35,8 +35,8 @@ const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promis
 
 /**
  * Loads the program that scripts/bundle.mjs has created: `cli.cjs` for each command, `server.cjs`
- * when a server or a store command needs it, `grpc.cjs` for the first 5.x client, `dashboard.cjs` for the
- * first request for the dashboard.
+ * when a server or a store command needs it, `grpc.cjs` for the first 5.x client, `kafka.cjs` for the port
+ * for Kafka clients, `dashboard.cjs` for the first request for the dashboard.
  * @param folder folder of the bundles and their code caches
  */
 export function loadBundledProgram(folder: URL): Program {

@@ -76,6 +76,16 @@ describe('MessageStore', () => {
     await test.store.close()
   })
 
+  it('lets no later message use what a batch has left of its reservation', async () => {
+    const test = new TestStore()
+    test.store.open()
+    test.store.reserve(2000)
+    await test.send({ topic: 'T' })
+    test.store.copyLog()
+    assert.throws(() => test.append({ topic: 'T' }), { kind: 'notMaster' })
+    await test.store.close()
+  })
+
   it('rejects a message that fits in no file, and continues to work', async () => {
     const test = new TestStore()
     test.store.open()

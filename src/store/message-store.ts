@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
-import type { Disk, DiskLock, Host } from '../base/host.ts'
+import type { Disk, DiskLock, DiskSpace, Host } from '../base/host.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { WatchedClock } from '../base/watched-clock.ts'
@@ -50,12 +50,12 @@ import { IndexCatchUp } from './recovery/index-catch-up.ts'
 import { LogGuard } from './recovery/log-guard.ts'
 import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
-import { Redispatch } from './recovery/redispatch.ts'
+import { type MarkListener, Redispatch } from './recovery/redispatch.ts'
 import { settledDamage } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
 import { Retention } from './retention/retention.ts'
-import { usedRatioOf } from './retention/retention-plan.ts'
+import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
 import { checkStoreFormat, noteStoreFormat } from './store-format.ts'
 import type { StoreSettings } from './store-settings.ts'
 
@@ -103,10 +103,23 @@ export class MessageStore {
    */
   onArrival: (queue: ConsumeQueue) => void = () => undefined
   /**
-   * Called before log files expire. Returns the log offset of the first message before `minOffset`
-   * that waits for its delivery, or any later offset if there is none. Set by the broker.
+   * Called before log files are deleted. Returns the log offset of the first message before `minOffset`
+   * that is still needed, or any later offset if there is none. Set by the broker.
+   * @param isForced whether a full disk needs their space
    */
-  waitingFrom: (minOffset: number) => Promise<number> = async (minOffset) => minOffset
+  waitingFrom: (minOffset: number, isForced: boolean) => Promise<number> = async (minOffset) => minOffset
+  /** Called when a failed write has removed messages, after their producers were told. Set by the broker. */
+  onRolledBack: () => void = () => undefined
+  /**
+   * Called for each record with a `PRODUCER_MARK` that the recovery dispatches again, or that is copied from
+   * another log. It may not be in its queue yet. Set by the broker.
+   */
+  onMark: MarkListener = () => undefined
+  /**
+   * Returns the topics of which a start looks for the files of each queue, also after a clean stop. Called before
+   * the recovery. Set by the broker.
+   */
+  watchedTopics: (() => Steps<ReadonlySet<string>>) | undefined
   /** Called after old messages were deleted. Set by the broker. */
   onDeleted: () => Promise<void> = async () => undefined
   /**
@@ -193,6 +206,7 @@ export class MessageStore {
       syncWriteBytesMax: settings.syncWriteBytesMax,
       undurableBytesMax: Math.min(UNDURABLE_BYTES_MAX, host.memoryBytes * UNDURABLE_MEMORY_PART),
       onArrival: (queue) => this.onArrival(queue),
+      onRolledBack: () => this.onRolledBack(),
       onExtendFailed: () => this.#watch.extendFailed(),
       onWriteFailed: (error) => {
         // earlier written data may be lost too, and the next datasync may be long in coming
@@ -222,7 +236,7 @@ export class MessageStore {
     this.#retention = new Retention({
       ...parts,
       neededFrom: () => checkpointer.neededFrom,
-      waitingFrom: (minOffset) => this.waitingFrom(minOffset),
+      waitingFrom: (minOffset, isForced) => this.waitingFrom(minOffset, isForced),
       forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       afterDeletion: () => checkpointer.roomMade(),
@@ -234,7 +248,8 @@ export class MessageStore {
     this.#unsaved = new UnsavedCopy(disk, `${rootDir}/ternmq`)
     this.#rewriter = new LogRewriter(host, log, this.#unsaved)
     this.#intake = this.#makeIntake()
-    this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode })
+    const onMark: MarkListener = (queue, queueOffset) => this.onMark(queue, queueOffset)
+    this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
     const redispatch = this.#redispatch
     this.#missing = new MissingEntries({ log, logger, redispatch })
     this.#entryRepair = this.#makeEntryRepair()
@@ -244,7 +259,8 @@ export class MessageStore {
     this.#abort = new AbortFile(disk, rootDir, host.bootId)
     this.#start = new StoreStart({
       ...{ ...parts, holes, checkpointer, tagsCode: this.tagsCode, logGuard: this.logGuard },
-      ...{ abort: this.#abort, unsaved: this.#unsaved, pipeline: this.#pipeline },
+      ...{ abort: this.#abort, unsaved: this.#unsaved, pipeline: this.#pipeline, onMark },
+      watchedTopics: () => this.watchedTopics?.(),
     })
   }
 
@@ -319,6 +335,11 @@ export class MessageStore {
   /** End offset of the last record that may be read. */
   get confirmedEnd(): number {
     return this.#pipeline.confirmedEnd
+  }
+
+  /** Log offset before which no crash or power loss takes anything back. */
+  get checkpointedEnd(): number {
+    return this.#checkpointer.notedOffset
   }
 
   /** Store time of the newest record. */
@@ -403,6 +424,27 @@ export class MessageStore {
     return this.#pipeline.append(draft, waiter, token)
   }
 
+  /** Like `append`, also above diskSpaceWarningLevelRatio: for a copy that lets old files be deleted. */
+  appendToFreeSpace(draft: MessageDraft, waiter: AppendWaiter, token: number): number {
+    const append = (): number => this.#pipeline.append(draft, waiter, token)
+    return this.#watch.isOnlyAboveLimit ? this.#intake.despiteFullDisk(append) : append()
+  }
+
+  /** Whether this machine can write the records of `appendEnding`. */
+  get hasSomeSpace(): boolean {
+    return this.#intake.isSound && this.#watch.hasSomeSpace
+  }
+
+  /**
+   * Like `append`, as long as the disks have some space, also those of a Raft group: for a few small records that end
+   * what holds up consumers.
+   */
+  appendEnding(draft: MessageDraft, waiter: AppendWaiter): number {
+    const append = (): number => this.#pipeline.append(draft, waiter, 0)
+    if (this.refusal === undefined || !this.hasSomeSpace) return append()
+    return this.#intake.despiteFullDisk(() => this.#intake.despiteFullGroup(append))
+  }
+
   /** See `AppendPipeline.stage`. */
   stage(size: StagedSize): StagedRecords {
     return this.#pipeline.stage(size)
@@ -415,9 +457,10 @@ export class MessageStore {
 
   /**
    * Creates a separate reader for a feature that follows a queue, with at most `countMax` messages
-   * per read. It does not check the records: the caller iterates over them with `FoundRecords`.
+   * per read.
+   * @param isChecking whether it skips damaged records. If not, the caller iterates with `FoundRecords`
    */
-  makeReader(countMax: number): MessageReader {
+  makeReader(countMax: number, isChecking = false): MessageReader {
     const bytesMax = Number.MAX_SAFE_INTEGER
     const limits = {
       hotCountMax: countMax,
@@ -426,7 +469,7 @@ export class MessageStore {
       coldBytesMax: bytesMax,
       hotDistanceBytes: 0,
     }
-    return this.#readerWith(limits)
+    return this.#readerWith(limits, isChecking ? this.damaged : undefined)
   }
 
   #readerWith(limits: ReadLimits, damaged?: DamagedRecords): MessageReader {
@@ -612,6 +655,14 @@ export class MessageStore {
   /** See `Retention.needsSpace`. */
   get needsSpace(): boolean {
     return this.#retention.needsSpace
+  }
+
+  /**
+   * Space of the disk for new log files.
+   * @throws the disk's error
+   */
+  diskSpace(): DiskSpace {
+    return logSpaceOf(this.#host.disk, this.settings)
   }
 
   /** Used share of the disk, 0 to 1. */

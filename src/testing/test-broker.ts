@@ -70,6 +70,8 @@ export interface TestBrokerOptions {
   readonly replicas?: number
   /** Serves RocketMQ's 5.x clients too, at `grpcEndpoints`. Default: false. */
   readonly grpc?: boolean
+  /** Serves Kafka clients too, at `kafkaBrokers`. Default: false. */
+  readonly kafka?: boolean
   /** Broker settings with RocketMQ's names (docs/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
@@ -103,6 +105,7 @@ const optionRules: RulesOf<TestBrokerOptions> = {
   topics: texts,
   replicas: replicasRule,
   grpc: yesOrNo,
+  kafka: yesOrNo,
   settings: settingsRule,
   log: LOGGER_RULE,
 }
@@ -141,12 +144,19 @@ export class TestBroker {
   #namesrvSystem: System | undefined
   #closing: Promise<void> | undefined
 
-  constructor({ clock = 'virtual', grpc = false, replicas, settings = {}, log = silent }: TestBrokerOptions) {
+  constructor({
+    clock = 'virtual',
+    grpc = false,
+    kafka = false,
+    replicas,
+    settings = {},
+    log = silent,
+  }: TestBrokerOptions) {
     this.#machine = new Machine({ isVirtual: clock === 'virtual', log })
     this.#settings = Object.fromEntries(
       Object.entries(settings).map(([name, value]) => [name, String(value)]),
     )
-    this.#group = new TestGroup(this.#machine, { replicas, hasGrpc: grpc }, (host, own) =>
+    this.#group = new TestGroup(this.#machine, { replicas, hasGrpc: grpc, hasKafka: kafka }, (host, own) =>
       this.#startPart(host, { ...own, namesrvAddr: this.namesrv }, 'broker'),
     )
   }
@@ -167,6 +177,14 @@ export class TestBroker {
    */
   get grpcEndpoints(): string {
     return this.#group.grpcPorts.map((port) => `127.0.0.1:${port}`).join(';')
+  }
+
+  /**
+   * Addresses for Kafka clients, each as `host:port`. With `replicas`, those of all members. Empty without the option
+   * `kafka`.
+   */
+  get kafkaBrokers(): string[] {
+    return this.#group.kafkaPorts.map((port) => `127.0.0.1:${port}`)
   }
 
   /**

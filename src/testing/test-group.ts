@@ -10,8 +10,9 @@ const ATTEMPTS_MAX = 50
 const ELECTION_MS_MAX = 20_000
 const LOOK_MS = 2
 
-/** From the port of a broker to that for gRPC. */
+/** From the port of a broker to those for gRPC and for Kafka. */
 const GRPC_DISTANCE = 2
+const KAFKA_DISTANCE = 3
 
 type Settings = Readonly<Record<string, string>>
 
@@ -23,24 +24,32 @@ interface Member {
   system: System | undefined
 }
 
+interface Shape {
+  /** Undefined for a single broker. */
+  readonly replicas: number | undefined
+  readonly hasGrpc: boolean
+  readonly hasKafka: boolean
+}
+
 /** The brokers of a test broker: a single one, or the members of a Raft group. */
 export class TestGroup {
   readonly #machine: Machine
   readonly #members: readonly Member[]
   readonly #isRaft: boolean
   readonly #hasGrpc: boolean
+  readonly #hasKafka: boolean
   readonly #startSystem: (host: Host, settings: Settings) => Promise<System>
   #hasRun = false
 
-  /** @param replicas undefined for a single broker */
   constructor(
     machine: Machine,
-    { hasGrpc, replicas }: { readonly replicas: number | undefined; readonly hasGrpc: boolean },
+    { hasGrpc, hasKafka, replicas }: Shape,
     startSystem: (host: Host, settings: Settings) => Promise<System>,
   ) {
     this.#machine = machine
     this.#isRaft = replicas !== undefined
     this.#hasGrpc = hasGrpc
+    this.#hasKafka = hasKafka
     this.#startSystem = startSystem
     this.#members = Array.from({ length: replicas ?? 1 }, (_, index) => ({
       name: `n${index}`,
@@ -68,6 +77,11 @@ export class TestGroup {
   /** Ports of all members for gRPC. None if it is off. */
   get grpcPorts(): number[] {
     return this.#hasGrpc ? this.#members.map(({ port }) => port + GRPC_DISTANCE) : []
+  }
+
+  /** The same for Kafka clients. */
+  get kafkaPorts(): number[] {
+    return this.#hasKafka ? this.#members.map(({ port }) => port + KAFKA_DISTANCE) : []
   }
 
   /** @throws Error while no broker has all messages */
@@ -146,7 +160,7 @@ export class TestGroup {
     return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.settings.isSlave === false)
   }
 
-  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others and for gRPC above. */
+  /** Members get different ports, ten apart: each needs a VIP port below, and those for the others, gRPC and Kafka above. */
   #choosePorts(): void {
     const first = this.#machine.somePort()
     for (const [index, member] of this.#members.entries()) member.port = first + 10 * index
@@ -161,6 +175,7 @@ export class TestGroup {
     const ports = {
       listenPort: String(port),
       ...(this.#hasGrpc && { grpcServerPort: String(port + GRPC_DISTANCE) }),
+      ...(this.#hasKafka && { kafkaListenPort: String(port + KAFKA_DISTANCE) }),
     }
     if (!this.#isRaft) return ports
     return {

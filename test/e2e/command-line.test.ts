@@ -33,7 +33,7 @@ function flagsIn(help: string): string[] {
 }
 
 describe('help', () => {
-  for (const [name, count] of Object.entries({ start: 24, namesrv: 10, broker: 23 })) {
+  for (const [name, count] of Object.entries({ start: 26, namesrv: 10, broker: 25 })) {
     it(`of ternmq ${name} shows ${count} settings, and all with --help-all`, async (t) => {
       const help = await helpOf(t, [name, '--help'])
       assert.equal(await helpOf(t, [name, '-h']), help)

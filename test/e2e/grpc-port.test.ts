@@ -63,7 +63,7 @@ describe('the port for gRPC of a process', () => {
 
   it('has its code in a bundle of its own', () => {
     const hasGateway = (file: string): boolean =>
-      /\bclass GrpcGateway\b|\bGrpcGateway = class\b/.test(
+      /\bclass GrpcGateway\b|\bGrpcGateway ?= ?class\b/.test(
         readFileSync(new URL(`../../${file}.cjs`, import.meta.url), 'latin1'),
       )
     const files = [

@@ -25,6 +25,23 @@ function stored(cli: TestCli): Promise<Stored[]> {
 }
 
 describe('message send --file', () => {
+  it('sends nothing of an export that has a record without a value', async (t) => {
+    const cli = await cliOf(t, 1)
+    const lineOf = (fields: object): string => JSON.stringify({ ...fields, flag: 0, propertyMap: {} })
+    const valid = [lineOf({ body: 'a' }), lineOf({ body: '', bodyBase64: '/w==' })]
+    for (const fields of [{ body: '', isBodyNull: true }, { body: '' }]) {
+      cli.files.set('all.ndjson', [...valid, lineOf(fields), ...valid].join('\n'))
+      const { error, exitCode, out } = await cli.run(...SEND, 'all.ndjson', '--json')
+      assert.match(error, /all\.ndjson:3: .*null or empty value.*ternmq import/)
+      const { nextLine, sent } = JSON.parse(out)
+      assert.deepEqual([exitCode, sent, nextLine, await stored(cli)], [1, 0, 1, []])
+    }
+    assert.equal(
+      (await cli.run(...SEND, 'all.ndjson', '--from-line', '4')).out,
+      'Sent 2 messages to orders.\n',
+    )
+  })
+
   it('sends the lines of standard input in their order', async (t) => {
     const cli = await cliOf(t, 2)
     const bodies = Array.from({ length: 600 }, (_, at) => `line ${at}`)

@@ -92,6 +92,41 @@ describe('store restore', () => {
     await consumer.close()
   })
 
+  it('sends only the committed records of Kafka transactions', async (t) => {
+    const system = await TestSystem.start(t, {})
+    const cli = new TestCli(system)
+    for (const topic of ['orders', 'other']) await cli.json('topic', 'create', topic, '--queues', '1')
+    const dir = mkdtempSync(join(tmpdir(), 'ternmq-'))
+    t.after(() => rmSync(dir, { recursive: true }))
+    for (const name of ['commitlog', 'ternmq/cut']) mkdirSync(join(dir, name), { recursive: true })
+    const records = [
+      ['orders', 'idempotent', 'p 5 0 0 0'],
+      ['orders', 'damaged', 'p 5 0 1 0'],
+      ['orders', 'aborted', 't 7 0 0 0'],
+      ['orders', 'open', 't 8 0 0 0'],
+      ['orders', '', 'a 7 0 0 0'],
+      ['orders', 'first', 't 7 0 1 1'],
+      ['orders', 'second', 't 7 0 2 0'],
+      ['orders', '', 'c 7 0 0 0'],
+      ['orders', 'next', 't 7 0 3 0'],
+      ['other', '', 'c 8 0 0 0'],
+    ].map(([topic = '', body = '', mark]) => ({ topic, body, properties: `TERN_PID\u0001${mark}\u0002` }))
+    writeFileSync(join(dir, 'ternmq/cut', `${String(CUT_AT).padStart(20, '0')}-1`), cutLog(records))
+    assert.match((await cli.run('store', 'restore', dir)).error, /Kafka transactions have written 2 of these/)
+    const rows = await cli.json<Restored[]>('store', 'restore', dir, '--send')
+    assert.deepEqual(
+      rows.map(({ topic, messages, restored }) => [topic, messages, restored]),
+      [['orders', 3, 3]],
+    )
+    const seen: string[] = []
+    const consumer = (await system.client()).consumer({ group: 'g', topic: 'orders', from: 'earliest' })
+    void consumer.run(({ text }) => void seen.push(text))
+    await until(() => seen.length === 3)
+    await consumer.close()
+    assert.deepEqual(seen.toSorted(), ['first', 'idempotent', 'second'])
+    assert.match((await cli.run('store', 'restore', dir, '--send')).out, /No messages to restore/)
+  })
+
   it('skips delayed messages that still wait, as two brokers can have set aside the same ones', async (t) => {
     const system = await TestSystem.start(t, { settings: { messageDelayLevel: '1h' } })
     await (await system.client()).producer().send({ topic: 'orders', body: 'there' })

@@ -203,6 +203,11 @@ export class TestSystem {
     return this.#brokerSystem?.grpcPort.advertised
   }
 
+  /** Undefined without the setting kafkaListenPort. */
+  get kafkaAddress(): Endpoint | undefined {
+    return this.#brokerSystem?.kafkaPort?.endpoint
+  }
+
   /** The core of the running broker. */
   get broker(): System['broker'] {
     return this.#brokerSystem?.broker

@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Endpoint } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
+import { aliasHintAfter } from '../alias-hint.ts'
 import { Cluster, type Fields, type Hints } from '../cluster/cluster.ts'
 import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
 import type { Lines, Output, Row, VerbContext } from '../verb.ts'
@@ -96,6 +97,8 @@ async function contentOf(call: Call, context: VerbContext, collected: Collected)
   if (!isPreview && confirm !== undefined && call.confirm !== confirm)
     throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)
   const output = await verb.run(context, input)
+  const alias = aliasHintAfter(output, verb, call.given)
+  if (alias !== undefined) collected.warn(alias)
   if (output.kind === 'table' && output.note !== undefined) collected.note(textOf(output.note))
   return {
     ...shownOf(output),

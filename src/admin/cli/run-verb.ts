@@ -4,6 +4,7 @@ import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
+import { aliasHintAfter } from '../alias-hint.ts'
 import { Cluster } from '../cluster/cluster.ts'
 import { withCauseOfMissingTopic } from '../cluster/missing-topic.ts'
 import { flagOf, inputOf } from '../option.ts'
@@ -21,7 +22,7 @@ import {
 import { linesText, printOutput } from './command-output.ts'
 import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
-import { errorText } from './error-text.ts'
+import { aliasHintOf, errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
 import { ask, askSecret, Styled, show, showError } from './screen.ts'
 import { proseText } from './table-text.ts'
@@ -68,6 +69,7 @@ export async function runVerb(
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
       printer.end(output)
+      warnIfAny(environment, aliasHintAfter(output, verb, given))
       return exitCodeOf(output)
     } catch (error) {
       throw client ? await withCauseOfMissingTopic(new Cluster(client), error) : error
@@ -76,7 +78,10 @@ export async function runVerb(
     }
   } catch (error) {
     progress.clear()
-    if (verb.noun === 'check') return unknownState(error, options, environment)
+    if (verb.noun === 'check') {
+      warnIfAny(environment, aliasHintOf(error, { verb, given }))
+      return unknownState(error, options, environment)
+    }
     const { namesrv } = options
     const hasTls = (environment.variables.TERNMQ_TLS || 'false') !== 'false'
     const text = `ternmq: ${errorText(error, { namesrv, verb, given, hasTls })}`
@@ -91,6 +96,10 @@ export async function runVerb(
 /** Prints messages beside the result on standard error. */
 function notifier(environment: CliEnvironment): (text: string) => void {
   return (text) => showError(environment, `ternmq: ${terminalMessage(text)}\n`)
+}
+
+function warnIfAny(environment: CliEnvironment, text: string | undefined): void {
+  if (text !== undefined) notifier(environment)(text)
 }
 
 function exitCodeOfError(error: unknown, { isMissingNameOk }: RunOptions): number {

@@ -1,7 +1,7 @@
 import { subjectOf, usernameOf } from '../../auth/acl-table.ts'
 import { isAddressRange } from '../../auth/address-range.ts'
 import { ACTIONS, type PolicyType } from '../../auth/policy.ts'
-import { parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
+import { isSameResource, parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
 import { checkUsername } from '../../auth/user.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { INITIAL_USER, RequestCode } from '../../protocol/frame/request-code.ts'
@@ -64,16 +64,33 @@ export function readRights(
     const username = resources.check(() => usernameOf(written))
     if (!entryOf(users, username)) throw resources.error('is not a user. Add it to users')
     const subject = subjectOf(username)
-    const rights = [...resources.table()].map(([name, entry]) => {
-      const known = entryOf(now, subject)
-      const resource = entryOf(known, name)
-        ? name
-        : entry.check(() => resourcePatternText(parseResourcePattern(name)))
-      return [resource, readRight(entry, entryOf(known, resource), isTernmq)] as const
-    })
-    return [subject, Object.fromEntries(rights)] as const
+    return [subject, readRightsOfUser(resources, entryOf(now, subject), isTernmq)] as const
   })
   return Object.fromEntries(subjects)
+}
+
+function readRightsOfUser(
+  resources: YamlValue,
+  known: Named<FileRight> | undefined,
+  isTernmq: boolean,
+): Named<FileRight> {
+  const rights = new Map<string, FileRight>()
+  const spellings = isTernmq ? Object.keys(known ?? {}) : []
+  for (const [name, entry] of resources.table()) {
+    const resource = entryOf(known, name) ? name : entry.check(() => spellingOf(name, spellings))
+    const right = readRight(entry, entryOf(known, resource), isTernmq)
+    // a broker keeps one entry for a name of Kafka and its alias
+    if (rights.get(resource)?.decision !== 'Deny') rights.set(resource, right)
+    if (isTernmq) spellings.push(resource)
+  }
+  return Object.fromEntries(rights)
+}
+
+/** @throws MqError invalidParameter */
+function spellingOf(written: string, known: readonly string[]): string {
+  return (
+    known.find((held) => isSameResource(held, written)) ?? resourcePatternText(parseResourcePattern(written))
+  )
 }
 
 function readAddress(item: YamlValue): string {

@@ -100,6 +100,11 @@ export class BrokerPlan {
     return orderedTopics(this.broker, configs, this.#held.configs)
   }
 
+  /** Names of the topics that have settings of Kafka clients in the file, and are new or changed. */
+  get kafkaTopics(): string[] {
+    return this.#entries('topic', this.#wanted.topics).flatMap(([name, { kafka }]) => (kafka ? [name] : []))
+  }
+
   #note(what: Change['what'], name: string): void {
     this.#made.add(`${what} ${name}`)
   }

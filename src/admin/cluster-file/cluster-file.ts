@@ -41,11 +41,11 @@ export class WantedCluster {
    * @throws MqError invalidParameter with the place in the file, also for what the broker would refuse
    */
   of(now: Held, acl: FileAcl | undefined, prune: boolean): ClusterFile {
-    const { isTernmq } = now
+    const { isTernmq, knowsKafka } = now
     const fields = this.#fields
     const topics = entriesOf(fields.topics, now.topics, (entry, known, name) => {
       if (now.isSystem(name)) throw entry.error('is a system topic, which cannot be changed')
-      return readTopic(entry, known, { name, isTernmq })
+      return readTopic(entry, known, { name, isTernmq, knowsKafka })
     })
     const stays = (name: string): boolean => !(prune && entryOf(now.created.topics, name))
     const hasTopic = (name: string): boolean =>

@@ -1,4 +1,7 @@
+import { MqError } from '../../base/errors.ts'
 import { type AttributeRules, alterAttributes } from '../../protocol/model/attributes.ts'
+import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
+import { type NameKind, withAliasHint } from '../alias-hint.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
 
 /** Entries of a cluster file by their names. */
@@ -56,4 +59,18 @@ export function readAttributes(
       () => rules && alterAttributes(rules, current, new Map([change])),
     )
   return wanted
+}
+
+/** @throws MqError with the place in the file */
+export function checkNewName(entry: YamlValue, kind: NameKind, name: string): void {
+  entry.check(() => {
+    try {
+      if (kind === 'topic') checkTopic(name)
+      else checkGroup(name)
+    } catch (error) {
+      throw error instanceof MqError
+        ? new MqError(error.kind, withAliasHint(error.message, kind, name))
+        : error
+    }
+  })
 }

@@ -1,16 +1,18 @@
 import { type MessageRequestMode, messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import type { FastJson, FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { groupAttributeRules } from '../../protocol/model/attributes.ts'
-import { checkGroup, isRetryTopic } from '../../protocol/model/names.ts'
+import { isRetryTopic } from '../../protocol/model/names.ts'
 import {
   type GroupRetryPolicy,
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
+import { withAliasHint } from '../alias-hint.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
 import {
   attributeChanges,
+  checkNewName,
   entriesOf,
   INT32,
   type Named,
@@ -99,7 +101,7 @@ export function readGroup(
   known: FileGroup | undefined,
   about: { readonly name: string; readonly isTernmq: boolean; readonly hasTopic: (name: string) => boolean },
 ): FileGroup {
-  if (!known) entry.check(() => checkGroup(about.name))
+  if (!known) checkNewName(entry, 'group', about.name)
   const now = known ?? NEW_GROUP
   const fields = entry.fields(Object.keys(NEW_GROUP) as (keyof FileGroup)[])
   const flag = (key: 'enable' | 'broadcast' | 'orderly' | 'fromMin' | 'notify'): boolean =>
@@ -163,7 +165,7 @@ function readTopics(
 ): GroupTopics {
   const existing = (value: YamlValue, topic: string): string => {
     if (hasTopic(topic)) return topic
-    throw value.error('names a topic that does not exist. Add it to topics')
+    throw value.error(withAliasHint('names a topic that does not exist. Add it to topics', 'topic', topic))
   }
   const listed = unreadable.whole?.list().map((item) => existing(item, item.text()))
   const named = entriesOf(modes, now.modes, (entry, known, topic): FileMode => {

@@ -29,11 +29,13 @@ export interface Held extends TopicsAndGroups {
   /** Whether a topic belongs to the broker itself, and cannot be changed. */
   readonly isSystem: (topic: string) => boolean
   readonly isTernmq: boolean
+  /** Whether it knows Kafka's topics. Other brokers would ignore their settings. */
+  readonly knowsKafka: boolean
 }
 
 /** @throws ClientError */
 export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
-  const { configs, statics } = await topicTableOf(cluster, address)
+  const { configs, statics } = await topicTableOf(cluster, address, { withKafka: true })
   const table = await groupTableOf(cluster, address)
   const { body } = await cluster.broker(address, RequestCode.GET_SYSTEM_TOPIC_LIST_FROM_BROKER)
   const own = new Set(decodeTopicList(body).topics)
@@ -65,6 +67,8 @@ export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
     configs,
     isSystem,
     isTernmq: (await statusAt(cluster, address)) !== undefined,
+    // each broker has system topics
+    knowsKafka: [...configs.values()].some(({ kafka }) => kafka),
   }
 }
 

@@ -1,5 +1,5 @@
 import { topicAttributeRules } from '../../protocol/model/attributes.ts'
-import { checkTopic } from '../../protocol/model/names.ts'
+import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../protocol/model/kafka-settings.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
   TOPIC_QUEUES_MAX,
@@ -8,7 +8,14 @@ import {
   topicConfig,
 } from '../../protocol/model/topic-config.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
-import { attributeChanges, INT32, type Named, readAttributes, sortedTable } from './file-entries.ts'
+import {
+  attributeChanges,
+  checkNewName,
+  INT32,
+  type Named,
+  readAttributes,
+  sortedTable,
+} from './file-entries.ts'
 
 /** A topic in a cluster file. */
 export interface FileTopic {
@@ -19,7 +26,12 @@ export interface FileTopic {
   readonly filterType: TopicFilterType
   readonly sysFlag: number
   readonly attributes: Named<string>
+  /** The settings of Kafka clients. Without any, the key is left out, so that the file suits each broker. */
+  readonly kafka?: Named<string> | undefined
 }
+
+const NO_KAFKA =
+  'cannot be applied: the broker is RocketMQ or an earlier TernMQ, which has no settings of Kafka topics. Remove the key to apply the topic without them'
 
 /** What a new topic has, except for its numbers of queues. */
 export const NEW_TOPIC = topicEntry(topicConfig('', { readQueueNums: 0, writeQueueNums: 0 }))
@@ -33,6 +45,7 @@ export function topicEntry(config: TopicConfig): FileTopic {
     filterType: config.topicFilterType,
     sysFlag: config.topicSysFlag,
     attributes: sortedTable([...config.attributes]),
+    ...kafkaPart([...(config.kafka ?? [])]),
   }
 }
 
@@ -43,9 +56,13 @@ export function topicEntry(config: TopicConfig): FileTopic {
 export function readTopic(
   entry: YamlValue,
   known: FileTopic | undefined,
-  { name, isTernmq }: { readonly name: string; readonly isTernmq: boolean },
+  {
+    name,
+    isTernmq,
+    knowsKafka,
+  }: { readonly name: string; readonly isTernmq: boolean; readonly knowsKafka: boolean },
 ): FileTopic {
-  if (!known) entry.check(() => checkTopic(name))
+  if (!known) checkNewName(entry, 'topic', name)
   const now = known ?? NEW_TOPIC
   const fields = entry.fields([
     'readQueues',
@@ -55,6 +72,7 @@ export function readTopic(
     'filterType',
     'sysFlag',
     'attributes',
+    'kafka',
   ])
   const queues = (key: 'readQueues' | 'writeQueues', min: number): number =>
     known && !fields[key].given ? known[key] : fields[key].integer({ min, max: TOPIC_QUEUES_MAX })
@@ -71,6 +89,7 @@ export function readTopic(
       known?.attributes,
       isTernmq ? topicAttributeRules : undefined,
     ),
+    ...kafkaPart(fields.kafka.whole ? readKafka(fields.kafka, knowsKafka) : Object.entries(now.kafka ?? {})),
   }
 }
 
@@ -85,7 +104,26 @@ export function topicOfEntry(name: string, entry: FileTopic, now: FileTopic | un
     topicFilterType: entry.filterType,
     topicSysFlag: entry.sysFlag,
     attributes: attributeChanges(now?.attributes, entry.attributes),
+    ...(hasOtherKafka(entry, now) && { kafka: new Map(Object.entries(entry.kafka ?? {})) }),
   }
+}
+
+export function hasOtherKafka(entry: FileTopic, now: FileTopic | undefined): boolean {
+  return JSON.stringify(entry.kafka) !== JSON.stringify(now?.kafka)
+}
+
+function kafkaPart(settings: readonly [string, string][]): Pick<FileTopic, 'kafka'> {
+  return settings.length > 0 ? { kafka: sortedTable(settings) } : {}
+}
+
+function readKafka(value: YamlValue, knowsKafka: boolean): [string, string][] {
+  if (!knowsKafka && value.table().size > 0) throw value.error(NO_KAFKA)
+  // names the setting that was probably meant
+  value.fields([...KAFKA_SETTINGS.keys()])
+  return [...value.table()].map(([name, each]) => {
+    const text = each.text()
+    return [name, each.check(() => checkedKafkaSetting(name, text))]
+  })
 }
 
 function readPermission(value: YamlValue): number {

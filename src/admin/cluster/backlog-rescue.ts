@@ -9,11 +9,13 @@ import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import { type MessageQueue, messageQueueKey } from '../../protocol/model/message-queue.ts'
 import { counted } from '../output/rows.ts'
 import type { Row, VerbContext } from '../verb.ts'
-import type { BrokerAddress } from './cluster.ts'
+import type { BrokerAddress, Cluster } from './cluster.ts'
 import { Failover, type QueuePlace } from './failover.ts'
-import { clientCount } from './group-progress.ts'
+import { clientCount, consumeStatsOf } from './group-progress.ts'
+import { holdsAmong, warnOfHolds } from './held-queues.ts'
 import { mapTogether } from './many-requests.ts'
 import { QueueReader } from './queue-reader.ts'
+import { statusAt } from './refused-brokers.ts'
 import { copyOf, Pace, resend } from './resend.ts'
 
 /** Messages that are moved before the offset of the group is committed. */
@@ -48,20 +50,25 @@ interface Rescued {
    * them again.
    */
   readonly consumed: number
+  /** Whether unread messages are left behind an open Kafka transaction. */
+  readonly isHeld: boolean
 }
 
 /** Unread messages of a group in a queue, up to its end at the start. */
 interface Backlog extends QueuePlace {
   readonly from: number
   readonly end: number
+  /** Whether it ends at an open Kafka transaction. */
+  readonly isHeld: boolean
 }
 
 /**
- * Finds the unread messages of a group in the queues that these brokers have of a topic.
- * @throws ClientError
+ * Finds the unread messages of a group in the queues that these brokers have of a topic. Warns of those that an open
+ * Kafka transaction holds up, and leaves them out.
+ * @throws ClientError invalidParameter if the group has unread kept records
  */
 export async function backlogsOf(
-  { cluster }: VerbContext,
+  { cluster, warn }: VerbContext,
   { group, topic }: Pick<RescueOrder, 'group' | 'topic'>,
   brokers: readonly BrokerAddress[],
 ): Promise<Backlog[]> {
@@ -71,10 +78,44 @@ export async function backlogsOf(
     const address = addresses.get(queue.brokerName)
     if (address === undefined) return []
     const min = await admin.minOffset(queue)
-    const from = Math.max((await admin.committedOffset(group, queue)) ?? min, min)
-    return [{ queue, address, from, end: await admin.maxOffset(queue) }]
+    const committed = (await admin.committedOffset(group, queue)) ?? min
+    if (committed < min) await refuseKept(cluster, group, { queue, address }, min)
+    const from = Math.max(committed, min)
+    return [{ queue, address, from, end: await admin.maxOffset(queue), isHeld: false }]
   })
+  const unread = backlogs.flat().filter(({ end, from }) => end > from)
+  const holds = (await holdsAmong({ cluster, warn }, unread)).filter(
+    ({ offset, place }) => offset < place.end,
+  )
+  for (const { offset, place } of holds) {
+    place.end = Math.max(offset, place.from)
+    place.isHeld = true
+  }
+  warnOfHolds(
+    { warn },
+    holds,
+    'The messages from there on are not moved. Run the rescue again after its end.',
+  )
   return backlogs.flat()
+}
+
+/** A rescue reads only the log, and its commits would skip the records that a Kafka group gets before `min`. */
+async function refuseKept(
+  cluster: Cluster,
+  group: string,
+  { address, queue }: QueuePlace,
+  min: number,
+): Promise<void> {
+  const { brokerName, queueId, topic } = queue
+  const stats = await consumeStatsOf(cluster, address, { consumerGroup: group, topic })
+  const next = [...(stats?.offsetTable ?? [])].find(([each]) => each.queueId === queueId)?.[1].consumerOffset
+  // RocketMQ reports the offset of a group also if its message has expired
+  if (next === undefined || next >= min || (await statusAt(cluster, address)) === undefined) return
+  throw new ClientError(
+    'invalidParameter',
+    `Group ${group} has not read the kept records of ${topic} in queue ${queueId} of ${brokerName}, and a rescue cannot move them. ` +
+      `Let its Kafka consumers read up to offset ${min} first.`,
+  )
 }
 
 /**
@@ -115,7 +156,11 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
     pushAll(skipped, mover.skipped)
   }
   if (failover.hasRepeated) await mapTogether(movers, (mover) => mover.commitAgain())
-  return { rows, consumed: await consumedOf(context, order.group, skipped) }
+  return {
+    rows,
+    consumed: await consumedOf(context, order.group, skipped),
+    isHeld: backlogs.some(({ isHeld }) => isHeld),
+  }
 }
 
 /**
@@ -317,12 +362,20 @@ class BacklogMover {
   async #checkCommitted(offset: number): Promise<void> {
     const { group, topic } = this.#order
     const committed = await this.#context.cluster.client.admin.committedOffset(group, this.#backlog.queue)
-    if (committed === offset) return
+    if (committed === offset || ((committed ?? 0) > offset && (await this.#isEmpty(offset, committed ?? 0))))
+      return
     throw new ClientError(
       'refused',
       `the offset of ${group} in queue ${this.#backlog.queue.queueId} of ${topic} is ${committed ?? 'unknown'} instead of ${offset}: ` +
         'another program changes it. Stop that program, and run this command again. Messages that were moved are skipped',
     )
+  }
+
+  /** Brokers report an offset after the markers and aborted records of Kafka producers that follow it. */
+  async #isEmpty(offset: number, end: number): Promise<boolean> {
+    const { address, queue } = this.#reader
+    const [next] = await new QueueReader(this.#context.cluster, address, { queue, offset }).next(1)
+    return next === undefined || next.queueOffset >= end
   }
 
   async #commit(offset: number): Promise<void> {

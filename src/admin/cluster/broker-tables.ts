@@ -1,5 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
-import { ONLY_GROUP, ONLY_STATIC, RequestCode } from '../../protocol/frame/request-code.ts'
+import { ONLY_GROUP, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../protocol/frame/request-code.ts'
 import { GROUP_PAGES, PAGE_ENTRIES, type TablePages, TOPIC_PAGES } from '../../protocol/frame/table-pages.ts'
 import { type DataVersion, encodeDataVersion } from '../../protocol/model/data-version.ts'
 import { decodeMappedTopic } from '../../protocol/model/queue-mapping.ts'
@@ -38,12 +38,22 @@ const GROUPS: Paging<SubscriptionGroupTable> = {
   countOf: ({ subscriptionGroupTable }) => subscriptionGroupTable.size,
 }
 
+/** Whether topics come with `TopicConfig.kafka`, if the broker has such settings. */
+interface TopicDetail {
+  readonly withKafka?: boolean
+}
+
+function fieldsOf({ withKafka }: TopicDetail): Readonly<Record<string, boolean>> {
+  return withKafka ? { [WITH_KAFKA]: true } : {}
+}
+
 /** The topics of a broker by name, and the names of the static ones. */
 export async function topicTableOf(
   servers: Servers,
   address: string,
+  detail: TopicDetail = {},
 ): Promise<{ readonly configs: ReadonlyMap<string, TopicConfig>; readonly statics: ReadonlySet<string> }> {
-  const pages = await pagesOf(servers, address, TOPICS)
+  const pages = await pagesOf(servers, address, { ...TOPICS, more: fieldsOf(detail) })
   return {
     configs: new Map(pages.flatMap((page) => [...page.topicConfigTable])),
     statics: new Set(pages.flatMap((page) => [...page.topicQueueMappingDetailMap.keys()])),
@@ -66,16 +76,21 @@ export async function topicAt(
   servers: Servers,
   address: string,
   topic: string,
+  detail: TopicDetail = {},
 ): Promise<{ readonly config: TopicConfig; readonly isStatic: boolean } | undefined> {
   try {
-    const { body } = await servers.broker(address, RequestCode.GET_TOPIC_CONFIG, { topic, lo: true })
+    const { body } = await servers.broker(address, RequestCode.GET_TOPIC_CONFIG, {
+      topic,
+      lo: true,
+      ...fieldsOf(detail),
+    })
     const { config, mapping } = decodeMappedTopic(body)
     return { config, isStatic: mapping !== undefined }
   } catch (error) {
     if (!(error instanceof ClientError) || error.responseCode === undefined) throw error
     if (error.code === 'topicNotExist') return undefined
     // RocketMQ 4 does not have the request, and a user may have the permission for the table only
-    const { configs, statics } = await topicTableOf(servers, address)
+    const { configs, statics } = await topicTableOf(servers, address, detail)
     const config = configs.get(topic)
     return config && { config, isStatic: statics.has(topic) }
   }
@@ -137,7 +152,7 @@ async function pagesOf<Page>(servers: Servers, address: string, paging: Paging<P
       if (seq >= next.total || seq === 0) return pages
     }
   }
-  return [paging.decode((await servers.broker(address, paging.code)).body)]
+  return [paging.decode((await servers.broker(address, paging.code, paging.more)).body)]
 }
 
 async function pageOf<Page>(

@@ -1,6 +1,13 @@
 import { ClientError } from '../../client/client-error.ts'
 import { NothingDeletedError } from '../verb.ts'
-import { type BrokerChoice, type Cluster, isSilence, slavesWithoutMaster } from './cluster.ts'
+import {
+  type BrokerAddress,
+  type BrokerChoice,
+  type Cluster,
+  isSilence,
+  slavesWithoutMaster,
+} from './cluster.ts'
+import { mapTogether } from './many-requests.ts'
 
 /** Codes of the same name report missing queues too. */
 const NO_ROUTE = /not exist|no topic route/i
@@ -26,6 +33,21 @@ export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown):
     const isCause = isSilence(cause) || (cause instanceof ClientError && cause.code === 'notFound')
     return isCause ? cause : error
   }
+}
+
+/**
+ * The selected masters that have a topic. If none has it, all of them: whether they accept a request about it is
+ * up to them.
+ */
+export async function mastersWithTopic(
+  cluster: Cluster,
+  where: BrokerChoice & { readonly topic: string },
+): Promise<BrokerAddress[]> {
+  const masters = await cluster.masters(where)
+  if (masters.length < 2) return masters
+  const configs = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, where.topic))
+  const having = masters.filter((_, index) => configs[index] !== undefined)
+  return having.length > 0 ? having : masters
 }
 
 /** @throws ClientError topicNotExist, so that a misspelt name does not look like a topic without lag */

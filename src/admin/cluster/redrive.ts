@@ -10,7 +10,7 @@ import { mapTogether } from './many-requests.ts'
 import { type QueueReader, readersIfThere } from './queue-reader.ts'
 import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
 import { statusAt, statusIfSupported } from './refused-brokers.ts'
-import { Pace, placeOf, placesOf, resend } from './resend.ts'
+import { idOf, Pace, placesOf, resend } from './resend.ts'
 
 /** Brokers return fewer if they are large. */
 const LETTERS_PER_PULL = 256
@@ -293,7 +293,7 @@ function printFailure(
   topic: string | undefined,
   cause: unknown,
 ): void {
-  const id = message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
+  const id = idOf(message)
   const error = messageOf(cause)
   context.print({ id, topic, error }, `Could not send ${id} to ${topic ?? 'its first topic'}: ${error}`)
 }

@@ -1,6 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import { checkTopic } from '../../protocol/model/names.ts'
 import type { VerbContext } from '../verb.ts'
+import { topicAt } from './broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from './cluster.ts'
 import { isOutage } from './failover.ts'
 import { mapTogether } from './many-requests.ts'
@@ -16,7 +17,8 @@ interface Target {
 
 /**
  * Checks the target of a rescue. If two groups of a topic share one, each also gets the messages that only the
- * other had left. That is refused, or only a warning if the user has chosen the target.
+ * other had left. That is refused, or only a warning if the user has chosen the target. Also warns of a target that
+ * lacks the retention of a Kafka topic.
  * @throws MqError invalidParameter
  */
 export async function checkTarget(
@@ -27,6 +29,14 @@ export async function checkTarget(
   checkTopic(into)
   if (into === topic)
     throw new ClientError('invalidParameter', `The target must be another topic than ${topic}.`)
+  const [settings, ofInto] = await mapTogether([topic, into], (name) =>
+    kafkaSettingsOf(cluster, brokers, name),
+  )
+  const lacking = settings?.filter((name) => !ofInto?.includes(name)) ?? []
+  if (lacking.length > 0)
+    warn(
+      `${into} does not get these Kafka settings of ${topic}: ${lacking.join(', ')}. Its messages can expire earlier, and those of one key can go to different queues`,
+    )
   const ofTarget = await groupsAt(cluster, brokers, into)
   // an interrupted rescue must be able to continue
   if (ofTarget.size === 0 || ofTarget.has(group)) return
@@ -47,11 +57,26 @@ async function groupsAt(
   topic: string,
 ): Promise<Set<string>> {
   const lists = await mapTogether(brokers, ({ address }) =>
-    groupsOfTopic(cluster, address, topic).catch((error: unknown) => {
-      // the rescue itself needs no right to this list, and waits for a broker that restarts
-      if (isForbidden(error) || isOutage(error)) return []
-      throw error
-    }),
+    groupsOfTopic(cluster, address, topic).catch(noneIfUnavailable),
   )
   return new Set(lists.flat())
+}
+
+/** The names of those that decide how long records are kept. A topic of Kafka clients is on one broker. */
+async function kafkaSettingsOf(
+  cluster: Cluster,
+  [broker]: readonly BrokerAddress[],
+  topic: string,
+): Promise<string[]> {
+  if (!broker) return []
+  return topicAt(cluster, broker.address, topic, { withKafka: true }).then(
+    (found) => ['cleanup.policy', 'retention.ms'].filter((name) => found?.config.kafka?.has(name)),
+    noneIfUnavailable,
+  )
+}
+
+/** The rescue itself needs no right to these lists, and waits for a broker that restarts. */
+function noneIfUnavailable(error: unknown): string[] {
+  if (isForbidden(error) || isOutage(error)) return []
+  throw error
 }

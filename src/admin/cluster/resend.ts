@@ -19,6 +19,11 @@ export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
   return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
 }
 
+/** The id that consumers see. A record of a Kafka producer has no unique id: it and its copies have its offset id. */
+export function idOf(message: MessageExt): string {
+  return message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
+}
+
 /** The offset ids of a message. An imported dead letter also has those of its earlier clusters. */
 export function placesOf(message: MessageExt): string[] {
   return [placeOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
@@ -34,10 +39,13 @@ export async function resend(
   { address, drop, set = [], ...target }: CopyTarget & { readonly address: string },
 ): Promise<void> {
   const times = Number(message.properties.get(COPIED_TIMES) ?? 0) + 1
+  const id = message.properties.has(PropertyName.UNIQ_KEY)
+    ? []
+    : [[PropertyName.UNIQ_KEY, idOf(message)] as const]
   const fields = copyFields(message, {
     ...target,
     drop: [...drop, COPIED_FROM, COPIED_TIMES],
-    set: [...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
+    set: [...id, ...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
   })
   try {
     await cluster.broker(address, RequestCode.SEND_MESSAGE, fields, message.body)
@@ -67,18 +75,16 @@ export function isCopyOf({ properties }: MessageExt, message: MessageExt): boole
   return placesOf(message).includes(properties.get(COPIED_FROM) ?? '')
 }
 
-/** Messages of a topic with the same unique id. None if the message has no such id. */
+/** Messages of a topic with the same id. */
 export async function withSameKey(
   cluster: Cluster,
-  { properties }: MessageExt,
+  message: MessageExt,
   { address, group, topic }: SearchPlace,
 ): Promise<MessageExt[]> {
-  const key = properties.get(PropertyName.UNIQ_KEY)
-  if (key === undefined) return []
   const fields = {
     topic,
     consumerGroup: group,
-    key,
+    key: idOf(message),
     maxNum: 32,
     beginTimestamp: 0,
     endTimestamp: Number.MAX_SAFE_INTEGER,

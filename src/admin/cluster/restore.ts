@@ -2,6 +2,8 @@ import { messageOf } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { ProducerMark } from '../../protocol/message/producer-mark.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { isSystemTopic, SystemTopic } from '../../protocol/model/names.ts'
 import type { SetAsideMessage } from '../store-tool.ts'
@@ -39,6 +41,44 @@ export function deliveredIn(messages: Iterable<SetAsideMessage>): ReadonlySet<nu
   for (const { message } of messages)
     if (message.preparedTransactionOffset > 0) delivered.add(message.preparedTransactionOffset - 1)
   return delivered
+}
+
+/** Leaves out the markers of Kafka transactions, and the records that no marker commits. It reads the messages twice. */
+export function* committedOnly(
+  { warn }: Pick<VerbContext, 'warn'>,
+  read: () => Iterable<SetAsideMessage>,
+): Generator<SetAsideMessage> {
+  const { committedCount, uncommitted } = transactionsIn(read())
+  if (committedCount > 0)
+    warn(
+      `Kafka transactions have written ${committedCount} of these messages. They are restored as plain messages, and a transaction that began before the cut only in part`,
+    )
+  let index = 0
+  for (const each of read()) if (!uncommitted.has(index++)) yield each
+}
+
+/** `uncommitted` has indexes, because two cuts can have the same offsets. */
+function transactionsIn(messages: Iterable<SetAsideMessage>): {
+  committedCount: number
+  uncommitted: ReadonlySet<number>
+} {
+  const uncommitted = new Set<number>()
+  const open = new Map<string, number[]>()
+  const [mark, properties] = [new ProducerMark(), new PropertyScan()]
+  let [index, markedCount] = [-1, 0]
+  for (const { message } of messages) {
+    const { propertiesBytes, queueId, topic } = message
+    index++
+    properties.read(propertiesBytes, 0, propertiesBytes.length)
+    if (!mark.read(properties) || mark.kind === 'plain') continue
+    markedCount++
+    uncommitted.add(index)
+    const key = `${mark.producerId} ${topic} ${queueId}`
+    if (mark.kind === 'commit') for (const each of open.get(key) ?? []) uncommitted.delete(each)
+    if (mark.isMarker) open.delete(key)
+    else if (!open.get(key)?.push(index)) open.set(key, [index])
+  }
+  return { committedCount: markedCount - uncommitted.size, uncommitted }
 }
 
 /**
@@ -189,6 +229,8 @@ async function isThere(
   message: MessageExt,
   place: { address: string; topic: string },
 ): Promise<boolean> {
+  // an offset id proves nothing: after a cut, another message gets the same one
+  if (!message.properties.has(PropertyName.UNIQ_KEY)) return false
   const found = await withSameKey(cluster, message, place)
   // the original record may still be in the log, although no queue refers to it. Another master can
   // have stored the same message at the same offset

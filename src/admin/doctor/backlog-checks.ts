@@ -3,6 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { unreadAgeMs } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { counted, spanText } from '../output/rows.ts'
+import { ternmq } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Backlog, type BrokerGroups, backlogsAt } from './broker-groups.ts'
 import type { Report } from './report.ts'
@@ -38,7 +39,7 @@ export async function checkBacklogs(
     report(
       `backlog of group ${group}`,
       `grows, and no consumer is connected: ${counted(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
-      `start its consumers. If the group is no longer needed, run ternmq group delete ${group} --offsets`,
+      `start its consumers. If the group is no longer needed, run ${ternmq('group', 'delete', group, '--offsets')}`,
     )
   const keptMs = Number(broker.config.get('fileReservedTime')) * HOUR_MS
   for (const { group, lag, oldestMs, topic } of backlogs) {
@@ -48,7 +49,7 @@ export async function checkBacklogs(
       `backlog of group ${group}`,
       `will expire unread: ${counted(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
       `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ternmq broker set fileReservedTime HOURS. ` +
-        `If they are not needed, run ternmq offset skip ${group} ${topic}`,
+        `If they are not needed, run ${ternmq('offset', 'skip', group, topic)}`,
     )
   }
 }

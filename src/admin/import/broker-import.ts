@@ -7,7 +7,7 @@ import type { FileGroup } from '../cluster-file/group-entry.ts'
 import { type Held, heldAt } from '../cluster-file/held-state.ts'
 import { DelayImport } from './delay-import.ts'
 import { attempt, type ImportJob } from './import-job.ts'
-import { changedOffsets, importOffsets } from './offset-import.ts'
+import { changedOffsets, changedStart, importOffsets } from './offset-import.ts'
 import type { CopyParts, QueueCopy } from './queue-copy.ts'
 import type { Selection } from './selection.ts'
 import type { SourceBroker } from './source-broker.ts'
@@ -77,6 +77,15 @@ export class BrokerImport {
   /** Number of messages to copy. */
   get behind(): number {
     return this.#queues.reduce((sum, { queue }) => sum + queue.behind, 0)
+  }
+
+  /** The open transactions of Kafka producers before which queues end for now, as `topic broker/queue@offset`. */
+  get openTransactions(): string[] {
+    return this.#queues.flatMap(({ queue: { from, range }, source }) =>
+      range.openOffset === undefined
+        ? []
+        : `${from.topic} ${source.brokerName}/${from.queueId}@${range.openOffset}`,
+    )
   }
 
   /**
@@ -152,7 +161,8 @@ export class BrokerImport {
         isTaken(group) ? this.#queueOf(source, { topic, queueId }) : undefined,
       ),
     )
-    if (!this.#job.options.dryRun) await importOffsets(this.#job, this.target, changed)
+    const starts = this.#held.knowsKafka ? this.#queues.flatMap(({ queue }) => changedStart(queue)) : []
+    if (!this.#job.options.dryRun) await importOffsets(this.#job, this.target, [...changed, ...starts])
     return changed.length
   }
 

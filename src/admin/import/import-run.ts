@@ -16,6 +16,9 @@ const STATUS_INTERVAL_MS = 30_000
 
 const CONTINUE = 'The same command continues.'
 
+const OPEN =
+  'A Kafka transaction is open there, so its records and all later ones of the queue are missing. Let its producer finish, or wait for its transaction.timeout.ms, and run the import again.'
+
 /** The ways in which an import ends. */
 const endings = {
   dryRun: 'Nothing was changed.',
@@ -115,10 +118,12 @@ export class ImportRun {
     if (context.signal.aborted) return 'interrupted'
     const connected = await session.survey()
     await session.takeDelays(connected)
-    if (options.dryRun) return 'dryRun'
     // the first of these has the timers that the source has delivered meanwhile
-    if (this.#goesOn(await session.round()) && this.#goesOn(await session.round())) return 'moving'
-    if (connected.length > 0) return 'moving'
+    if (!options.dryRun) round = await session.round()
+    if (this.#goesOn(round)) round = await session.round()
+    for (const name of round.open) report.leave({ what: 'transactions', name, reason: OPEN })
+    if (options.dryRun) return 'dryRun'
+    if (this.#goesOn(round) || connected.length > 0) return 'moving'
     return report.isComplete ? 'complete' : 'partial'
   }
 
@@ -166,7 +171,7 @@ export class ImportRun {
   }
 }
 
-function stateOf({ messages, offsets }: Round, lagMs: number): keyof typeof followTexts {
-  if (messages === 0 && offsets === 0) return 'idle'
+function stateOf({ messages, offsets, open }: Round, lagMs: number): keyof typeof followTexts {
+  if (messages === 0 && offsets === 0 && open.length === 0) return 'idle'
   return lagMs > CAUGHT_UP_MS ? 'behind' : 'caughtUp'
 }

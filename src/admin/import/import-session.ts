@@ -19,6 +19,8 @@ export interface Round {
   /** Without the deliveries of delays that the target has already. */
   readonly messages: number
   readonly offsets: number
+  /** See `BrokerImport.openTransactions`. */
+  readonly open: readonly string[]
 }
 
 /**
@@ -67,11 +69,12 @@ export class ImportSession {
     if (options.dryRun) report.counts.messages = behind
     else await this.#copyMessages(behind)
     const messages = report.counts.messages - before
-    if (context.signal.aborted) return { messages, offsets: 0 }
+    const open = this.#brokers.flatMap(({ openTransactions }) => openTransactions)
+    if (context.signal.aborted) return { messages, offsets: 0, open }
     const counts = await this.#eachBroker((broker) => broker.copyOffsets(this.#selection))
     const offsets = counts.reduce((sum, count) => sum + count, 0)
     if (options.dryRun) report.counts.offsets = offsets
-    return { messages, offsets }
+    return { messages, offsets, open }
   }
 
   /**

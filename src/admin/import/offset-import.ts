@@ -1,4 +1,4 @@
-import type { ImportedOffset, OffsetOutcome } from '../../protocol/body/import-bodies.ts'
+import { type ImportedOffset, type OffsetOutcome, START_OF_KAFKA } from '../../protocol/body/import-bodies.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ImportJob } from './import-job.ts'
 import type { QueueCopy } from './queue-copy.ts'
@@ -13,6 +13,9 @@ const reasons: Readonly<Partial<Record<OffsetOutcome, string>>> = {
   blocked:
     'The target has messages of its own among the imported ones. The group is not moved past them, and gets the later ones again. ternmq offset reset moves it.',
 }
+
+const SHOWN_AGAIN =
+  'The source hides its first records from Kafka consumers, but the target has messages of its own among them. Delete them with kafka-delete-records.sh.'
 
 /** The offset of a group in a queue of the source. */
 export interface QueueOffset {
@@ -39,6 +42,12 @@ export function changedOffsets(
   )
 }
 
+/** Where Kafka clients begin in a queue, if the source hides messages from them and the target does not know yet. */
+export function changedStart(queue: QueueCopy): QueueOffset[] {
+  const [group, offset] = [START_OF_KAFKA, queue.range.kafkaStart]
+  return offset === undefined || queue.groupOffsets?.get(group) === offset ? [] : [{ group, queue, offset }]
+}
+
 /** Moves the groups at the target. Their queues must have been copied up to these offsets. */
 export async function importOffsets(
   { report }: ImportJob,
@@ -46,15 +55,20 @@ export async function importOffsets(
   changed: readonly QueueOffset[],
 ): Promise<void> {
   const entries = changed.map(
-    ({ group, offset, queue: { from, queueId, end, firstOwn } }): ImportedOffset => ({
+    ({ group, offset, queue: { from, queueId, end, firstOwn, range } }): ImportedOffset => ({
       ...{ group, topic: from.topic, queueId },
-      ...{ sourceOffset: offset, end, firstOwn },
+      ...{ sourceOffset: offset, metadata: range.metadata?.get(group), end, firstOwn },
     }),
   )
   for (const [index, outcome] of (await target.offsets(entries)).entries()) {
     const { group, offset, queue } = changed[index] as QueueOffset
     const { topic } = queue.from
     queue.groupOffsets = (queue.groupOffsets ?? new Map<string, number>()).set(group, offset)
+    if (group === START_OF_KAFKA) {
+      if (outcome === 'blocked')
+        report.leave({ what: 'offset', name: `start of ${topic}`, reason: SHOWN_AGAIN })
+      continue
+    }
     if (outcome === 'moved') report.counts.offsets++
     const reason = reasons[outcome]
     const isUsual = outcome === 'ahead' && groupOfTopic(topic) !== undefined

@@ -8,7 +8,8 @@ import { type Pace, placesOf } from '../cluster/resend.ts'
 import type { ImportJob } from './import-job.ts'
 import type { NotTaken } from './import-report.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'
-import { type QueueRange, readerOf, type SourceBroker } from './source-broker.ts'
+import type { QueueRange, SourceBroker } from './source-broker.ts'
+import { readPart } from './source-reader.ts'
 import type { TakenDelays } from './taken-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 
@@ -83,7 +84,7 @@ export class QueueCopy {
     return Math.max(this.#next ?? 0, this.range.minOffset)
   }
 
-  /** Number of messages to copy. */
+  /** Number of offsets to copy. Transactions and compaction leave some of them without a message. */
   get behind(): number {
     return Math.max(this.range.maxOffset - this.position, 0)
   }
@@ -105,25 +106,28 @@ export class QueueCopy {
    */
   async copy(source: SourceBroker, parts: CopyParts): Promise<string | undefined> {
     const { context, options } = parts.job
-    this.#passTo(this.position, source, parts)
+    this.#next ??= this.range.minOffset
+    this.#leaveOut(this.#next, this.range.minOffset, source, parts)
+    this.#next = this.position
     this.isUnchecked = false
-    const from = Math.max(this.#last?.queueOffset ?? this.position, this.range.minOffset)
-    const reader = readerOf(source, this.from, from)
+    let offset = Math.max(this.#last?.queueOffset ?? this.position, this.range.minOffset)
     const batch = new RecordBatch(options.rate, (records) => this.#send(source, records, parts))
-    while (reader.offset < this.range.maxOffset && !context.signal.aborted) {
+    while (offset < this.range.maxOffset && !context.signal.aborted) {
       const before = this.position
-      const messages = await reader.next(batch.countMax + Number(reader.offset < before))
+      const countMax = batch.countMax + Number(offset < before)
+      const { lost, messages, next } = await readPart(source, this.from, { offset, countMax })
       const conflict = messages[0] && this.#conflictOf(messages[0], parts)
       if (conflict) return conflict
-      for (const message of messages.filter(({ queueOffset }) => queueOffset >= (this.#next ?? 0))) {
-        this.#passTo(message.queueOffset, source, parts)
+      for (const [from, end] of lost) this.#leaveOut(Math.max(from, before), end, source, parts)
+      for (const message of messages.filter(({ queueOffset }) => queueOffset >= before)) {
         this.#next = message.queueOffset + 1
         this.#last = { queueOffset: message.queueOffset, storedMs: message.storeTimestamp }
         if (!parts.delays.isDelivered(source.brokerName, message)) await batch.add(recordOf(message))
       }
-      if (reader.offset > this.position) this.#passTo(reader.offset, source, parts)
+      this.#next = Math.max(this.position, next)
       parts.onRead(this.position - before)
-      if (messages.length === 0) break
+      if (next <= offset) break
+      offset = next
     }
     await batch.flush()
     return undefined
@@ -139,18 +143,15 @@ export class QueueCopy {
     return mayBeImported && !job.options.append ? EXPIRED : undefined
   }
 
-  /** Reports the messages before an offset that the source has not returned. */
-  #passTo(offset: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
-    const next = this.#next ?? this.range.minOffset
-    if (offset > next) {
-      this.#firstLeftOut ??= next
-      job.report.pass({
-        what: 'messages',
-        name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${next}-${offset - 1}`,
-        reason: 'The source no longer has them: they have expired, or are damaged.',
-      })
-    }
-    this.#next = offset
+  /** Reports messages that the source has lost, if the range has any. */
+  #leaveOut(from: number, end: number, { brokerName }: SourceBroker, { job }: CopyParts): void {
+    if (end <= from) return
+    this.#firstLeftOut ??= from
+    job.report.pass({
+      what: 'messages',
+      name: `${this.from.topic} ${brokerName}/${this.from.queueId}@${from}-${end - 1}`,
+      reason: 'The source no longer has them: they have expired, or are damaged.',
+    })
   }
 
   async #send(

@@ -1,4 +1,5 @@
 import { decodeConsumerOffsets } from '../../protocol/body/consumer-offsets-body.ts'
+import { type CommittedRange, decodeCommittedRanges } from '../../protocol/body/import-bodies.ts'
 import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -14,11 +15,8 @@ interface SourceOffsets {
   readonly queues: ReadonlyMap<number, number>
 }
 
-/** The offsets that a queue has. */
-export interface QueueRange {
-  readonly minOffset: number
-  readonly maxOffset: number
-}
+/** The offsets that a queue has. Only a broker that knows Kafka's topics has more than the first two fields. */
+export type QueueRange = CommittedRange
 
 /** A master of the source, with its tables at one time. */
 export interface SourceBroker extends BrokerAddress {
@@ -48,7 +46,12 @@ export async function settingsOf({
 
 /** The ranges of the first queues of a topic, by queue id. */
 export async function rangesOf(source: SourceBroker, topic: string, count: number): Promise<QueueRange[]> {
-  const { body } = await source.servers.broker(source.address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+  const { address, held, servers } = source
+  if (held.knowsKafka) {
+    const { body } = await servers.broker(address, RequestCode.TERN_GET_COMMITTED_RANGES, { topic })
+    return decodeCommittedRanges(body).slice(0, count)
+  }
+  const { body } = await servers.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
   const known = new Map(
     [...decodeTopicStats(body).offsetTable].map(([{ queueId }, range]) => [queueId, range]),
   )

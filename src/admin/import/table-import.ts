@@ -11,7 +11,7 @@ import { putTopicsOfGroup } from '../cluster-file/broker-plan.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import { type FileGroup, groupOfEntry } from '../cluster-file/group-entry.ts'
 import type { Held } from '../cluster-file/held-state.ts'
-import { topicEntry, topicOfEntry } from '../cluster-file/topic-entry.ts'
+import { type FileTopic, hasOtherKafka, topicEntry, topicOfEntry } from '../cluster-file/topic-entry.ts'
 import { attempt, type ImportJob, isRefused } from './import-job.ts'
 
 /** A master of the target with its tables. */
@@ -62,13 +62,14 @@ export async function importTopics(
   const changes = wanted.flatMap((config) => {
     const { topicName: name } = config
     const [entry, now] = [topicEntry(config), entryOf(held.topics, name)]
+    noteKafka(job, held, name, [entry, now])
     if (!now || held.isSystem(name)) return [topicOfEntry(name, entry, undefined)]
     const isSmall = now.readQueues < entry.readQueues || now.writeQueues < entry.writeQueues
     const readQueues = Math.max(now.readQueues, entry.readQueues)
     const kept = { ...now, readQueues, writeQueues: Math.max(now.writeQueues, entry.writeQueues) }
     // operators stop the producers of the source by its permission
     if (groupOfTopic(name) === undefined)
-      noteDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm }, kept])
+      noteDifference(job, 'topic', name, [{ ...entry, readQueues, perm: now.perm, kafka: now.kafka }, kept])
     return isSmall ? [topicOfEntry(name, kept, now)] : []
   })
   const { created, refused } = await putAll(job, target, TOPICS, changes)
@@ -105,6 +106,29 @@ export async function importGroups(
     },
   )
   return put
+}
+
+/** These settings decide how long records live, so other ones can lose what the import has copied. */
+function noteKafka(
+  { report }: ImportJob,
+  { knowsKafka }: Held,
+  topic: string,
+  [entry, now]: readonly [FileTopic, FileTopic | undefined],
+): void {
+  const leave = (reason: string): void =>
+    report.leave({ what: 'topic', name: `${topic} (Kafka's settings)`, reason })
+  const textOf = ({ kafka = {} }: FileTopic): string =>
+    Object.entries(kafka)
+      .map((pair) => pair.join('='))
+      .join(' ') || 'none'
+  if (entry.kafka && !knowsKafka)
+    leave(
+      `The target is an earlier TernMQ, which lacks ${textOf(entry)}: the records expire with its log files. Update it, and set these with ternmq apply.`,
+    )
+  else if (entry.kafka && now && hasOtherKafka(entry, now))
+    leave(
+      `The source has ${textOf(entry)}. The topic exists at the target, and keeps its own: ${textOf(now)}. Change them with ternmq apply or kafka-configs.sh before records expire there.`,
+    )
 }
 
 function noteDifference<Entry extends object>(

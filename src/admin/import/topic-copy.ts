@@ -9,6 +9,9 @@ import { QueueCopy } from './queue-copy.ts'
 import { placeQueues, queueKey } from './queue-layout.ts'
 import { type QueueRange, rangesOf, type SourceBroker } from './source-broker.ts'
 
+const APPEND_TIME =
+  'It has LogAppendTime, so Kafka consumers get the time of the import as the time of each record. Let those that need the former times finish at the source.'
+
 /** The topic on one broker of the source. */
 export interface TopicPart {
   readonly source: SourceBroker
@@ -87,6 +90,8 @@ export class TopicCopy {
       const refusal = await this.#measurePart(part)
       if (refusal) return refusal
     }
+    if (this.parts.some(({ config }) => config.kafka?.get('message.timestamp.type') === 'LogAppendTime'))
+      job.report.leave({ what: 'topic', name: `${this.topic} (times)`, reason: APPEND_TIME })
     // consumers at the target add retries and dead letters at any time
     if (job.options.append || job.accepted.has(this.topic) || groupOfTopic(this.topic) !== undefined)
       return undefined

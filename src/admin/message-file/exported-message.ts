@@ -8,6 +8,11 @@ export const EXPORT_KEY = 'propertyMap'
 
 const reservedNames: ReadonlySet<string> = new Set(Object.values(PropertyName))
 
+/** Why a line of an export has no body: RocketMQ's producers cannot send such a record. */
+export const NO_VALUE =
+  'this Kafka record has a null or empty value, which this command cannot send. ' +
+  `To copy the topic to another cluster, use ternmq import. To leave such records out: jq -c 'select(.body != "" or .bodyBase64)'`
+
 /**
  * Reads a line of `message export` as a new message. It keeps what the sender has chosen, except a delay.
  * @throws MqError invalidParameter
@@ -20,6 +25,7 @@ export function exportedMessage(members: ReadonlyMap<string, string>): FileMessa
     ([name, value]) => [name, jsonText(value)] as const,
   )
   const [tag, base64, keys] = [textOf('tag'), textOf('bodyBase64'), textOf('keys').split(' ').filter(Boolean)]
+  if (base64 === '' && textOf('body') === '') throw new MqError('invalidParameter', NO_VALUE)
   const messageGroup = all.find(([name]) => name === PropertyName.SHARDING_KEY)?.[1]
   return {
     // beside Base64, the text is only for people

@@ -15,6 +15,7 @@ import {
   type MessageSink,
   type NumberedMessage,
 } from './batch-sender.ts'
+import { EarlyLineError, withExportChecked } from './export-check.ts'
 import type { FileMessage } from './message-fields.ts'
 import { type MessageFormat, type MessageReader, messageReader } from './message-formats.ts'
 
@@ -42,7 +43,7 @@ export async function sendFile(
 ): Promise<Output> {
   const { topic } = order.shared
   const sender = new BatchSender(context, way.producer, way)
-  const stop = await new FileWalk(context, order, sender).run()
+  const stop = await new FileWalk(context, order, sender).run(isStoredNdjson(order))
   const { count: sent, unsureCount: unsure } = sender
   // such errors have hints, and no line is their cause
   if (stop && sent === 0 && !isAboutLine(stop.error)) throw stop.error
@@ -51,7 +52,7 @@ export async function sendFile(
     topic,
     sent,
     unsure,
-    nextLine: stop?.line,
+    nextLine: stop?.error instanceof EarlyLineError ? order.fromLine : stop?.line,
   })
   if (!stop) return output
   const doubt = isSilence(stop.error) ? ' The last batch may have been stored too.' : ''
@@ -62,7 +63,7 @@ export async function sendFile(
 /** Checks a file as `sendFile` does, except for the limits of brokers. */
 export async function checkFile(context: VerbContext, order: FileOrder): Promise<Output> {
   const checker = new MessageChecker(context)
-  const stop = await new FileWalk(context, order, checker).run()
+  const stop = await new FileWalk(context, order, checker).run(false)
   if (stop && !isAboutLine(stop.error)) throw stop.error
   const valid = checker.count
   const output = done(`Found ${counted(valid, 'valid message')}. Nothing was sent.`, { valid, sent: 0 })
@@ -74,6 +75,11 @@ interface Stop {
   /** All messages before it are done. */
   readonly line: number
   readonly error: MqError
+}
+
+/** Lines of standard input, or of a pipe in /dev, are sent as they arrive. */
+function isStoredNdjson({ format, path }: FileOrder): boolean {
+  return format === 'ndjson' && path !== '-' && !path.startsWith('/dev/')
 }
 
 function isAboutLine(error: MqError): boolean {
@@ -99,9 +105,11 @@ class FileWalk {
     this.#reader = messageReader(order.format, order.isGuessed)
   }
 
-  async run(): Promise<Stop | undefined> {
+  async run(checksExport: boolean): Promise<Stop | undefined> {
+    const { fromLine, path } = this.#order
     try {
-      for await (const lines of writtenLines(this.#context.readParts(this.#order.path)))
+      const parts = writtenLines(this.#context.readParts(path))
+      for await (const lines of checksExport ? withExportChecked(parts, fromLine) : parts)
         await this.#pass(lines)
       this.#reader.end?.()
       // a command that was interrupted at the end names the line after the last one

@@ -48,7 +48,7 @@ export async function groupFactsOf(
   const members = await consumersIfAny(cluster, group, address)
   // the offset is read first: a member commits it only after it has sent the message back
   const progress = await progressAt(cluster, found, group)
-  let isSearched = message.properties.has(PropertyName.UNIQ_KEY) && progress.hasIndex !== false
+  let isSearched = progress.hasIndex !== false
   const ofPops = [popRetryTopicOf(group, topic), popRetryTopicV2Of(group, topic)]
   const search = (name: string): Promise<MessageExt[]> =>
     withSameKey(cluster, message, {

@@ -4,6 +4,7 @@ import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { isDlqTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { ExpressionType } from '../../protocol/model/subscription-data.ts'
+import { CONSUMERS_WAIT, holdsText, SEE_PENDING } from '../cluster/held-queues.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { GroupFacts } from './group-facts.ts'
@@ -71,7 +72,9 @@ function unreadFate(facts: GroupFacts): MessageFate {
     contradictionFate(facts, ['filter', 'topics']) ??
     filteredFate(facts, '') ??
     absentFate(facts)
-  if (other) return { ...other, ahead }
+  const held = found.hold && `${holdsText([found.hold])} ${CONSUMERS_WAIT}`
+  if (other) return { ...other, ahead, ...(held && { finding: `${other.finding} ${held}` }) }
+  if (held) return { state: 'waiting', ahead, finding: held, command: SEE_PENDING }
   const command = ternmq('group', 'queues', group)
   if (ahead === undefined)
     return { state: 'unknown', finding: 'The group has not committed an offset in this queue yet.', command }

@@ -1,11 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { RecordKind } from '../../protocol/body/kafka-transactions.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { HELD_MESSAGE, holdsAmong, SEE_PENDING, warnOfHolds } from '../cluster/held-queues.ts'
+import { kindOfRecordAt } from '../cluster/kafka-transactions.ts'
 import { readersOf } from '../cluster/queue-reader.ts'
 import { logicalPositions } from '../cluster/static-mappings.ts'
 import type { VerbContext } from '../verb.ts'
@@ -13,6 +16,15 @@ import { TIME_MAX } from './message-filter.ts'
 import { type FoundMessage, foundAt } from './topic-scan.ts'
 
 type Context = Pick<VerbContext, 'cluster' | 'warn'>
+
+/** Why a record is no message. */
+const NO_MESSAGE: Readonly<Record<Exclude<RecordKind, 'message'>, string>> = {
+  commitMarker: 'It has the marker that commits a Kafka transaction there. Consumers skip markers',
+  abortMarker: 'It has the marker that aborts a Kafka transaction there. Consumers skip markers',
+  aborted:
+    "It has a record of an aborted Kafka transaction there. Only Kafka's consumers with read_uncommitted get it",
+  open: `It has a record of an open Kafka transaction there, which becomes a message with its commit. See ${SEE_PENDING}`,
+}
 
 /** Messages with a key, or a unique id, on all brokers of the topic. `isCut`: one of them may have more than `max`. */
 export async function queryMessages(
@@ -63,9 +75,12 @@ export async function queryMessages(
   return { found, failure, isCut }
 }
 
-/** @throws ClientError notFound */
+/**
+ * Also finds a message that waits behind an open Kafka transaction.
+ * @throws ClientError notFound, with what is there instead
+ */
 export async function byPosition(
-  cluster: Cluster,
+  { cluster, warn }: Context,
   {
     topic,
     broker,
@@ -77,9 +92,31 @@ export async function byPosition(
   if (other && broker === undefined)
     throw new ClientError('invalidParameter', `several brokers have queue ${queue} of ${topic}. Add --broker`)
   const message = (await reader?.next(1))?.[0]
-  if (!reader || message?.queueOffset !== offset)
-    throw new ClientError('notFound', `queue ${queue} of ${topic} has no message at ${offset}`)
-  return foundAt(reader, message)
+  const missing = `queue ${queue} of ${topic} has no message at ${offset}`
+  if (!reader) throw new ClientError('notFound', missing)
+  if (message?.queueOffset === offset) return foundAt(reader, message)
+  const { kind, physicalOffset } = await kindOfRecordAt(cluster, reader, offset)
+  if (kind !== undefined && kind !== 'message')
+    throw new ClientError('notFound', `${missing}. ${NO_MESSAGE[kind]}`)
+  // without a transaction before it, the pull has skipped it for another reason, such as compaction
+  const [hold] = physicalOffset === undefined ? [] : await holdsAmong({ cluster, warn }, [reader])
+  const isHeld = physicalOffset !== undefined && hold !== undefined && hold.offset < offset
+  const held = isHeld ? await messageAt(cluster, reader.address, physicalOffset) : undefined
+  if (!held) throw new ClientError('notFound', missing)
+  return { ...foundAt(reader, held), hold }
+}
+
+/** Warns if one of these messages waits behind an open Kafka transaction. */
+export async function warnIfHeld(context: Context, found: readonly FoundMessage[]): Promise<void> {
+  const lasts = found
+    .toSorted((one, other) => one.message.queueOffset - other.message.queueOffset)
+    .map(({ address, broker, message: { queueId, queueOffset, topic } }) => {
+      const place = { address, queue: { topic, brokerName: broker, queueId }, queueOffset }
+      return [`${address} ${topic} ${queueId}`, place] as const
+    })
+  const holds = await holdsAmong(context, [...new Map(lasts).values()])
+  const before = holds.filter(({ offset, place }) => offset < place.queueOffset)
+  warnOfHolds(context, before, HELD_MESSAGE)
 }
 
 /**
@@ -103,7 +140,7 @@ export async function byId(context: Context, topic: string | undefined, id: stri
     'notFound',
     topic === undefined
       ? `no broker has a message with the offset id ${id}. For a unique id, give the topic too: ternmq message get <topic> <id>`
-      : `topic ${topic} has no message with id ${id}. Delayed messages and those of open transactions are not in their topic yet: see ternmq delay list and ternmq transaction pending`,
+      : `topic ${topic} has no message with id ${id}. Delayed messages and those of open transactions are not in their topic yet: see ternmq delay list and ternmq transaction pending. Aborted records of Kafka producers are no messages`,
   )
 }
 

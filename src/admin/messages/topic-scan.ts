@@ -2,6 +2,7 @@ import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { Failover, QueuePlace } from '../cluster/failover.ts'
+import { type Hold, holdsAmong, LEFT_OUT, warnOfHolds } from '../cluster/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf, type SilentBrokers } from '../cluster/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
@@ -39,6 +40,8 @@ export interface FoundMessage {
   readonly message: MessageExt
   readonly broker: string
   readonly address: string
+  /** The open Kafka transaction behind which it waits. Only `byPosition` looks for one. */
+  readonly hold?: Hold | undefined
 }
 
 /** A message that was read from a queue, with the broker that has the queue now. */
@@ -82,11 +85,23 @@ export class TopicScan {
       toMs === undefined
         ? cluster.client.admin.maxOffset(queue)
         : cluster.client.admin.searchOffset(queue, toMs)
-    const lanes = await mapTogether(readers, async (reader) => {
+    const ranges = await mapTogether(readers, async (reader) => {
       const ask = (): Promise<number> => endOf(reader)
       const end = isBackwards ? undefined : ((await (silent?.ask(reader.address, ask) ?? ask())) ?? 0)
-      return new QueueLane(cluster, reader, end)
+      return { address: reader.address, queue: reader.queue, reader, end }
     })
+    // asked after the ends, so that it knows each transaction that begins before them
+    const filled = ranges.filter(({ end, reader }) =>
+      end === undefined ? reader.offset > 0 : reader.offset < end,
+    )
+    const holds = (await holdsAmong(context, filled, silent)).filter(
+      ({ offset, place }) => offset < (place.end ?? place.reader.offset),
+    )
+    for (const { offset, place } of holds)
+      if (isBackwards) place.reader.offset = offset
+      else place.end = offset
+    warnOfHolds(context, holds, LEFT_OUT)
+    const lanes = ranges.map(({ end, reader }) => new QueueLane(cluster, reader, end))
     const scan = new TopicScan(context, order, lanes)
     if (order.order !== 'queues') await scan.#sort()
     return scan

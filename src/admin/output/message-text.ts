@@ -5,8 +5,10 @@ import { decompressBody } from '../../protocol/message/message-body.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { EXTRAS, ExtrasFlag } from '../../protocol/message/record-extras.ts'
+import { idOf } from '../cluster/resend.ts'
 import type { FoundMessage } from '../messages/topic-scan.ts'
-import { JsonOnly, type Output, type Row, table, type Value, type VerbContext } from '../verb.ts'
+import { JsonOnly, type Output, type Row, record, table, type Value, type VerbContext } from '../verb.ts'
 import { timeCells } from './rows.ts'
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024
@@ -86,7 +88,13 @@ export function messageTable(rows: readonly Row[]): Output & { kind: 'table' } {
     'stored',
     'body',
   ]
-  return { ...table(rows, columns), spare: ['id', 'tag', 'keys'] }
+  return { ...bodyTable(rows, columns), spare: ['id', 'tag', 'keys'] }
+}
+
+/** A table with bodies, in which people can tell a null value from an empty one. */
+export function bodyTable(rows: readonly Row[], columns: readonly string[]): Output & { kind: 'table' } {
+  const shown = rows.map((row) => (row.isBodyNull ? { ...row, body: shownBody(row) } : row))
+  return { ...table(shown, columns), jsonRows: rows }
 }
 
 /** The start of a body. It ends before a character that does not fit. */
@@ -114,15 +122,38 @@ function rowOf(message: MessageExt, clock: Clock, body: Row): Row {
     topic,
     queue: queueId,
     offset: queueOffset,
-    id: properties.get(PropertyName.UNIQ_KEY) ?? '',
+    id: idOf(message),
     tag: properties.get(PropertyName.TAGS) ?? '',
     keys: properties.get(PropertyName.KEYS) ?? '',
     keyList: new JsonOnly(keysOf(message)),
     ...timeCells('stored', message.storeTimestamp, clock),
     ...(reconsumeTimes > 0 && { retries: reconsumeTimes }),
     ...body,
+    ...(isBodyNull(message) && { isBodyNull: new JsonOnly(true) }),
     propertyMap: new JsonOnly(Object.fromEntries(properties)),
   }
+}
+
+/** Whether it is a record of Kafka with a null value, which deletes its key in a compacted topic. */
+function isBodyNull({ body, properties }: MessageExt): boolean {
+  const extras = properties.get(EXTRAS) ?? '0'
+  const flags = Number(extras[0])
+  const extrasBytes = flags & ExtrasFlag.IN_BODY ? Number(extras.slice(1)) : 0
+  return (flags & ExtrasFlag.NULL_VALUE) !== 0 && body.length === extrasBytes
+}
+
+/** The body of a row for people. */
+function shownBody({ body, isBodyNull }: Row): Value {
+  return isBodyNull ? '<null>' : body
+}
+
+/** All fields of one message, as a result. */
+export function messageOutput(
+  found: FoundMessage,
+  { clock, isJson }: Pick<VerbContext, 'clock' | 'isJson'>,
+): Output {
+  const row = messageRecord(found, clock)
+  return record(isJson ? row : { ...row, body: shownBody(row) })
 }
 
 /** The keys that a message can be found by. */
@@ -131,10 +162,11 @@ export function keysOf({ properties }: MessageExt): string[] {
 }
 
 /** A row of a message as one line, for output while a verb runs. */
-export function lineOf({ queue, offset, stored, tag, keys, body }: Row, ...more: readonly Value[]): string {
+export function lineOf(row: Row, ...more: readonly Value[]): string {
+  const { queue, offset, stored, tag, keys } = row
   const marks = [tag, keys].filter((mark) => mark !== '').join(' ')
   const fields = [stored, ...more].join(' ')
-  return `${queue}@${offset} ${fields}${marks === '' ? '' : ` [${marks}]`} ${body}`
+  return `${queue}@${offset} ${fields}${marks === '' ? '' : ` [${marks}]`} ${shownBody(row)}`
 }
 
 /** All fields of a message. */

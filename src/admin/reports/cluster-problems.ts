@@ -1,12 +1,13 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
+import { holdsOfGroup } from '../cluster/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'
 import { stateOf } from './group-health.ts'
 import { groupProblems } from './group-problems.ts'
-import { groupSummaries } from './group-summaries.ts'
+import { groupSummaries, queuesOf } from './group-summaries.ts'
 import { type Problem, problemKinds } from './problem.ts'
 import type { Survey } from './survey.ts'
 import { userProblems } from './user-problems.ts'
@@ -34,15 +35,18 @@ export async function clusterProblems(
     survey.collect(choice, (each) => parkedProblems(survey, each)).catch(orNone),
     userProblems(survey, choice),
   ])
-  const detailed = await mapTogether(groups, async (summary) => {
-    if (stateOf(summary, stuckMs) !== 'stuck') return summary
+  const ofGroups = await mapTogether(groups, async (summary) => {
+    if (isSystemGroup(summary.group)) return []
+    if (stateOf(summary, stuckMs) !== 'stuck') return groupProblems(summary, stuckMs)
     const scope = { ...choice, group: summary.group }
-    return (await groupSummaries(survey, scope, 'queues').catch(orNone))[0] ?? summary
+    const detailed = (await groupSummaries(survey, scope, 'queues').catch(orNone))[0] ?? summary
+    const context = { cluster: survey, warn: (text: string) => survey.warn(text) }
+    return groupProblems(detailed, stuckMs, await holdsOfGroup(context, queuesOf(detailed)).catch(orNone))
   })
   const all = [
     ...namesrvs,
     ...(await brokerProblems(survey, brokers)),
-    ...detailed.flatMap((group) => (isSystemGroup(group.group) ? [] : groupProblems(group, stuckMs))),
+    ...ofGroups.flat(),
     ...parked.flatMap(({ reports }) => reports),
     ...users,
   ].sort(worstFirst)

@@ -1,6 +1,7 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
+import { type Hold, holdsText, SEE_PENDING } from '../cluster/held-queues.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { isSlow, stateOf } from './group-health.ts'
@@ -8,10 +9,17 @@ import { type GroupSummary, queuesOf } from './group-summaries.ts'
 import { byTopic } from './merge.ts'
 import type { Problem } from './problem.ts'
 
-/** The problems of a group. For a stuck group, the problem names the queue if the summary has the queues. */
-export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[] {
+/**
+ * The problems of a group. For a stuck group, the problem names the queue if the summary has the queues.
+ * @param holds open Kafka transactions at which it waits
+ */
+export function groupProblems(
+  summary: GroupSummary,
+  stuckMs: number,
+  holds: readonly Hold[] = [],
+): Problem[] {
   return [
-    ...backlogProblems(summary, stuckMs),
+    ...backlogProblems(summary, stuckMs, holds),
     ...noMembersProblems(summary),
     ...unsubscribedProblems(summary),
     ...memberProblems(summary),
@@ -19,7 +27,7 @@ export function groupProblems(summary: GroupSummary, stuckMs: number): Problem[]
   ]
 }
 
-function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
+function backlogProblems(summary: GroupSummary, stuckMs: number, holds: readonly Hold[]): Problem[] {
   const { group, lag = 0 } = summary
   const state = stateOf(summary, stuckMs)
   if (lag === 0 || (state !== 'disabled' && state !== 'stuck')) return []
@@ -31,8 +39,9 @@ function backlogProblems(summary: GroupSummary, stuckMs: number): Problem[] {
     const command = ternmq('group', 'create', group, '--enable', 'true')
     return [{ severity: 'warning', kind: 'groupDisabled', ...about, finding, command }]
   }
-  const command = ternmq('group', 'queues', group)
-  return [{ kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs), command }]
+  const stuck = { kind: 'stuck', ...about, ...standstillOf(summary, topic, stuckMs) } as const
+  if (holds.length === 0) return [{ ...stuck, command: ternmq('group', 'queues', group) }]
+  return [{ ...stuck, finding: `${stuck.finding} ${holdsText(holds)}`, command: SEE_PENDING }]
 }
 
 /** Messages that no consumer fetches: the lag, or else retries and redriven dead letters. */

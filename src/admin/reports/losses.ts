@@ -3,6 +3,7 @@ import { firstFew } from '../../base/written/first-few.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
 import { counted } from '../output/rows.ts'
 import type { JsonOnly, VerbContext } from '../verb.ts'
+import { topicReportsAt } from './broker-reports.ts'
 import { groupSummaries } from './group-summaries.ts'
 import { type Scope, Survey } from './survey.ts'
 import { type GroupLag, topicRows } from './topic-summaries.ts'
@@ -13,9 +14,10 @@ export function topicLosses(
   scope: Scope & { readonly topic: string },
 ): Promise<string> {
   return unlessUnknown(async () => {
-    const [row = {}] = await topicRows(new Survey(context), scope, true)
+    const survey = new Survey(context)
+    const [row = {}] = await topicRows(survey, scope, true)
     const what = isDlqTopic(scope.topic) ? 'dead letter' : 'message'
-    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}.`
+    const lost = `Lost: ${amountOf(row.messages as number | undefined, what)}${await keptText(survey, scope)}.`
     const unread = ((row.groupList as JsonOnly).toJSON() as readonly GroupLag[])
       .filter(({ lag }) => lag !== 0)
       .sort((one, other) => (other.lag ?? 0) - (one.lag ?? 0))
@@ -39,6 +41,16 @@ export function groupLosses(
     const lag = group?.topics.length === 0 && !group.isBroadcasting ? 0 : group?.lag
     return `Lost: ${letters} and ${retries}. Left in its topics: ${amountOf(lag, 'unread message')}.`
   })
+}
+
+/** Empty for a topic without kept records. */
+async function keptText(survey: Survey, scope: Scope): Promise<string> {
+  const wanted = { topic: scope.topic, withSystem: true }
+  const parts = await survey.collect(scope, (broker) => topicReportsAt(survey, broker, wanted))
+  const count = parts
+    .flatMap(({ reports }) => reports)
+    .reduce((sum, { keptOffsets = 0 }) => sum + keptOffsets, 0)
+  return count === 0 ? '' : `, and up to ${counted(count, 'kept record')} for Kafka consumers`
 }
 
 function amountOf(count: number | undefined, what: string): string {

@@ -1,4 +1,4 @@
-import { parseResourcePattern, resourcePatternText } from '../../auth/resource.ts'
+import { isSameResource } from '../../auth/resource.ts'
 import { pushAll } from '../../base/lists.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -184,13 +184,10 @@ function aclOf(input: Rights): FastJsonObject {
   return { policies: [{ entries, policyType: 'Custom' }], subject: input.subject }
 }
 
-/** Brokers accept the type of a resource in any letter case. */
+/** Brokers accept the type of a resource in any letter case, and a name of Kafka for its alias. */
 function isAbout({ policy, resource }: Row, wanted: string | undefined): boolean {
   if (wanted === undefined) return true
-  return (
-    policy === 'Custom' &&
-    (resource === wanted || resource === resourcePatternText(parseResourcePattern(wanted)))
-  )
+  return policy === 'Custom' && (resource === wanted || isSameResource(String(resource), wanted))
 }
 
 function rightsOf(acl: JsonFields, broker: string): Row[] {

@@ -1,3 +1,4 @@
+import { parseResourcePattern, storedPatternText } from '../../auth/resource.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { askAll } from '../cluster/ask-all.ts'
@@ -21,7 +22,9 @@ export const aclTestVerb: Verb = verb('acl', 'test', {
   positional: ['user', 'resource', 'action'],
   async run(context, { action, resource, sourceIp, user, ...chosen }) {
     const { cluster } = context
-    const fields = { username: user.replace(/^User:/, ''), resource, action, sourceIp }
+    // as the gateway for Kafka does
+    const stored = storedPatternText(parseResourcePattern(resource))
+    const fields = { username: user.replace(/^User:/, ''), resource: stored, action, sourceIp }
     const found = await askAll(context, await cluster.readable(chosen), async ({ address }) => {
       const { body } = await cluster.broker(address, RequestCode.TERN_TEST_PERMISSION, fields)
       return [JsonFields.ofBody(body, 'result of the test')]

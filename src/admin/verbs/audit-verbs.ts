@@ -1,6 +1,7 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { mustExist } from '../cluster/group-progress.ts'
+import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../cluster/held-queues.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
@@ -16,7 +17,7 @@ const audit = verb('', 'audit', {
     group: text('group', 'add what this group has consumed'),
   },
   positional: ['topic'],
-  async run({ cluster, progress, signal }, { topic, group }) {
+  async run({ cluster, progress, signal, warn }, { topic, group }) {
     if (group !== undefined) await mustExist(cluster, group, {})
     const readers = await readersOf(cluster, topic, { from: 'begin' })
     const rows: Row[] = []
@@ -25,6 +26,7 @@ const audit = verb('', 'audit', {
         rows.push(rowOf(reader, report))
       progress(done + 1, readers.length, 'queues')
     }
+    warnOfHolds({ warn }, (await holdsAmong({ cluster, warn }, readers)).filter(isReached), LEFT_OUT)
     const columns = ['broker', 'queue', 'producer', 'last', 'stored', 'lost', 'missing', 'duplicated']
     const lost = rows.filter((row) => row.lost !== '').length
     if (rows.length === 0)

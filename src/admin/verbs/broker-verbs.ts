@@ -113,7 +113,8 @@ const set = verb('broker', 'set', {
     const responses: RemotingCommand[] = []
     for (const { address } of masters)
       responses.push(await cluster.broker(address, RequestCode.UPDATE_BROKER_CONFIG, {}, body))
-    return settingChanged(responses, input, `${input.name} is now ${input.value} on ${namesOf(masters)}.`)
+    const text = `${input.name} is now ${input.value || 'empty'} on ${namesOf(masters)}.`
+    return settingChanged(responses, input, text)
   },
 })
 

@@ -131,7 +131,14 @@ async function plansOf(
 }
 
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
-  Partial<Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser'>>
+  Partial<Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics'>>
+
+/** See docs/kafka-clusters.md#several-broker-names. */
+function spreadNote(plans: readonly ShownPlan[]): string {
+  const topics = new Set(plans.flatMap(({ kafkaTopics }) => kafkaTopics ?? []))
+  if (plans.length < 2 || topics.size === 0) return ''
+  return `Kafka clients cannot use topics that are on several brokers: ${firstFew([...topics]).join(', ')}. Apply these with --broker, and delete them on the others.`
+}
 
 function changeTable(plans: readonly ShownPlan[], notes: readonly string[], { user }: VerbContext): Output {
   const rowsBy = (rowsOf: (change: Change) => Row | Row[]): Row[] =>
@@ -147,7 +154,7 @@ function changeTable(plans: readonly ShownPlan[], notes: readonly string[], { us
   const initial = [...new Set(plans.flatMap(({ keptInitialUser }) => keptInitialUser ?? []))].map(
     (name) => `User ${name} is that of the setting initAuthenticationUser, so --prune keeps it.`,
   )
-  const note = [passwords, caller, ...initial, ...notes].filter((line) => line !== '')
+  const note = [passwords, caller, ...initial, spreadNote(plans), ...notes].filter((line) => line !== '')
   const columns = ['broker', 'change', 'what', 'name', 'fields']
   return { ...table(rowsBy(shownRowsOf), columns, note), isProse: true, jsonRows: rowsBy(jsonRowOf) }
 }

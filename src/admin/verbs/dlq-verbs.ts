@@ -22,9 +22,9 @@ import {
 import { windowOf } from '../messages/message-filter.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { lineOf, listedRows, messageRecord } from '../output/message-text.ts'
+import { bodyTable, lineOf, listedRows, messageRecord } from '../output/message-text.ts'
 import { counted } from '../output/rows.ts'
-import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Output, type Row, record, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }
 
@@ -77,7 +77,7 @@ const list = verb('dlq', 'list', {
       'body',
     ]
     return {
-      ...table(rows, columns),
+      ...bodyTable(rows, columns),
       spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
       shown: { isRedriven: { heading: 'redriven' } },
     }

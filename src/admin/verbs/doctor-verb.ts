@@ -9,6 +9,7 @@ import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkGrpc, checkGrpcEverywhere, type InformedBroker } from '../doctor/grpc-checks.ts'
+import { checkKafka, checkKafkaEverywhere, checkKafkaTransactions } from '../doctor/kafka-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -93,6 +94,7 @@ async function checkCluster(
     if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
   checkGrpcEverywhere(informed, report)
+  checkKafkaEverywhere(informed, report)
   try {
     await checkReplication(cluster, { all, clock }, report)
     await checkNames(cluster, known, report)
@@ -143,6 +145,8 @@ async function checkListed(
     informed.push({ ...broker, info })
     const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
     await checkGrpc(context, { ...broker, info, lacksLeader }, name, report)
+    await checkKafka(context, { ...broker, info }, name, report)
+    if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
     return true
   } catch (error) {
     if (isForbidden(error)) {

@@ -27,8 +27,8 @@ export const explainVerb: Verb = verb('message', 'explain', {
     group: text('group', 'only this group'),
   },
   positional: ['topic'],
-  async run({ cluster, clock, signal }, input) {
-    const found = await byPosition(cluster, input)
+  async run({ cluster, clock, signal, warn }, input) {
+    const found = await byPosition({ cluster, warn }, input)
     if (input.group !== undefined) await mustExist(cluster, input.group, {}).catch(unlessForbidden)
     const groups = input.group === undefined ? await groupsOf(cluster, found) : [input.group]
     // the reader may be in another time zone

@@ -15,6 +15,7 @@ import {
   queueOwners,
   runningInfo,
 } from '../cluster/group-progress.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../cluster/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { topicMustExist } from '../cluster/missing-topic.ts'
 import { flag, required, text } from '../option.ts'
@@ -58,6 +59,7 @@ const progress = verb('group', 'progress', {
     const owners = input.clients ? await queueOwners({ cluster, warn }, group, input) : undefined
     const { rows, lag, tps } = await progressOf(cluster, group, input)
     if (rows.length === 0) await mustExist(cluster, group, input)
+    warnOfHolds({ warn }, await holdsOfGroup({ cluster, warn }, rows), CONSUMERS_WAIT)
     const shown = rows.toSorted(byTopicAndQueue).map(({ lastTimestamp, ...row }) => ({
       ...row,
       ...timeCells('lastConsumed', Number(lastTimestamp), clock),
@@ -89,11 +91,13 @@ const clients = verb('group', 'clients', {
     const rows = new Map<string, ClientRow>()
     for (const connection of withClients.flatMap(({ connections }) => connections))
       if (!rows.has(connection.clientId)) rows.set(connection.clientId, { connection })
+    // Kafka's consumers do not tell where they begin
+    const isKafka = first?.connections[0]?.protocol === 'kafka'
     return clientTable(
       [...rows.values()],
       CLIENT_COLUMNS,
       first &&
-        `${first.messageModel}, ${first.consumeFromWhere}, subscribed to ${[...new Set(topics)].toSorted().join(', ')}`,
+        `${first.messageModel}, ${isKafka ? '' : `${first.consumeFromWhere}, `}subscribed to ${[...new Set(topics)].toSorted().join(', ')}`,
     )
   },
 })

@@ -18,6 +18,7 @@ import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { groupExists, mustExist, progressOf } from '../cluster/group-progress.ts'
 import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { mastersWithTopic } from '../cluster/missing-topic.ts'
 import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
@@ -238,7 +239,7 @@ const mode = verb('group', 'mode', {
   },
   async run({ cluster }, input) {
     const { group, topic, mode: chosen, shareQueues } = input
-    const masters = await cluster.masters(input)
+    const masters = await mastersWithTopic(cluster, input)
     const setting = { topic, consumerGroup: group, mode: chosen, popShareQueueNum: shareQueues }
     for (const { address } of masters)
       await cluster.broker(
@@ -262,7 +263,7 @@ const readable = verb('group', 'readable', {
   positional: ['group', 'topic'],
   async run({ cluster }, input) {
     const { group, topic, readable } = input
-    const masters = await cluster.masters(input)
+    const masters = await mastersWithTopic(cluster, input)
     await mustExist(cluster, group, input)
     const fields = { group, topic, readable }
     const answers: Buffer[] = []

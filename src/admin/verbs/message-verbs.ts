@@ -4,12 +4,13 @@ import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { mustExist } from '../cluster/group-progress.ts'
+import { HELD_MESSAGE, warnOfHolds } from '../cluster/held-queues.ts'
 import { placeOf } from '../cluster/resend.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
-import { byId, byPosition, queryMessages } from '../messages/message-lookup.ts'
+import { byId, byPosition, queryMessages, warnIfHeld } from '../messages/message-lookup.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
-import { keysOf, listedRows, messageRecord, messageTable } from '../output/message-text.ts'
+import { keysOf, listedRows, messageOutput, messageTable } from '../output/message-text.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { type Row, record, table, type Verb, verb } from '../verb.ts'
@@ -59,13 +60,14 @@ const get = verb('message', 'get', {
       },
     },
   ],
-  async run({ cluster, clock, warn }, input) {
+  async run({ cluster, clock, isJson, warn }, input) {
     const { consumer, group } = input
     // a single word is the id
     const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
     if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
     const found = await byId({ cluster, warn }, name, id)
-    if (consumer === undefined) return record(messageRecord(found, clock))
+    await warnIfHeld({ cluster, warn }, [found])
+    if (consumer === undefined) return messageOutput(found, { clock, isJson })
     const { address, message } = found
     const fields = {
       consumerGroup: group,
@@ -121,6 +123,7 @@ const byKey = verb('message', 'find', {
     const exact = found.filter(({ message }) =>
       isTag ? message.properties.get(PropertyName.TAGS) === input.key : keysOf(message).includes(input.key),
     )
+    await warnIfHeld({ cluster, warn }, exact)
     if (isCut) {
       const all = ternmq('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
       warn(
@@ -151,8 +154,10 @@ const at = verb('message', 'at', {
       'r,routeTopic': '',
     },
   },
-  async run({ cluster, clock }, input) {
-    return record(messageRecord(await byPosition(cluster, input), clock))
+  async run(context, input) {
+    const found = await byPosition(context, input)
+    if (found.hold) warnOfHolds(context, [found.hold], HELD_MESSAGE)
+    return messageOutput(found, context)
   },
 })
 

@@ -43,7 +43,7 @@ const set = verb('namesrv', 'set', {
     return settingChanged(
       [...responses].map(([, response]) => response),
       { name, value },
-      `${name} is now ${value}.`,
+      `${name} is now ${value || 'empty'}.`,
     )
   },
 })
@@ -58,7 +58,10 @@ const putKv = verb('namesrv', 'put', {
   },
   async run({ cluster }, fields) {
     await cluster.eachNamesrv(RequestCode.PUT_KV_CONFIG, fields)
-    return done(`Key ${fields.key} of namespace ${fields.namespace} is now ${fields.value}.`, fields)
+    return done(
+      `Key ${fields.key} of namespace ${fields.namespace} is now ${fields.value || 'empty'}.`,
+      fields,
+    )
   },
 })
 

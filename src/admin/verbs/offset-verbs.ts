@@ -73,11 +73,13 @@ const reset = verb('offset', 'reset', {
       ? cluster.changeable(await readableFor(cluster, input))
       : await mastersFor(cluster, input)
     const fields = { topic, group, timestamp: timestampMs, queueId: queue ?? ALL_QUEUES, offset }
-    const closed = await closedRows(cluster, before, { brokers, fields })
+    const planned = await plannedRows(cluster, { brokers, fields })
+    const known = new Set(before.map(placeOf))
+    const closed = planned.filter((row) => !known.has(placeOf(row)))
     if (!input.preview)
       return move(cluster, { group, topic, before: [...before, ...closed] }, { brokers, fields })
     const chosen = await rowsOfBrokers(cluster, before, brokers)
-    const open = await previewRows(cluster, chosen, { topic, timestampMs, queue, offset })
+    const open = await previewRows(cluster, chosen, { topic, timestampMs, queue, offset, planned })
     if (queue !== undefined && open.length + closed.length === 0)
       throw new ClientError('notFound', `Topic ${topic} has no queue ${queue}.`)
     const rows = [...open, ...closed.map((row) => movedRow(row, Number(row.after)))]
@@ -309,28 +311,30 @@ async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): P
 }
 
 /**
- * Queues that the topic no longer has, and that brokers would open again for this reset. None with
- * RocketMQ.
+ * The reset as brokers of TernMQ plan it, also in queues that the topic no longer has and that they would open
+ * again. None with RocketMQ.
  */
-async function closedRows(
+async function plannedRows(
   cluster: Cluster,
-  open: readonly Row[],
   { brokers, fields }: { brokers: readonly BrokerAddress[]; fields: Fields },
 ): Promise<Row[]> {
   const rows: Row[] = []
   for (const { address, brokerName: broker } of brokers) {
-    const known = new Set(open.filter((row) => row.broker === broker).map(({ queue }) => queue))
     try {
       const request = { ...fields, isForce: true }
       const { body } = await cluster.broker(address, RequestCode.TERN_PREVIEW_OFFSET_RESET, request)
       for (const { after, before: committed, maxOffset, queueId: queue } of decodePreview(body))
-        if (!known.has(queue)) rows.push({ broker, queue, committed, after, reached: committed ?? maxOffset })
+        rows.push({ broker, queue, committed, after, reached: committed ?? maxOffset })
     } catch (error) {
       const isNone = error instanceof ClientError && ['notSupported', 'groupNotExist'].includes(error.code)
       if (!isNone) throw error
     }
   }
   return rows
+}
+
+function placeOf({ broker, queue }: Row): string {
+  return `${broker}/${queue}`
 }
 
 /** The rows of these brokers. One that was chosen by its address has that as its name. */
@@ -350,10 +354,20 @@ async function rowsOfBrokers(
 async function previewRows(
   cluster: Cluster,
   before: readonly Row[],
-  to: { topic: string; timestampMs: number; queue: number | undefined; offset: number | undefined },
+  to: {
+    topic: string
+    timestampMs: number
+    queue: number | undefined
+    offset: number | undefined
+    planned: readonly Row[]
+  },
 ): Promise<Row[]> {
+  const planned = new Map(to.planned.map((row) => [placeOf(row), Number(row.after)]))
   const chosen = before.filter(({ queue }) => to.queue === undefined || to.queue === queue)
   return mapTogether(chosen, async ({ broker, queue: queueId, committed, minOffset, maxOffset }) => {
+    const after = planned.get(placeOf({ broker, queue: queueId }))
+    // only the plan knows where the partition of a Kafka group begins
+    if (after !== undefined) return movedRow({ broker, queue: queueId, committed }, after)
     if (to.offset !== undefined && (to.offset < Number(minOffset) || to.offset > Number(maxOffset)))
       throw new ClientError(
         'invalidParameter',
@@ -370,7 +384,7 @@ async function previewRows(
 
 function movedRows(before: readonly Row[], moved: ReadonlyMap<string, number>): Row[] {
   return before.flatMap((row) => {
-    const now = moved.get(`${row.broker}/${row.queue}`)
+    const now = moved.get(placeOf(row))
     return now === undefined ? [] : [movedRow(row, now)]
   })
 }

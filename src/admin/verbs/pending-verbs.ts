@@ -8,11 +8,20 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
+import { CONSUMERS_WAIT, loadingText } from '../cluster/held-queues.ts'
+import { kafkaTransactionsAt } from '../cluster/kafka-transactions.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
-import { table, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
+
+type Asking = Pick<VerbContext, 'cluster' | 'warn'>
 
 const needs = 'Only brokers of TernMQ list their pending messages.'
+
+const KAFKA_NOTE = [
+  `A Kafka transaction holds up its queue from its offset on. ${CONSUMERS_WAIT}`,
+  'Its group is its transactional id. The broker aborts it at its timeout. To abort it now, use kafka-transactions.sh forceTerminateTransaction.',
+]
 
 const max = integer(100, { min: 1, max: PENDING_COUNT_MAX }, 'maximum number of messages')
 
@@ -54,31 +63,75 @@ const summary = verb('delay', 'summary', {
 })
 
 const pending = verb('transaction', 'pending', {
-  about: 'list transactional messages that wait for their producer, the oldest first',
+  about:
+    'list transactional messages that wait for their producer, and open Kafka transactions, the oldest first',
   empty: 'No transactions are pending.',
   needs,
-  options: { group: text('group', 'only this producer group'), max },
-  async run(context, { group, max: maxNum }) {
+  options: { group: text('group', 'only this producer group, or transactional id of Kafka'), max },
+  async run(outer, { group, max: maxNum }) {
+    // a broker that is down fails both requests
+    const warnings = new Set<string>()
+    const context = { cluster: outer.cluster, warn: (text: string) => void warnings.add(text) }
     const request = {
       code: RequestCode.TERN_LIST_TRANSACTIONS,
       fields: { group, maxNum },
       what: 'transactions',
     }
-    const rows = (await entriesOf(context, request, decodePendingTransactions))
+    const halves = await entriesOf(context, request, decodePendingTransactions)
+    const rows = [
+      ...halves.map((half) => ({ ...half, kind: 'rocketmq' })),
+      ...(await kafkaEntries(context, request.fields)),
+    ]
       .sort((one, other) => one.storedMs - other.storedMs)
       .slice(0, maxNum)
       .map(({ storedMs, ageMs, ...entry }) => ({
         ...entry,
-        ...timeCells('stored', storedMs, context.clock),
+        ...timeCells('stored', storedMs, outer.clock),
         ageSeconds: Math.floor(ageMs / 1000),
       }))
+    for (const text of warnings) outer.warn(text)
     const columns = ['broker', 'topic', 'group', 'id', 'keys', 'stored', 'ageSeconds', 'checks']
-    return { ...table(rows, columns), spare: ['stored', 'id', 'broker'] }
+    const spare = ['stored', 'id', 'broker']
+    if (rows.every(({ kind }) => kind !== 'kafka')) return { ...table(rows, columns), spare }
+    const ofHalves = halves.length > 0 ? ['id', 'keys', 'checks'] : []
+    const both = [
+      'kind',
+      'broker',
+      'topic',
+      'queue',
+      'offset',
+      'held',
+      'group',
+      'stored',
+      'ageSeconds',
+      'timeoutSeconds',
+    ]
+    return { ...table(rows, [...both, ...ofHalves], KAFKA_NOTE), spare: [...spare, 'keys', 'timeoutSeconds'] }
   },
 })
 
 /** Verbs about messages that consumers cannot get yet. */
 export const pendingVerbs: readonly Verb[] = [list, summary, pending]
+
+/** The open Kafka transactions of all brokers, with the fields of a transactional message. */
+async function kafkaEntries(
+  { cluster, warn }: Asking,
+  fields: Fields,
+): Promise<(Row & { readonly kind: string; readonly storedMs: number; readonly ageMs: number })[]> {
+  const found = await askAll({ warn }, await cluster.readable(), async ({ address, brokerName }) => {
+    const { entries, isLoading } = await kafkaTransactionsAt(cluster, address, fields)
+    if (isLoading) warn(loadingText(brokerName))
+    return entries
+  })
+  return found.map(({ item, server }) => {
+    const { ageMs, maxOffset, offset, queueId, storedMs, timeoutMs, topic, transactionalId = '' } = item
+    return {
+      ...{ broker: server.brokerName, topic, id: '', tag: '', keys: '', group: transactionalId, checks: 0 },
+      ...{ kind: 'kafka', queue: queueId, offset, held: maxOffset - offset, storedMs, ageMs },
+      timeoutSeconds: timeoutMs && Math.ceil(timeoutMs / 1000),
+    }
+  })
+}
 
 /**
  * The entries of all brokers. Warns about those that do not list all.
@@ -86,7 +139,7 @@ export const pendingVerbs: readonly Verb[] = [list, summary, pending]
  * @throws ClientError if no broker lists any
  */
 async function entriesOf<Entry>(
-  context: VerbContext,
+  context: Asking,
   { code, fields, what }: { readonly code: number; readonly fields: Fields; readonly what: string },
   decode: (body: Buffer) => PendingList<Entry>,
 ): Promise<(Entry & { readonly broker: string })[]> {

@@ -1,5 +1,6 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../cluster/held-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { byTopicAndQueue, counted } from '../output/rows.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'
@@ -166,6 +167,7 @@ const groupQueues = verb('group', 'queues', {
         member: client,
       }
     })
+    warnOfHolds(context, await holdsOfGroup(context, rows), CONSUMERS_WAIT)
     const columns = [
       'topic',
       'broker',

@@ -38,7 +38,7 @@ const move = verb('group', 'rescue', {
       )
     }
     const order = { group, topic, into, queueCount: queues, rate, isForced: force }
-    const { rows, consumed } = await rescue(context, order)
+    const { rows, consumed, isHeld } = await rescue(context, order)
     if (context.signal.aborted)
       return {
         ...table(rows, columns),
@@ -46,7 +46,7 @@ const move = verb('group', 'rescue', {
       }
     const note =
       consumed === 0
-        ? movedText(rows, { group, into })
+        ? movedText(rows, { group, into, isHeld })
         : `Group ${group} has already consumed ${consumed} of these messages in ${into}. To consume them again: ternmq offset reset ${group} ${into} --to earliest`
     return table(rows, columns, note)
   },
@@ -55,9 +55,13 @@ const move = verb('group', 'rescue', {
 /** Verbs for backlogs. */
 export const rescueVerbs: readonly Verb[] = [move]
 
-function movedText(rows: readonly Row[], { group, into }: { group: string; into: string }): string {
+function movedText(
+  rows: readonly Row[],
+  { group, into, isHeld }: { group: string; into: string; isHeld: boolean },
+): string {
   const sumOf = (column: string): number => rows.reduce((sum, row) => sum + Number(row[column]), 0)
   const [moved, skipped] = [sumOf('moved'), sumOf('skipped')]
+  if (moved === 0 && isHeld) return `No unread message of group ${group} can be moved now.`
   if (moved + skipped === 0) return `Group ${group} has no unread messages.`
   const text =
     moved === 0 ? `All messages are already in ${into}.` : `Moved ${counted(moved, 'message')} to ${into}.`

@@ -1,5 +1,5 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { deliveredIn, restore } from '../cluster/restore.ts'
+import { committedOnly, deliveredIn, restore } from '../cluster/restore.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { lineOf, messageRow } from '../output/message-text.ts'
 import { counted, localText, timeCells } from '../output/rows.ts'
@@ -110,7 +110,8 @@ const bringBack = verb('store', 'restore', {
     const { dir: path, rate, send, topic } = input
     const delivered = deliveredIn(context.store.setAside(path))
     const how = { isPreview: !send, topic, rate, delivered }
-    const counts = await restore(context, context.store.setAside(path), how)
+    const committed = committedOnly(context, () => context.store.setAside(path))
+    const counts = await restore(context, committed, how)
     if (counts.length === 0) return done(`No messages to restore in ${path}/ternmq/cut.`)
     const rows = counts.map(
       ({ topic: name, messages, firstStoredMs, lastStoredMs, isMissing, ...done }): Row => {

@@ -8,10 +8,11 @@ import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
-import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
+import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
-import { topicsOf } from '../cluster/broker-tables.ts'
+import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { mastersForTopic } from '../cluster/kafka-topics.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import {
@@ -82,9 +83,8 @@ const create = verb('topic', 'create', {
   },
   async run({ cluster }, input) {
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
-    const masters = await cluster.masters(input)
+    const { masters, notes } = await mastersForTopic(cluster, input)
     await refuseStaticQueues(cluster, masters, input)
-    const notes: string[] = []
     const ordered: OrderedTopic[] = []
     let isNew = false
     for (const master of masters) {
@@ -274,6 +274,37 @@ const list = verb('topic', 'list', {
   },
 })
 
+const describe = verb('topic', 'describe', {
+  about: 'show the settings of a topic on each broker, with its attributes and those of Kafka clients',
+  options: { topic: required('topic', 'name of the topic') },
+  positional: ['topic'],
+  async run(context, { topic }) {
+    const { cluster } = context
+    const brokers = await cluster.readableOf(topic)
+    const { items, failure } = await listOfAll(context, brokers, async ({ address, brokerName }) => {
+      const found = await topicAt(cluster, address, topic, { withKafka: true })
+      return found
+        ? settingsOf(found.config).map(([setting, value]): Row => ({ broker: brokerName, setting, value }))
+        : []
+    })
+    return { ...table(items, ['broker', 'setting', 'value']), failure }
+  },
+})
+
+/** By their names in `ternmq diff`. */
+function settingsOf(config: TopicConfig): [string, string][] {
+  const prefixed = (prefix: string, values: ReadonlyMap<string, string> | undefined): [string, string][] =>
+    [...(values ?? [])].toSorted().map(([name, value]) => [`${prefix}.${name}`, value])
+  return [
+    ['readQueues', String(config.readQueueNums)],
+    ['writeQueues', String(config.writeQueueNums)],
+    ['perm', permissionText(config.perm)],
+    ['order', String(config.order)],
+    ...prefixed('attributes', config.attributes),
+    ...prefixed('kafka', config.kafka),
+  ]
+}
+
 const route = verb('topic', 'route', {
   about: 'show the brokers and queues of a topic, as clients see them',
   empty: ({ topic }) => `No broker has topic ${topic}.`,
@@ -413,7 +444,20 @@ const cleanUnused = verb('topic', 'clean-unused', {
 })
 
 export const topicVerbs: readonly Verb[] = [
-  ...[create, createMany, remove, setPerm, list, route, status, clusters, order, allocate, cleanUnused],
+  ...[
+    create,
+    createMany,
+    remove,
+    setPerm,
+    list,
+    describe,
+    route,
+    status,
+    clusters,
+    order,
+    allocate,
+    cleanUnused,
+  ],
 ]
 
 /** @param name of a cluster; undefined: all clusters */

@@ -1,7 +1,9 @@
+import { ClientError } from '../../client/client-error.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import { clientCountsText } from '../cluster/client-counts.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
 import { Failover } from '../cluster/failover.ts'
+import { holdsAmong, isReached, LONG_HOLD_MS, warnOfHolds } from '../cluster/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
@@ -41,6 +43,7 @@ const tail = verb('', 'tail', {
       from,
     })
     const failover = new Failover(context)
+    const watchHolds = holdWatcher(context, readers)
     let shown = 0
     context.notify(`Waiting for messages of ${input.topic}. Press Ctrl+C to stop.`)
     while (!signal.aborted) {
@@ -53,6 +56,7 @@ const tail = verb('', 'tail', {
         context.print(row, `${found.broker}/${lineOf(row)}`)
         if (++shown === input.max) return done('', { messages: shown })
       }
+      await watchHolds()
       if (isQuiet) await pause(context, POLL_MS)
     }
     return done('', { messages: shown })
@@ -93,6 +97,26 @@ const top = verb('', 'top', {
 })
 
 export const watchVerbs: readonly Verb[] = [tail, top]
+
+/** Returns a function that warns once of each Kafka transaction that keeps a reader waiting. */
+function holdWatcher(context: VerbContext, readers: readonly QueueReader[]): () => Promise<void> {
+  const warnedAt = new Map<QueueReader, number>()
+  let nextMs = Number.NEGATIVE_INFINITY
+  return async () => {
+    if (context.clock.monoMs() < nextMs) return
+    nextMs = context.clock.monoMs() + LONG_HOLD_MS
+    // the next pull reports a broker that has failed, and waits for it
+    const found = await holdsAmong(context, readers).catch((error: unknown) => {
+      if (error instanceof ClientError) return []
+      throw error
+    })
+    const holds = found
+      .filter(isReached)
+      .filter(({ ageMs, offset, place }) => ageMs >= LONG_HOLD_MS && warnedAt.get(place) !== offset)
+    for (const { offset, place } of holds) warnedAt.set(place, offset)
+    warnOfHolds(context, holds, 'Later messages are printed after its end.')
+  }
+}
 
 /** New messages of each queue since the last call. */
 async function* newMessages(

@@ -209,8 +209,10 @@ export class ConsumeProgress {
    *   created
    */
   *cloning(source: string, target: string, topic: string | undefined, isOffline: boolean): Steps {
-    const { groups, offsetChanges, offsets, topics } = this.#broker
+    const { groups, kafkaGroups, offsetChanges, offsets, topics } = this.#broker
+    kafkaGroups.refuseChange(target, 'copy offsets to')
     groups.forUse(target)
+    if (kafkaGroups.isReadByKafka(source)) kafkaGroups.noteCommit(target)
     for (const name of topic === undefined ? offsets.topicsOf(source) : [topic]) {
       yield
       const from = offsets.find(source, name)
@@ -267,7 +269,14 @@ export class ConsumeProgress {
   async #wrapper(queue: MessageQueue, offsets: GroupTopicState | undefined): Promise<OffsetWrapper> {
     const { queries, store } = this.#broker
     const brokerOffset = queries.max(queue)
-    const consumerOffset = continuesAt(offsets, queue.queueId, queries.min(queue))
+    const consumerOffset = queries.afterSkipped(
+      queue,
+      continuesAt(
+        offsets,
+        queue.queueId,
+        offsets ? queries.minFor(offsets.group, queue) : queries.min(queue),
+      ),
+    )
     const pulled = Math.min(offsets?.pulled(queue.queueId) ?? 0, brokerOffset)
     return {
       brokerOffset,

@@ -1,13 +1,21 @@
 import { popRetryTopicOf, popRetryTopicV2Of } from '../../protocol/model/names.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import { type AbandonedParts, AbandonedTopics } from '../leftovers/abandoned-topics.ts'
 import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
+import type { KafkaOffsets } from '../offsets/kafka-offsets.ts'
 import type { MessageRequestModes } from '../pop/message-request-modes.ts'
 import type { Replication } from '../replication/replication.ts'
+import type { KeptRecords } from '../retention/kept-records.ts'
+import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 
 /** The parts of a broker that are used here. */
 interface Broker extends AbandonedParts {
   readonly mappings: QueueMappings
+  readonly policies: TopicPolicies
+  readonly kafkaGroups: KafkaGroups
+  readonly kafkaOffsets: KafkaOffsets
+  readonly kept: KeptRecords
   readonly requestModes: MessageRequestModes
   readonly announcedDeletions: AnnouncedDeletions
   readonly replication: Replication | undefined
@@ -31,14 +39,17 @@ export class Deletions {
    * @throws MqError noPermission
    */
   deleteTopic(topic: string): void {
-    const { announcedDeletions, mappings, offsets, requestModes, store, topics } = this.#broker
+    const { announcedDeletions, mappings, offsets, policies, requestModes, store, topics } = this.#broker
     for (const name of this.#topicsDeletedWith(topic)) {
       const hadNoTopic = !topics.get(name)
       mappings.delete(name)
       topics.delete(name)
       if (hadNoTopic && store.queues.has(name)) topics.deleteWithQueues(name)
+      policies.delete(name)
+      this.#broker.kept.starts.table.delete(name)
       requestModes.deleteTopic(name)
       offsets.deleteTopic(name)
+      this.#broker.kafkaOffsets.topicDeleted(name)
       announcedDeletions.done(name)
     }
   }
@@ -98,14 +109,18 @@ export class Deletions {
   /**
    * Deletes a group, the retry topics that it has read to their end, and optionally its offsets.
    * @returns undefined if it is done already
+   * @throws MqError invalidParameter if it has Kafka members
    */
   deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
-    const { clients, groups, offsets, requestModes } = this.#broker
+    const { clients, groups, kafkaGroups, kafkaOffsets, offsets, requestModes } = this.#broker
+    kafkaGroups.refuseChange(group, 'delete')
+    kafkaGroups.table.delete(group)
     groups.delete(group)
     requestModes.deleteGroup(group)
     const retryTopics = this.abandoned.finishedBy(group)
     if (isOffsetsToo) {
       offsets.deleteGroup(group)
+      kafkaOffsets.groupDeleted(group)
       clients.lastSubscriptions.forget(group)
     } else offsets.outdateGroup(group)
     this.#onGroupDeleted()

@@ -4,6 +4,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { Producers } from '../producers/producers.ts'
 
 /**
  * Maximum number of results of a query by key (maxMsgsNumBatch), and by unique key
@@ -35,20 +36,23 @@ interface KeyQuery {
   readonly endMs: number
 }
 
-/** Finds single messages by log offset or by key. */
+/** Finds single messages by log offset or by key. Of Kafka's transactions it finds the committed records only. */
 export class MessageQuery {
   readonly #store: MessageStore
+  readonly #producers: Producers
   readonly #record = new RecordScan()
   readonly #properties = new PropertyScan()
 
-  constructor(store: MessageStore) {
+  constructor(store: MessageStore, producers: Producers) {
+    this.#producers = producers
     this.#store = store
   }
 
   /** Returns a copy of the record at an offset of the log. Undefined if no record begins there. */
   at(physicalOffset: number): Buffer | undefined {
     const record = this.#store.recordAt(physicalOffset)
-    return record && Buffer.from(record)
+    const copy = record && Buffer.from(record)
+    return copy && !this.#producers.isHidden(copy) ? copy : undefined
   }
 
   /**
@@ -93,7 +97,8 @@ export class MessageQuery {
     for (const physicalOffset of offsets) {
       if (found.length === countMax) break
       const record = await search.recordAt(physicalOffset)
-      if (!record || !this.#isMeant(record, physicalOffset, query)) continue
+      if (!record || !this.#isMeant(record, physicalOffset, query) || this.#producers.isHidden(record))
+        continue
       bytes += record.length
       if (found.length > 0 && bytes > RESPONSE_BYTES_MAX) break
       found.push(record)

@@ -74,7 +74,7 @@ export class OffsetReset {
       queueId: queue.queueId,
       before: this.#current(group, queue),
       after,
-      minOffset: queries.min(queue),
+      minOffset: queries.resetMin(group, queue),
       maxOffset: queries.max(queue),
     }))
   }
@@ -85,18 +85,27 @@ export class OffsetReset {
    * @throws MqError topicNotExist, groupNotExist if it is deleted meanwhile
    */
   *applying(request: ResetRequest, table: OffsetTable): Steps {
-    const { closingQueues, offsets, topics } = this.#broker
+    const { closingQueues, kafkaGroups, offsets, queries, topics } = this.#broker
     const { group, isForced } = request
     const known = topics.require(request.topic)
+    this.checkMovable(group)
     yield* this.noting(request, table)
     yield* forEachInSteps(table, ([queue, offset]) => {
       this.#requireTopic(known)
       this.#requireGroup(group)
       // the group may have committed since the plan
-      if (isForced || offset < (this.#current(group, queue) ?? Number.POSITIVE_INFINITY))
-        offsets.reset(group, queue.topic, queue.queueId, offset)
+      if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
+      offsets.reset(group, queue.topic, queue.queueId, offset)
+      // only Kafka's consumers get kept records
+      if (offset < queries.min(queue) && offset >= queries.minFor(undefined, queue))
+        kafkaGroups.noteCommit(group)
     })
     closingQueues.reopen(this.#requireTopic(known))
+  }
+
+  /** @throws MqError invalidParameter if the group has members that would not follow a reset */
+  checkMovable(group: string): void {
+    this.#broker.kafkaGroups.refuseChange(group, 'move')
   }
 
   /** Stores the previous offsets of a reset that the clients perform themselves. */
@@ -120,6 +129,7 @@ export class OffsetReset {
     if (!change) throw new MqError('notFound', `there is no offset change ${id}`)
     const { group, topic } = change
     const known = topics.require(topic)
+    this.checkMovable(group)
     const moves = yield* mapInSteps(change.moves, ({ queueId, before }) => {
       // the topic may have been deleted and created again since, with fewer messages
       const after = before === undefined ? undefined : Math.min(before, queries.max({ topic, queueId }))
@@ -143,7 +153,7 @@ export class OffsetReset {
     const { closingQueues, settings, topics } = this.#broker
     const known = topics.require(topic)
     this.#requireGroup(group)
-    const closed = (settings.useServerSideResetOffset ?? true) ? closingQueues.closedOf(known) : []
+    const closed = (settings.useServerSideResetOffset ?? true) ? closingQueues.closedOf(known, group) : []
     if (queueId < 0) return idsOf(known.readQueueNums, closed)
     return queueId < known.readQueueNums || closed.includes(queueId) ? [queueId] : []
   }
@@ -168,12 +178,12 @@ export class OffsetReset {
     return request.isForced || current === undefined || wanted < current ? wanted : current
   }
 
-  async #wanted(queue: MessageQueue, { offset, queueId, timestampMs }: ResetRequest): Promise<number> {
+  async #wanted(queue: MessageQueue, { group, offset, queueId, timestampMs }: ResetRequest): Promise<number> {
     const { queries } = this.#broker
     if (queueId < 0 || offset === undefined) {
-      return timestampMs < 0 ? queries.max(queue) : queries.byTime(queue, timestampMs, 'LOWER')
+      return timestampMs < 0 ? queries.max(queue) : queries.firstSince(group, queue, timestampMs)
     }
-    const [min, max] = [queries.min(queue), queries.max(queue)]
+    const [min, max] = [queries.resetMin(group, queue), queries.max(queue)]
     if (offset >= min && offset <= max) return offset
     throw new MqError(
       'invalidParameter',

@@ -3,6 +3,7 @@ import { forEachInSteps, forPartsInSteps, type Steps } from '../../base/steps.ts
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { TopicOffset, TopicStats } from '../../protocol/body/topic-stats.ts'
 import { alterAttributes, topicAttributeRules } from '../../protocol/model/attributes.ts'
+import { checkedKafkaSetting } from '../../protocol/model/kafka-settings.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isDlqTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
@@ -36,11 +37,16 @@ export class TopicAdmin {
    * @throws MqError invalidParameter
    */
   *putting(wanted: readonly TopicConfig[]): Steps {
-    const { topics } = this.#broker
+    const { policies, topics } = this.#broker
     let reserving: TopicConfig | undefined
     yield* forPartsInSteps(yield* this.checking(wanted), (part) => {
       // another admin may have changed them since the check
       const changed = part.flatMap((each) => this.#changeOf(each) ?? [])
+      // the policies first: a compacted topic must never exist without its own
+      for (const each of part) {
+        const settings = this.#kafkaChangeOf(each)
+        if (settings) policies.set(each.topicName, settings)
+      }
       if (changed.length > 0) topics.putAll(changed)
       reserving ??= changed.find(({ attributes }) => attributes.has('reserve.time'))
     })
@@ -59,7 +65,8 @@ export class TopicAdmin {
   *checking(wanted: readonly TopicConfig[]): Steps<TopicConfig[]> {
     const byName = new Map<string, TopicConfig>()
     yield* forEachInSteps(wanted, (each) => {
-      if (this.#changeOf(each)) this.#broker.topics.checkName(each.topicName)
+      const changes = [this.#changeOf(each), this.#kafkaChangeOf(each)]
+      if (changes.some(Boolean)) this.#broker.topics.checkName(each.topicName)
       byName.set(each.topicName, each)
     })
     return [...byName.values()]
@@ -200,7 +207,14 @@ export class TopicAdmin {
     return known && !known.isSystem && isSameTopic(config, known.config) ? undefined : config
   }
 
-  #configOf(wanted: TopicConfig, mapping: QueueMapping | undefined): TopicConfig {
+  /** Returns the new Kafka settings of a topic; undefined if they stay. */
+  #kafkaChangeOf({ kafka, topicName }: TopicConfig): ReadonlyMap<string, string> | undefined {
+    if (!kafka) return undefined
+    const settings = new Map([...kafka].map(([name, value]) => [name, checkedKafkaSetting(name, value)]))
+    return isSameTable(settings, this.#broker.policies.of(topicName).configs) ? undefined : settings
+  }
+
+  #configOf({ kafka: _, ...wanted }: TopicConfig, mapping: QueueMapping | undefined): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
     // a static topic needs the queues of its segments, and may have none on a broker
     const needed = mapping && physicalQueueCount(mapping)
@@ -231,8 +245,9 @@ function checkQueueNums(name: string, value: number, min: number): void {
 function isSameTopic(config: TopicConfig, known: TopicConfig): boolean {
   const { attributes, ...rest } = config
   const isSameRest = Object.entries(rest).every(([name, value]) => known[name as keyof TopicConfig] === value)
-  const isSameSize = attributes.size === known.attributes.size
-  return (
-    isSameRest && isSameSize && [...attributes].every(([name, value]) => known.attributes.get(name) === value)
-  )
+  return isSameRest && isSameTable(attributes, known.attributes)
+}
+
+function isSameTable(one: ReadonlyMap<string, string>, other: ReadonlyMap<string, string>): boolean {
+  return one.size === other.size && [...one].every(([name, value]) => other.get(name) === value)
 }

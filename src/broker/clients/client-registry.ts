@@ -100,6 +100,23 @@ export class ClientRegistry {
     return needsSubscriptions
   }
 
+  /**
+   * Adds a group whose members a gateway adds and removes itself, whatever happens to their connections: one of
+   * Kafka's. Its members may subscribe to different topics. There must be no group of that name.
+   */
+  manage(data: ConsumerData): ConsumerGroup {
+    const group = new ConsumerGroup(data)
+    group.isManaged = true
+    this.#consumerGroups.set(group.name, group)
+    this.lastSubscriptions.forget(group.name)
+    return group
+  }
+
+  /** Removes a group that `manage` has added. */
+  release({ name }: ConsumerGroup): void {
+    this.#consumerGroups.delete(name)
+  }
+
   /** Called when a consumer unregisters from a group. */
   unregisterConsumer(group: string, connectionId: number): void {
     const membership = this.#memberships.get(connectionId)
@@ -214,6 +231,8 @@ export class ClientRegistry {
     const { groupName, subscriptionDataSet } = consumer
     const before = this.#consumerGroups.get(groupName)?.declarationOf(client.connectionId)
     const declaration = yield* declarationOf(consumer, isWithoutSubscriptions ? before?.filters : undefined)
+    // Kafka members may have joined meanwhile
+    if (this.#consumerGroups.get(groupName)?.isManaged) return
     // the group and the membership change in one step, so that they agree if the client expires
     const membership = this.#membershipOf(client.connectionId)
     if (!isWithoutSubscriptions || !membership.consumers.has(groupName)) remember(membership, consumer)

@@ -49,6 +49,8 @@ interface Member {
 /** Connected consumers of a group, and their subscriptions, as in RocketMQ's ConsumerGroupInfo. */
 export class ConsumerGroup {
   readonly name: string
+  /** See `ClientRegistry.manage`. */
+  isManaged = false
   consumeType: ConsumeType
   messageModel: MessageModel
   consumeFromWhere: ConsumeFromWhere
@@ -95,7 +97,8 @@ export class ConsumerGroup {
   /** Whether some members pull, and so read the group's retry topic. */
   get hasPullers(): boolean {
     return [...this.#members.values()].some(
-      ({ client, declaration }) => !client.channel.popper && declaration.consumeType !== 'CONSUME_POP',
+      ({ client, declaration }) =>
+        !this.isManaged && !client.channel.popper && declaration.consumeType !== 'CONSUME_POP',
     )
   }
 
@@ -110,7 +113,7 @@ export class ConsumerGroup {
 
   /** Returns how the members differ. The group follows the last heartbeat, so they must not. */
   contradictions(nowMs: number): Contradiction[] {
-    if (this.#members.size < 2 || isSystemGroup(this.name)) return []
+    if (this.#members.size < 2 || this.isManaged || isSystemGroup(this.name)) return []
     return contradictionsOf([...this.#members.values()], nowMs)
   }
 

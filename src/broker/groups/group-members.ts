@@ -23,6 +23,7 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
+import type { KafkaGroups } from './kafka-groups.ts'
 
 interface Parts {
   /** See `Turn.addWork`. */
@@ -32,6 +33,7 @@ interface Parts {
   readonly log: Logger
   readonly clients: ClientRegistry
   readonly groups: SubscriptionGroupTable
+  readonly kafkaGroups: KafkaGroups
   readonly topics: TopicTable
   readonly retry: MessageRetry
   readonly locks: QueueLocks
@@ -89,7 +91,7 @@ export class GroupMembers {
     if (first)
       log.warn(
         { from: client.address, groups: refusals.length, error: first.message },
-        'skipped groups of a heartbeat that cannot be created; their consumers get no messages',
+        'skipped groups of a heartbeat that cannot be created or joined; their consumers get no messages',
       )
     return needsSubscriptions
   }
@@ -125,6 +127,7 @@ export class GroupMembers {
   #register(member: Member, group: string, topic: string): void {
     const { retry, groups, topics } = this.#parts
     topics.require(topic)
+    this.#parts.kafkaGroups.refuseConsumer(group)
     retry.retryTopic(groups.forUse(group), false)
     const { channel, clientId, peer } = member
     const client = {
@@ -215,7 +218,8 @@ export class GroupMembers {
    *   `OffsetCommitGuard` rejects the connection; groupNotExist, topicNotExist, invalidParameter
    */
   commit(connectionId: number, group: string, queue: TopicQueue, offset: number): void {
-    const { clock, commitGuard, locks, queries } = this.#parts
+    const { clock, commitGuard, kafkaGroups, locks, queries } = this.#parts
+    kafkaGroups.refuseConsumer(group)
     const isLost =
       this.#joined.get(group)?.has(connectionId) === true &&
       locks.holder(group, queue, clock.nowMs())?.connectionId !== connectionId
@@ -319,9 +323,10 @@ export class GroupMembers {
 
   /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */
   #mayConsume({ groupName, unitMode }: ConsumerData, refusals: MqError[]): boolean {
-    const { groups, retry } = this.#parts
+    const { groups, kafkaGroups, retry } = this.#parts
     if (!groups.get(groupName) && !groups.mayCreate(groupName)) return false
     try {
+      kafkaGroups.refuseConsumer(groupName)
       retry.retryTopic(groups.forUse(groupName), unitMode)
     } catch (error) {
       // one group must not keep the other groups of the client from consuming

@@ -101,7 +101,7 @@ export class ImportSearch {
    * @throws MqError groupNotExist, topicNotExist, invalidParameter
    */
   async moveGroup(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { clients, offsets, queries, store } = this.#broker
+    const { clients, kafkaOffsets, offsets, queries, store } = this.#broker
     const { group, queueId, topic } = entry
     const queue = store.queues.existing(topic, queueId)
     const offset = queue ? await this.#translated(queue, entry) : 0
@@ -110,12 +110,26 @@ export class ImportSearch {
     const now = offsets.find(group, topic)?.get(queueId) ?? -1
     // a group that has read the own messages still gets the imported ones behind them
     if (now > offset) return isBlocked && now < entry.end ? 'blocked' : 'ahead'
+    const isConsuming = clients.consumerGroup(group)?.isEmpty === false
     if (now < offset) {
-      if (clients.consumerGroup(group)?.isEmpty === false) return 'consuming'
+      if (isConsuming) return 'consuming'
       queries.commit(group, entry, offset)
     }
     if (isBlocked) return 'blocked'
+    const { metadata } = entry
+    if (metadata !== undefined && !isConsuming) kafkaOffsets.commit(group, entry, { offset, metadata })
     return now < offset ? 'moved' : 'same'
+  }
+
+  /** Hides the imported messages from Kafka clients that the source hides from them. */
+  async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
+    const { kept, store } = this.#broker
+    const queue = store.queues.existing(entry.topic, entry.queueId)
+    if (!queue) return 'same'
+    const offset = await this.#translated(queue, entry)
+    const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
+    if (!queue.isDeleted) kept.starts.raise(entry.topic, new Map([[entry.queueId, offset]]))
+    return isBlocked ? 'blocked' : 'same'
   }
 
   async #translated(queue: ConsumeQueue, { end, firstOwn, sourceOffset }: ImportedOffset): Promise<number> {

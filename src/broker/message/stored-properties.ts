@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import { ByteView, copyBytes } from '../../protocol/bytes/byte-view.ts'
 import { unescapeJson } from '../../protocol/json/json-unescape.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PROPERTIES_MAX, PropertyScan } from '../../protocol/message/property-scan.ts'
 import { CRC_PROPERTY_BYTES, PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { ADDED_LATER, OF_EARLIER_DELIVERY } from './added-properties.ts'
@@ -111,8 +112,8 @@ export class StoredProperties {
 
   /** @param own properties that every message gets, with their values */
   constructor(own: readonly (readonly [string, string])[]) {
-    // a CRC belongs to the record from which the message was read
-    this.#ownNames = [PropertyName.POP_CK, PropertyName.CRC32, ...own.map(([name]) => name)]
+    // a CRC and the mark of a Kafka producer belong to the record from which the message was read
+    this.#ownNames = [PropertyName.POP_CK, PropertyName.CRC32, PRODUCER_MARK, ...own.map(([name]) => name)]
     this.#own = Buffer.from(own.map(([name, value]) => `${name}\u0001${value}\u0002`).join(''))
     this.#ownSource.of(this.#own)
     this.#target.of(this.buffer)

@@ -29,7 +29,7 @@ interface ClosingQueuesParts {
  * hides such messages at once, unless its users lower the write queues first. NameServers, and
  * thereby clients, get the number of open queues; tools show the configured number. A queue is
  * closed when at least one group has read it and all groups with offsets in it are at its end, or
- * when its messages have expired.
+ * when its messages have expired and none is kept.
  */
 export class ClosingQueues {
   readonly #parts: ClosingQueuesParts
@@ -68,14 +68,14 @@ export class ClosingQueues {
     if (topic.readQueueNums !== before) this.#parts.topics.notifyQueuesChanged(topic)
   }
 
-  /** Returns the closed queues that still contain messages. */
-  closedOf(topic: Topic): number[] {
+  /** Returns the closed queues that still contain messages for a group. */
+  closedOf(topic: Topic, group: string): number[] {
     const { queries } = this.#parts
     const found: number[] = []
     const there = topic.isSystem ? 0 : this.#queuesThere(topic)
     for (let queueId = topic.readQueueNums; queueId < there; queueId++) {
       const queue = { topic: topic.name, queueId }
-      if (queries.max(queue) > queries.min(queue)) found.push(queueId)
+      if (queries.max(queue) > queries.minFor(group, queue)) found.push(queueId)
     }
     return found
   }
@@ -162,14 +162,14 @@ export class ClosingQueues {
     const { queueId, topic } = queue
     if (!store.queues.hasFiles(topic, queueId)) return false
     const end = queries.max(queue)
-    if (end <= queries.min(queue)) return false
+    if (end <= queries.minFor(undefined, queue)) return false
     let isReadByOne = false
     for (const group of groups) {
       const offset = offsets.find(group, topic)?.get(queueId)
       // a group without an offset still has to read the queue if it was open; if the queue was
       // closed, the group never could
       if (offset === undefined && !(wasOpen && clients.consumerGroup(group))) continue
-      if ((offset ?? 0) < end) return true
+      if (queries.minFor(group, queue) < end && queries.afterSkipped(queue, offset ?? 0) < end) return true
       isReadByOne = true
     }
     return !isReadByOne

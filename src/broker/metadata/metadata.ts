@@ -156,6 +156,14 @@ export class Metadata {
     this.#arm()
   }
 
+  /**
+   * Reads the file of a table before `opening`. After a clean stop, it has all changes.
+   * @throws as `opening`
+   */
+  loadAhead(table: StoredTable): Steps {
+    return this.#files.load(table)
+  }
+
   /** Returns the files to write after a replay. On a full disk they wait: the start needs the last space. */
   *#encodeOutdated(replayed: ReadonlySet<unknown>): Steps<(readonly [StoredTable, Buffer[]])[]> {
     const outdated: (readonly [StoredTable, Buffer[]])[] = []
@@ -418,6 +426,11 @@ export class Metadata {
 function versionLineOf({ dataVersion = DATA_VERSION_ZERO, journalKind }: StoredTable): string {
   const { counter, stateVersion, timestamp } = dataVersion
   return `${LineKind.VERSION}${journalKind}${counter} ${stateVersion} ${timestamp}`
+}
+
+/** Whether a line of the journal changes the content of the table with this letter. */
+export function isLineOf(journalKind: string, line: Buffer): boolean {
+  return line.toString('latin1', 0, 2).replace(LineKind.CONTENT, '').startsWith(journalKind)
 }
 
 /** Whether a broker has used this folder before. */

@@ -250,13 +250,25 @@ export class ConsumerOffsets implements LargeMetadataTable {
     return [...this.#byTopic.of(topic)].filter((each) => each.offsets.length > 0).map(({ group }) => group)
   }
 
+  /** The states of all groups in a topic, also those without offsets. */
+  statesOf(topic: string): Iterable<GroupTopicState> {
+    return this.#byTopic.of(topic)
+  }
+
   /** Frees a state without offsets. It is in no file, so nothing is written. */
   release(state: GroupTopicState): void {
     this.#forget(keyOf(state.topic, state.group), state)
   }
 
+  /** Deletes the offsets of one group in one topic. */
+  delete(offsets: GroupTopicState): void {
+    const key = keyOf(offsets.topic, offsets.group)
+    this.#forget(key, offsets)
+    this.#changed(`-${key}`)
+  }
+
   deleteGroup(group: string): void {
-    for (const offsets of [...this.#byGroup.of(group)]) this.#delete(offsets)
+    for (const offsets of [...this.#byGroup.of(group)]) this.delete(offsets)
     this.outdateGroup(group)
   }
 
@@ -266,7 +278,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   }
 
   deleteTopic(topic: string): void {
-    for (const offsets of [...this.#byTopic.of(topic)]) this.#delete(offsets)
+    for (const offsets of [...this.#byTopic.of(topic)]) this.delete(offsets)
     this.#countDeletion(keyOf(topic, ''))
   }
 
@@ -416,12 +428,6 @@ export class ConsumerOffsets implements LargeMetadataTable {
     const queues = this.#resets.get(key)
     queues?.delete(queueId)
     if (queues?.size === 0) this.#resets.delete(key)
-  }
-
-  #delete(offsets: GroupTopicState): void {
-    const key = keyOf(offsets.topic, offsets.group)
-    this.#forget(key, offsets)
-    this.#changed(`-${key}`)
   }
 
   #changed(text: string): void {

@@ -1,17 +1,17 @@
 import type { Clock, Logger } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
+import type { MessageStore } from '../../store/message-store.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
-import type { OffsetQueries } from './offset-queries.ts'
-import { groupExists } from './unread.ts'
+import { groupExists, type StartParts, startFor } from './unread.ts'
 
-interface Parts {
+interface Parts extends StartParts {
   readonly clock: Clock
   readonly groups: SubscriptionGroupTable
   readonly log: Logger
   readonly offsets: ConsumerOffsets
-  readonly queries: OffsetQueries
+  readonly store: MessageStore
 }
 
 /** Warns of groups that had not consumed the messages of deleted log files. */
@@ -34,7 +34,7 @@ export class DeletedUnread {
       for (const queueId of state.offsets.keys()) {
         if (slices.isDue()) await slices.pause()
         const committed = state.get(queueId)
-        const min = committed === undefined || state.isDeleted ? 0 : this.#min(topic, queueId)
+        const min = committed === undefined || state.isDeleted ? 0 : this.#min(state, queueId)
         messages += Math.max(0, min - (committed ?? 0))
         minSum += min
       }
@@ -49,9 +49,10 @@ export class DeletedUnread {
   }
 
   /** 0 for a queue that cannot be read, which the store has logged. */
-  #min(topic: string, queueId: number): number {
+  #min({ group, topic }: GroupTopicState, queueId: number): number {
     try {
-      return this.#parts.queries.min({ topic, queueId })
+      const queue = this.#parts.store.queues.existing(topic, queueId)
+      return queue ? startFor(this.#parts, group, queue) : 0
     } catch (error) {
       if (error instanceof UnreadableQueueError) return 0
       throw error

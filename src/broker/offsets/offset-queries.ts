@@ -4,29 +4,38 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { Producers } from '../producers/producers.ts'
 import type { ConsumerOffsets } from './consumer-offsets.ts'
 import type { ReadersAhead } from './readers-ahead.ts'
+import { lowestOffset, resetStartFor, type StartParts, startFor } from './unread.ts'
 
 /** Offset requests of clients and tools (docs/protocol/requests.md#offsets-and-messages). */
 export class OffsetQueries {
   readonly #store: MessageStore
+  readonly #producers: Producers
   readonly #topics: TopicTable
   readonly #groups: SubscriptionGroupTable
   readonly #offsets: ConsumerOffsets
   readonly #readersAhead: ReadersAhead
+  readonly #starts: StartParts
 
-  constructor(parts: {
-    store: MessageStore
-    topics: TopicTable
-    groups: SubscriptionGroupTable
-    offsets: ConsumerOffsets
-    readersAhead: ReadersAhead
-  }) {
+  constructor(
+    parts: StartParts & {
+      store: MessageStore
+      producers: Producers
+      topics: TopicTable
+      groups: SubscriptionGroupTable
+      offsets: ConsumerOffsets
+      readersAhead: ReadersAhead
+    },
+  ) {
     this.#store = parts.store
+    this.#producers = parts.producers
     this.#topics = parts.topics
     this.#groups = parts.groups
     this.#offsets = parts.offsets
     this.#readersAhead = parts.readersAhead
+    this.#starts = parts
   }
 
   /** Offset after the last message. 0 if the queue has never had one. */
@@ -46,6 +55,39 @@ export class OffsetQueries {
     return this.#store.queues.existing(topic, queueId)?.minOffset ?? 0
   }
 
+  /** Like `min`, but with the kept records that a group gets. Without a group: with all of them. */
+  minFor(group: string | undefined, { topic, queueId }: TopicQueue): number {
+    const queue = this.#store.queues.existing(topic, queueId)
+    if (!queue) return 0
+    return group === undefined ? lowestOffset(this.#starts, queue) : startFor(this.#starts, group, queue)
+  }
+
+  /** See `KeptRecords.startOf`. */
+  kafkaMin({ topic, queueId }: TopicQueue): number {
+    const queue = this.#store.queues.existing(topic, queueId)
+    return queue ? this.#starts.kept.startOf(queue) : 0
+  }
+
+  /** See `resetStartFor`. */
+  resetMin(group: string, { topic, queueId }: TopicQueue): number {
+    const queue = this.#store.queues.existing(topic, queueId)
+    return queue ? resetStartFor(this.#starts, group, queue) : 0
+  }
+
+  /** See `Producers.afterSkipped`. */
+  afterSkipped({ topic, queueId }: TopicQueue, offset: number): number {
+    const queue = this.#producers.table.size > 0 ? this.#store.queues.existing(topic, queueId) : undefined
+    return queue ? this.#producers.afterSkipped(queue, offset) : offset
+  }
+
+  /** Whether a consumer at an offset may get a message now. Default: the start of the queue. */
+  hasMessagesFrom({ topic, queueId }: TopicQueue, offset: number | undefined): boolean {
+    const producers = this.#producers
+    const queue = this.#store.queues.existing(topic, queueId)
+    if (!queue) return false
+    return producers.stableEnd(queue) > producers.afterSkipped(queue, offset ?? queue.minOffset)
+  }
+
   /**
    * Returns the first offset stored at or after a time, or the last at or before it. See
    * `AsyncLookup.offsetByTime`.
@@ -55,6 +97,18 @@ export class OffsetQueries {
     return queue
       ? this.#store.search.offsetByTime(queue, this.#store.time.momentMs(timestampMs), boundary)
       : 0
+  }
+
+  /** Returns the first offset from `resetMin` on that was stored at or after a time. 0: `resetMin`. */
+  async firstSince(group: string, place: TopicQueue, timestampMs: number): Promise<number> {
+    const queue = this.#store.queues.existing(place.topic, place.queueId)
+    const start = this.resetMin(group, place)
+    if (queue && start < queue.minOffset) {
+      if (timestampMs === 0) return start
+      const kept = await this.#starts.kept.firstSince(queue, this.#store.time.momentMs(timestampMs))
+      if (kept) return kept.offset
+    }
+    return Math.max(await this.byTime(place, timestampMs, 'LOWER'), start)
   }
 
   /** Store time of a queue's oldest message. -1 if the queue is empty. */
@@ -69,8 +123,9 @@ export class OffsetQueries {
    * @throws MqError notFound if the group has no offset; the client then uses its own settings
    */
   consumerOffset(group: string, { topic, queueId }: TopicQueue, isZeroAllowed: boolean): number {
-    const offset = this.#offsets.find(group, topic)?.get(queueId)
-    if (offset !== undefined) {
+    const committed = this.#offsets.find(group, topic)?.get(queueId)
+    if (committed !== undefined) {
+      const offset = this.afterSkipped({ topic, queueId }, committed)
       this.#readersAhead.told(group, { topic, queueId }, offset)
       return offset
     }

@@ -15,6 +15,11 @@ export class QueueActivity {
     if (this.#rejected && offset < (this.#rejected.get(queueId)?.end ?? 0)) this.#rejected.delete(queueId)
   }
 
+  /** Called when the queues are assigned anew. */
+  forgetPullers(): void {
+    this.#pullers.length = 0
+  }
+
   /** Returns the connection of the last pull. Undefined or negative if there was none. */
   pullerOf(queueId: number): number | undefined {
     return this.#pullers[queueId]

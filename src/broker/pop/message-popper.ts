@@ -13,10 +13,12 @@ import type { ReadStatus } from '../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import type { Producers } from '../producers/producers.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { InFlight } from './check-points/in-flight.ts'
@@ -38,9 +40,11 @@ interface Parts {
   readonly clock: Clock
   readonly random: Random
   readonly store: MessageStore
+  readonly producers: Producers
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
+  readonly kafkaGroups: KafkaGroups
   readonly offsets: ConsumerOffsets
   readonly filters: FilterSelection
   readonly filterBudget: FilterBudget
@@ -101,6 +105,7 @@ export class MessagePopper {
         `topic ${topic.name} has no queue ${request.queueId} (readQueueNums: ${topic.readQueueNums})`,
       )
     }
+    this.#parts.kafkaGroups.refuseConsumer(request.group)
     if (groups.forUse(request.group).consumeEnable) return topic
     throw new MqError('noPermission', `consuming is disabled for group ${request.group} (consumeEnable)`)
   }
@@ -173,7 +178,7 @@ export class MessagePopper {
       if (isOrdered && order.isBlocked(queue, attemptId, result.popTimeMs)) continue
       const known = offsets.find(group, queue.topic)
       const position = known && inFlight.queue(known, queue.queueId).position
-      if (queries.max(queue) > (position ?? queries.min(queue))) return true
+      if (queries.hasMessagesFrom(queue, position)) return true
       if (known?.changedQueues) unread.looked(known, store.queues.queue(place.topic.queues, queue.queueId))
     } while (!slices?.isDue())
     return false
@@ -184,7 +189,7 @@ export class MessagePopper {
    * loaded first, the caller starts again with a new result.
    */
   peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult): void {
-    const { inFlight, offsets, store } = this.#parts
+    const { inFlight, offsets, producers, store } = this.#parts
     const slices = this.#places.slicesFor(result)
     do {
       const place = result.nextPlace()
@@ -194,12 +199,11 @@ export class MessagePopper {
       const known = offsets.find(request.group, placeTopic.name)
       const position = (known && inFlight.queue(known, queueId).position) ?? queue.minOffset
       const start = Math.min(Math.max(position, queue.minOffset), queue.maxOffset)
-      result.restCount += queue.maxOffset - start
+      result.restCount += this.#restOf(queue, start)
       const countMax = request.countMax - result.count
       if (countMax <= 0 || result.bytes >= RESPONSE_BYTES_MAX) continue
-      const { reader } = store
-      const status = reader.read(queue, {
-        queueOffset: start,
+      const status = producers.readCommitted(queue, {
+        queueOffset: producers.afterSkipped(queue, start),
         countMax,
         bytesMax: Number.MAX_SAFE_INTEGER,
         filter: undefined,
@@ -231,7 +235,7 @@ export class MessagePopper {
       enablePopMessageThreshold && inFlight.heldCount(groupOffsets, queueId) >= popInflightMessageThreshold
     const isFull = result.count >= request.countMax || result.bytes >= RESPONSE_BYTES_MAX
     if (isTooMuch || isFull) {
-      result.restCount += queue.maxOffset - start
+      result.restCount += this.#restOf(queue, start)
       return
     }
     const status = this.#read(pop, popQueue, queue, request.countMax - result.count)
@@ -246,16 +250,22 @@ export class MessagePopper {
     result.count += count
   }
 
+  /** Number of messages from an offset on that can be popped now, at most. */
+  #restOf(queue: ConsumeQueue, offset: number): number {
+    const { producers } = this.#parts
+    return Math.max(producers.stableEnd(queue) - producers.afterSkipped(queue, offset), 0)
+  }
+
   /**
    * Reads from the group's position. Moves the position past messages that the filter rejects, as long
    * as the filter has time.
    */
   #read(pop: Pop, popQueue: PopQueue, queue: ConsumeQueue, countMax: number): ReadStatus {
-    const { filterBudget: budget, store } = this.#parts
+    const { filterBudget: budget, producers, store } = this.#parts
     const { reader } = store
     for (;;) {
       const queueOffset = popQueue.position ?? 0
-      const status = reader.read(queue, {
+      const status = producers.readCommitted(queue, {
         queueOffset,
         countMax,
         bytesMax: Number.MAX_SAFE_INTEGER,

@@ -1,8 +1,17 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
+import { BrokerFixture, silentChannel, testHost } from '../test-kit/broker-fixture.ts'
 import type { PopWaiter } from './pop-requests.ts'
 import { TestPops } from './test-pops.ts'
+
+function waiterOf(id: number, told: string[]): PopWaiter {
+  return {
+    peer: { id, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    popped: ({ count }) => told.push(`${count} messages`),
+    missed: () => told.push('none'),
+    failed: ({ kind }) => told.push(kind),
+  }
+}
 
 describe('PopRequests', () => {
   it('rejects a pop that still reads from the disk while the broker stops, instead of holding it', async (t) => {
@@ -14,16 +23,40 @@ describe('PopRequests', () => {
     const test = BrokerFixture.open({ host })
     t.after(() => test.close())
     const told: string[] = []
-    const waiter: PopWaiter = {
-      peer: { id: 1, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
-      popped: ({ count }) => told.push(`${count} messages`),
-      missed: () => told.push('none'),
-      failed: ({ kind }) => told.push(kind),
-    }
     const { request } = new TestPops(test, { expression: 'wanted' })
-    test.broker.popRequests.pop(request, 10_000, waiter)
+    test.broker.popRequests.pop(request, 10_000, waiterOf(1, told))
     test.broker.refuseWaiting()
     await test.clock.settle()
     assert.deepEqual(told, ['busy'])
+  })
+
+  it('gives a message to the next waiting pop if the consumer of the first has left', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders', 1)
+    const { members, popRequests } = test.broker
+    const [ofLeft, ofOther]: [string[], string[]] = [[], []]
+    const waiter = waiterOf(1, ofLeft)
+    members.join({ peer: waiter.peer, clientId: 'left', channel: silentChannel }, 'billing', 'orders')
+    const { request } = new TestPops(test)
+    popRequests.pop(request, 10_000, waiter)
+    popRequests.pop(request, 10_000, waiterOf(2, ofOther))
+    members.leave(1, 'billing')
+    await test.send({ topic: 'orders' })
+    await test.clock.settle()
+    assert.deepEqual([ofLeft, ofOther], [['none'], ['1 messages']])
+  })
+
+  it('gives a waiting pop no message after Kafka members have taken its group', async (t) => {
+    const test = BrokerFixture.open()
+    t.after(() => test.close())
+    test.topic('orders', 1)
+    const told: string[] = []
+    test.broker.popRequests.pop(new TestPops(test).request, 10_000, waiterOf(1, told))
+    const stored = { protocolType: 'consumer', generation: 1, isAutoCreated: false, members: '' }
+    test.broker.kafkaGroups.table.set('billing', { ...stored, sessionMs: 45_000 })
+    await test.send({ topic: 'orders' })
+    await test.clock.settle()
+    assert.deepEqual(told, ['none'])
   })
 })

@@ -5,7 +5,9 @@ import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { ArrivalSource } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import { HeldPops, type HoldOutcome, type WaitingPop } from './held-pops.ts'
@@ -41,6 +43,8 @@ export interface PopWaiter {
 interface Waiting extends WaitingPop {
   readonly waiter: PopWaiter
   readonly pop: Pop
+  /** Whether its connection was a member of the group when it arrived. */
+  readonly wasMember: boolean
   /** Monotonic time until which it continues if its filter needs several turns. */
   searchUntilMs?: number
 }
@@ -51,6 +55,8 @@ interface Parts {
   readonly log: Logger
   readonly store: MessageStore
   readonly arrivals: Arrivals
+  readonly clients: ClientRegistry
+  readonly kafkaGroups: KafkaGroups
   readonly counters: BrokerCounters
   readonly filterBudget: FilterBudget
   readonly pops: PopService
@@ -81,7 +87,9 @@ export class PopRequests {
   pop(request: PopRequest, waitMs: number, waiter: PopWaiter): void {
     if (this.#isStopped) throw shuttingDown()
     const pop = this.#parts.pops.popper.begin(request)
-    this.#attempt({ peer: waiter.peer, waiter, pop, deadlineMs: this.#held.deadlineMs(waitMs) })
+    const { peer } = waiter
+    const wasMember = this.#isMember(request.group, peer)
+    this.#attempt({ peer, waiter, pop, wasMember, deadlineMs: this.#held.deadlineMs(waitMs) })
   }
 
   /**
@@ -106,12 +114,29 @@ export class PopRequests {
 
   /** Same as `#attempt` for a pop that has waited: passes errors to its waiter. */
   #resume(waiting: Waiting): boolean {
+    if (this.#isOutdated(waiting)) {
+      this.#missed(waiting, 'late')
+      return true
+    }
     try {
       return this.#attempt(waiting)
     } catch (error) {
       this.#failed(waiting, error)
       return false
     }
+  }
+
+  /**
+   * Whether its consumer has left, or Kafka members have the group now. A connection that a producer shares stays
+   * open. The messages would come again only as retries, which Kafka members do not get.
+   */
+  #isOutdated({ peer, pop, wasMember }: Waiting): boolean {
+    const { group } = pop.request
+    return (wasMember && !this.#isMember(group, peer)) || this.#parts.kafkaGroups.hasMembers(group)
+  }
+
+  #isMember(group: string, { id }: WaitingPeer): boolean {
+    return this.#parts.clients.consumerGroup(group)?.member(id) !== undefined
   }
 
   /**

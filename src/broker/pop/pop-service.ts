@@ -8,10 +8,12 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import type { Producers } from '../producers/producers.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
@@ -50,9 +52,11 @@ interface Parts {
   readonly arrivals: Arrivals
   readonly store: MessageStore
   readonly storeHost: Buffer
+  readonly producers: Producers
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
+  readonly kafkaGroups: KafkaGroups
   readonly offsets: ConsumerOffsets
   readonly filters: FilterSelection
   readonly filterBudget: FilterBudget

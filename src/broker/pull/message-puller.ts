@@ -11,12 +11,14 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
+import type { Producers } from '../producers/producers.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { rememberSubscription } from './implicit-subscription.ts'
 
@@ -88,9 +90,11 @@ export class MessagePuller {
   readonly #settings: BrokerSettings
   readonly #clock: Clock
   readonly #store: MessageStore
+  readonly #producers: Producers
   readonly #stats: BrokerStats
   readonly #topics: TopicTable
   readonly #groups: SubscriptionGroupTable
+  readonly #kafkaGroups: KafkaGroups
   readonly #clients: ClientRegistry
   readonly #offsets: ConsumerOffsets
   readonly #filters: FilterSelection
@@ -105,9 +109,11 @@ export class MessagePuller {
     settings: BrokerSettings
     clock: Clock
     store: MessageStore
+    producers: Producers
     stats: BrokerStats
     topics: TopicTable
     groups: SubscriptionGroupTable
+    kafkaGroups: KafkaGroups
     clients: ClientRegistry
     offsets: ConsumerOffsets
     filters: FilterSelection
@@ -122,9 +128,11 @@ export class MessagePuller {
     this.#settings = parts.settings
     this.#clock = parts.clock
     this.#store = parts.store
+    this.#producers = parts.producers
     this.#stats = parts.stats
     this.#topics = parts.topics
     this.#groups = parts.groups
+    this.#kafkaGroups = parts.kafkaGroups
     this.#clients = parts.clients
     this.#offsets = parts.offsets
     this.#filters = parts.filters
@@ -151,6 +159,7 @@ export class MessagePuller {
     const config = this.#groups.forUse(group)
     if (!config.consumeEnable)
       throw forbidden(Forbidden.GROUP, `consuming is disabled for group ${group} (consumeEnable)`)
+    this.#kafkaGroups.refuseConsumer(group)
     const topic = this.#topics.require(request.topic)
     if (!isReadable(topic.config.perm))
       throw forbidden(Forbidden.TOPIC, `topic ${request.topic} is not readable`)
@@ -226,7 +235,7 @@ export class MessagePuller {
       pull.offsets.forgetDelivered(request.queueId)
       return 'OFFSET_RESET'
     }
-    const status = reader.read(queue, {
+    const status = this.#producers.readCommitted(queue, {
       queueOffset: pull.queueOffset,
       countMax: Math.min(Math.max(request.countMax, 1), COUNT_MAX),
       bytesMax: request.bytesMax,

@@ -20,7 +20,7 @@ export interface QuotaRate {
 export interface QuotaRule extends QuotaRate {
   readonly direction: QuotaDirection
   readonly kind: QuotaKind
-  /** `*`: each name. */
+  /** As it was written. With `*` at its end: each name that begins so. */
   readonly name: string
 }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { parseQuotaRules } from './quota-rules.ts'
-import { Quotas } from './quotas.ts'
+import { type QuotaSubject, Quotas } from './quotas.ts'
 import { TokenBucket } from './token-bucket.ts'
 
 const one = (nowMs: number, bytes = 0) => ({ messages: 1, bytes, nowMs })
@@ -102,5 +102,34 @@ describe('Quotas', () => {
       'send topic:a 5/s, send topic:b 6/s',
     ])
       assert.throws(() => parseQuotaRules(text), { kind: 'badSetting' }, text)
+  })
+})
+
+describe('the rule for a name', () => {
+  /** How many of 100 messages pass at once. */
+  function passing(rules: string, subject: QuotaSubject): number {
+    const quotas = new Quotas()
+    quotas.setRules(rules)
+    let count = 0
+    for (; count < 100 && quotas.waitMs('send', subject, 0) === 0; count++)
+      quotas.charge('send', subject, one(0))
+    return count
+  }
+
+  it('may have the name of Kafka for a topic or group, and the lower limit of both spellings applies', () => {
+    assert.equal(passing('send topic:a.b 5/s', { topic: 'a%b' }), 5)
+    assert.equal(passing('send group:a.b:c 5/s', { group: 'a%b|3Ac' }), 5)
+    assert.equal(passing('send topic:a.b 5/s; send topic:a%b 9/s', { topic: 'a%b' }), 5)
+    assert.equal(passing('send client:10.0.0.1 5/s', { client: '10.0.0.1' }), 5)
+    assert.equal(passing('send client:a.b 5/s', { client: 'a%b' }), 100)
+  })
+
+  it('is its own, or else that of the longest prefix', () => {
+    const rules = 'send topic:* 9/s; send topic:a.* 7/s; send topic:a.b* 5/s; send topic:a.b 8/s'
+    assert.deepEqual(
+      ['a', 'a%c', 'a%bc', 'a%b'].map((topic) => passing(rules, { topic })),
+      [9, 7, 5, 8],
+    )
+    assert.equal(passing(rules, { group: 'a%c' }), 100)
   })
 })

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { copiedString } from '../../base/own-memory.ts'
-import { parseQuotaRules, type QuotaDirection, type QuotaKind, type QuotaRule } from './quota-rules.ts'
+import { keyOf, QuotaRates } from './quota-rates.ts'
+import { parseQuotaRules, type QuotaDirection, type QuotaKind } from './quota-rules.ts'
 import { TokenBucket } from './token-bucket.ts'
 
 /** Client, group and topic of a request, as far as they are known. */
@@ -29,7 +30,7 @@ const KINDS: readonly QuotaKind[] = ['client', 'group', 'topic']
  * that quotas cost nothing when there are no rules.
  */
 export class Quotas {
-  #rules = new Map<string, QuotaRule>()
+  #rates = new QuotaRates([])
   readonly #buckets = new Map<string, Buckets>()
   readonly #directions = new Set<QuotaDirection>()
   readonly #listeners: (() => void)[] = []
@@ -40,7 +41,7 @@ export class Quotas {
    */
   setRules(text: string): void {
     const rules = parseQuotaRules(text)
-    this.#rules = new Map(rules.map((rule) => [keyOf(rule.direction, rule.kind, rule.name), rule]))
+    this.#rates = new QuotaRates(rules)
     this.#buckets.clear()
     this.#directions.clear()
     for (const { direction } of rules) this.#directions.add(direction)
@@ -101,7 +102,7 @@ export class Quotas {
     const key = keyOf(direction, kind, name.slice(0, NAME_LENGTH_MAX))
     const known = this.#buckets.get(key)
     if (known) return known
-    const rule = this.#rules.get(key) ?? this.#rules.get(keyOf(direction, kind, '*'))
+    const rule = this.#rates.get(key)
     if (!rule) return undefined
     if (this.#buckets.size >= BUCKETS_MAX) this.#deleteIdle(nowMs)
     const bucketOf = (perSecond: number) =>
@@ -127,8 +128,4 @@ export class Quotas {
 export function quotaExceeded({ client, group, topic }: QuotaSubject): string {
   const names = [client && `client ${client}`, group && `group ${group}`, topic && `topic ${topic}`]
   return `[FLOW_CONTROL]quota exceeded for ${names.filter(Boolean).join(', ').slice(0, 300)}`
-}
-
-function keyOf(direction: QuotaDirection, kind: QuotaKind, name: string): string {
-  return `${direction} ${kind}:${name}`
 }

@@ -233,7 +233,8 @@ class GroupReading {
     const isPopping =
       channel.popper !== undefined ||
       declaration?.consumeType === 'CONSUME_POP' ||
-      [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP')
+      (!online.isManaged &&
+        [...filters.keys()].some((topic) => requestModes.of(topic, online.name).mode === 'POP'))
     return {
       client: clientId,
       address,
@@ -271,7 +272,7 @@ class GroupReading {
     const backlog = noBacklog()
     // members that broadcast keep their offsets themselves
     if (!this.#online?.isBroadcasting && (topic.isRetry || hasLag(this.#parts.broker, offsets, queueId)))
-      backlog.lag = queue ? queue.maxOffset - firstUnread(offsets, queue) : 0
+      backlog.lag = queue ? queue.maxOffset - firstUnread(this.#parts.broker, offsets, queue) : 0
     return backlog
   }
 

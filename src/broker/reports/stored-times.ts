@@ -20,9 +20,15 @@ export class StoredTimes<Owner extends object> {
     return known?.offset === offset ? known.storedMs : undefined
   }
 
-  /** @returns undefined if the queue has no such message */
+  /**
+   * A kept record counts as stored with the oldest message of the log, which is the latest possible time.
+   * @returns undefined if the queue has no such message
+   */
   async read(owner: Owner, queue: ConsumeQueue, offset: number): Promise<number | undefined> {
-    const storedMs = await this.#store.search.storedMsAt(queue, offset)
+    const { log, search } = this.#store
+    const storedMs = await (offset < queue.minOffset
+      ? search.storedMs(log.minOffset)
+      : search.storedMsAt(queue, offset))
     if (storedMs === undefined) return undefined
     this.#known.set(owner, (this.#known.get(owner) ?? new Map()).set(queue.queueId, { offset, storedMs }))
     return storedMs

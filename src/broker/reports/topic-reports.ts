@@ -3,6 +3,7 @@ import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import { lowestOffset } from '../offsets/unread.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
@@ -39,11 +40,12 @@ export class TopicReports {
     const { host, mappings, store } = this.#broker
     const { config, isSystem, name, puts, readQueueNums } = topic
     const existing = store.queues.finderOf(name)
-    let messages = 0
+    let [messages, keptOffsets] = [0, 0]
     let newest: ConsumeQueue | undefined
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
       const queue = existing(queueId)
+      if (queue) keptOffsets += queue.minOffset - lowestOffset(this.#broker, queue)
       if (!queue || queue.maxOffset <= queue.minOffset) continue
       messages += queue.maxOffset - queue.minOffset
       if (!newest || queue.lastRecordAt > newest.lastRecordAt) newest = queue
@@ -59,6 +61,7 @@ export class TopicReports {
       writeQueues: config.writeQueueNums,
       staticQueues: mappings.get(name)?.mapping.totalQueues,
       messages,
+      keptOffsets: keptOffsets || undefined,
       inPerSecond: rateOf(puts.tps(host.clock.monoMs())),
       lastStoredMs:
         newest && (this.#times.known(topic, newest, last) ?? (await this.#times.read(topic, newest, last))),

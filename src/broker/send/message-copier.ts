@@ -1,4 +1,7 @@
+import { hostAt } from '../../protocol/message/message-codec.ts'
+import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
@@ -29,6 +32,9 @@ export interface CopyChanges {
    */
   readonly waitsForDisk?: boolean
 }
+
+/** Size of the property with an offset id, with its separators. */
+const ID_BYTES_MAX = 67
 
 const HOST_BITS = MessageSysFlag.BORN_HOST_V6 | MessageSysFlag.STORE_HOST_V6
 
@@ -102,11 +108,22 @@ export class MessageCopier {
     properties.begin()
     for (let index = 0; index < scan.count; index++) {
       const name = scan.name(index)
-      // the record's CRC is wrong for the copy
-      if (name === PropertyName.CRC32 || drop?.has(name) || set?.has(name)) continue
+      // the record's CRC and the mark of its producer are wrong for the copy
+      if (name === PropertyName.CRC32 || name === PRODUCER_MARK || drop?.has(name) || set?.has(name)) continue
       properties.add(record.buffer, scan.pairAt(index), scan.valueEnd(index))
     }
     for (const [name, value] of set ?? []) properties.addPair(name, value)
+    if (scan.find(PropertyName.UNIQ_KEY) < 0 && !set?.has(PropertyName.UNIQ_KEY)) this.#addId(record)
     properties.separate()
+  }
+
+  /**
+   * Consumers know a message without a unique key, such as a record of a Kafka producer, by its offset id. The copy
+   * keeps that id, and is found by it.
+   */
+  #addId({ buffer, physicalOffset: offset, storeHostAt, sysFlag }: RecordScan): void {
+    const host = hostAt(buffer, storeHostAt, (sysFlag & MessageSysFlag.STORE_HOST_V6) !== 0)
+    if (this.#properties.end + ID_BYTES_MAX <= propertiesRoomOf(this.#store.settings))
+      this.#properties.addPair(PropertyName.UNIQ_KEY, offsetMessageIdText({ host, offset }))
   }
 }

@@ -236,7 +236,9 @@ export class MessageSender {
         `the message body has ${bodyBytes} bytes, more than maxMessageSize ${this.#settings.maxMessageSize}`,
       )
     }
-    if (bodyBytes === 0) throw new MqError('badBody', 'the message body is empty')
+    // a record of a Kafka producer may have none, and must not get stuck in a retry or as a dead letter
+    if (bodyBytes === 0 && !this.#isCopy && !isForFailed(message))
+      throw new MqError('badBody', 'the message body is empty')
     const draft = this.#drafted(message)
     const first = this.dedup?.begin(message.queueId, this)
     if (first && waiter) first.repeat(waiter, token)
@@ -326,11 +328,16 @@ export class MessageSender {
    * @returns their offsets in the commit log
    * @throws MqError messageIllegal, notWritable, busy, topicNotExist
    */
-  sendStaged(topic: Topic, staged: StagedRecords, waiter: AppendWaiter | undefined): number[] {
+  sendStaged(
+    topic: Topic,
+    staged: StagedRecords,
+    waiter: AppendWaiter | undefined,
+    type: MessageType = this.#type,
+  ): number[] {
     const watched = this.#stats.timed(waiter, topic)
     try {
       const offsets = this.#store.appendStaged(staged, watched)
-      this.#stats.put(topic, staged.queue.queueId, staged.bytes, this.#type, offsets.length)
+      this.#stats.put(topic, staged.queue.queueId, staged.bytes, type, offsets.length)
       return offsets
     } catch (error) {
       this.#stats.refused(watched)
@@ -460,7 +467,8 @@ function isForFailed({ topic, topicName }: IncomingMessage): boolean {
   return topic?.isRetry === true || isDlqTopic(topicName)
 }
 
-function tagHashOf(properties: PropertyScan): number {
+/** Returns the hash of the tag, which a queue has for each message; 0 without a tag. */
+export function tagHashOf(properties: PropertyScan): number {
   const tags = properties.find(PropertyName.TAGS)
   if (tags < 0) return 0
   return javaHashCodeOfUtf8(properties.buffer, properties.valueAt(tags), properties.valueEnd(tags))

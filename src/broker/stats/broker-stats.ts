@@ -143,7 +143,7 @@ export class BrokerStats {
   }
 
   /** Called when a group has fetched messages. Set only while a quota limits fetching. */
-  onFetched: ((topic: string, group: string, count: number, bytes: number) => void) | undefined
+  onFetched: ((topic: string, group: string | undefined, count: number, bytes: number) => void) | undefined
 
   /** Counts messages that a group has fetched. */
   fetched(topic: Topic, offsets: GroupTopicState, queueId: number, count: number, bytes: number): void {
@@ -152,6 +152,12 @@ export class BrokerStats {
     gets.addIn(queueId, count, bytes)
     if (!topic.isSystem) this.#counters.userFetched += count
     this.onFetched?.(topic.name, offsets.group, count, bytes)
+  }
+
+  /** Counts messages that a client has fetched whose group is not known. */
+  fetchedWithoutGroup(topic: Topic, count: number, bytes: number): void {
+    if (!topic.isSystem) this.#counters.userFetched += count
+    this.onFetched?.(topic.name, undefined, count, bytes)
   }
 
   /** Counts the milliseconds that a request has waited for messages to be read from disk. */

@@ -3,7 +3,7 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { MessageSysFlag } from '../../protocol/message/sys-flag.ts'
 import { dlqTopicOf, retryTopicOf, SystemGroup } from '../../protocol/model/names.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
-import { ClientError, clientErrorOf } from '../client-error.ts'
+import { clientErrorOf } from '../client-error.ts'
 import type { ClientInstance } from '../cluster/client-instance.ts'
 import { type PreparedMessage, pair } from '../message/prepared-message.ts'
 import type { ReceivedMessage } from '../message/received-message.ts'
@@ -120,10 +120,10 @@ export function retryCopyOf(
   if (!properties.has(PropertyName.ORIGIN_MESSAGE_ID)) {
     text += pair(PropertyName.ORIGIN_MESSAGE_ID, message.offsetMessageId)
   }
+  if (!properties.has(PropertyName.UNIQ_KEY)) text += pair(PropertyName.UNIQ_KEY, message.messageId)
   const level = delayLevel > 0 ? delayLevel : FIRST_LEVEL + reconsumeTimes
   if (delayLevel >= 0) text += pair(PropertyName.DELAY, String(level))
   // the size is not checked here: the broker makes room for a message that it has accepted before
-  if (message.storedBody.length === 0) throw new ClientError('messageIllegal', 'the message has no body')
   return {
     topic,
     body: message.storedBody,

@@ -36,6 +36,7 @@ const messageShapes = {
     ...{ ...stored, ...time('born', 'when the producer sent it') },
     body: text('decompressed, and read as UTF-8'),
     bodyBase64: text('the bytes of a body that is not text'),
+    isBodyNull: yesOrNo('a Kafka producer has sent null, not an empty value'),
     isBodyCut: yesOrNo('message at returns the whole body'),
     bodyBytes: count('size of the whole body, if it is cut'),
     isBodyCompressed: yesOrNo('in an export: bodyBase64 is as stored, since it cannot be decompressed'),
@@ -93,7 +94,14 @@ const messageShapes = {
     ...{ pending: count('messages'), ...time('nextDue', 'when the next one is delivered') },
   }),
   PendingTransaction: objectOf({
-    ...{ ...pending, group: text('of the producer'), ageSeconds: count() },
+    ...{ ...pending, group: text('of the producer, or the transactional id of Kafka'), ageSeconds: count() },
+    kind: text('rocketmq: a message. kafka: a transaction in one queue, without id, tag and keys'),
+    ...{
+      queue: count('of Kafka'),
+      offset: count('of Kafka: its first record'),
+      timeoutSeconds: count('of Kafka'),
+    },
+    held: count('of Kafka: records from its offset to the end of the queue'),
     checks: count('how often the broker has asked the producer'),
   }),
   ParkedTransaction: objectOf({ group: text('of the producer') }, 'Message'),

@@ -101,8 +101,8 @@ export interface RocketmqGatewayParts {
   /** Called when another broker wants the name of this one, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
   readonly audit: AuditParts
-  /** Fields of the extended runtime info, such as those about gRPC. Default: none. */
-  readonly extendedFacts?: Readonly<Record<string, string>>
+  /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
+  readonly extendedFacts?: () => Readonly<Record<string, string>>
   /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
   readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
 }
@@ -261,6 +261,11 @@ export class RocketmqGateway {
    */
   get registrationProblem(): string | undefined {
     return this.#claim.registrationProblem ?? this.#registration?.problem
+  }
+
+  /** See `ReplicationStatus`. */
+  get waitsFor(): string | undefined {
+    return this.#claim.waitsFor
   }
 
   /** Called when the broker that has taken the name of this one is gone. */

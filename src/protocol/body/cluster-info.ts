@@ -27,6 +27,15 @@ export const GRPC_ADDRESS_INFO = 'grpcAddress'
 /** Key in the runtime info of a TernMQ broker: the marks of the last probes at its port for gRPC, joined by spaces. */
 export const GRPC_MARKS_INFO = 'grpcProbeMarks'
 
+/** Key in the runtime info of a TernMQ broker: `host:port` for Kafka clients. Missing if it has no such port. */
+export const KAFKA_ADDRESS_INFO = 'kafkaAddress'
+
+/** The same as `GRPC_MARKS_INFO` for that port. */
+export const KAFKA_MARKS_INFO = 'kafkaProbeMarks'
+
+/** Key in the runtime info of a TernMQ broker: some topics that it refuses to Kafka clients, joined by spaces. */
+export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
+
 /** Key in the runtime info of a TernMQ broker: `host:port` that it registers. */
 export const ADVERTISED_INFO = 'advertisedAddress'
 

@@ -39,6 +39,11 @@ export type ProcessQueueInfo = { readonly [Name in (typeof processQueueNumbers)[
   readonly locked: boolean
 }
 
+/** A queue of a client that has told no more than its committed offset. */
+export function plainQueueInfo(commitOffset: number): ProcessQueueInfo {
+  return { ...readProcessQueueInfo({}, 'queue'), commitOffset }
+}
+
 /** State of a queue in a popping client. */
 export interface PopProcessQueueInfo {
   readonly droped: boolean

@@ -1,5 +1,5 @@
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
-import { JsonFields } from '../json/json-fields.ts'
+import { JsonFields, readText } from '../json/json-fields.ts'
 import type { ImportMark } from '../message/import-mark.ts'
 import type { TopicQueue } from '../model/topic-queue.ts'
 
@@ -26,11 +26,31 @@ export interface QueueProgress {
   readonly deletedMs?: number | undefined
 }
 
+/** An entry of the response to TERN_GET_COMMITTED_RANGES: the offsets of a queue that an import can copy now. */
+export interface CommittedRange {
+  /** Includes the records that were kept when their files were deleted. */
+  readonly minOffset: number
+  /** Before an open transaction, and before the markers and aborted records at the end. */
+  readonly maxOffset: number
+  /** First offset of the oldest open transaction. */
+  readonly openOffset?: number | undefined
+  /** Where Kafka clients begin, if `deleteRecords` or `retention.ms` hides messages from them. */
+  readonly kafkaStart?: number | undefined
+  /** The texts that Kafka clients have committed with their offsets, by group. */
+  readonly metadata?: ReadonlyMap<string, string> | undefined
+}
+
+/** Stands for the group in the offset before which Kafka clients get no records. No group has this name. */
+export const START_OF_KAFKA = ''
+
 /** An entry of TERN_IMPORT_OFFSETS. */
 export interface ImportedOffset extends TopicQueue {
+  /** `START_OF_KAFKA` for no group. */
   readonly group: string
   /** The group's offset at the source. */
   readonly sourceOffset: number
+  /** The text that a Kafka client has committed with it. */
+  readonly metadata?: string | undefined
   /** See `QueueProgress`. */
   readonly end: number
   /** See `ImportMark`. */
@@ -47,7 +67,13 @@ export type OffsetOutcome = (typeof offsetOutcomes)[number]
 
 /** Encodes the body of these requests, and of their responses. A response may cover only the first entries. */
 export function encodeImportEntries(
-  entries: readonly (ProgressQuery | QueueProgress | ImportedOffset | { readonly outcome: OffsetOutcome })[],
+  entries: readonly (
+    | ProgressQuery
+    | QueueProgress
+    | CommittedRange
+    | ImportedOffset
+    | { readonly outcome: OffsetOutcome }
+  )[],
 ): Buffer {
   return fastJsonBytes({
     entries: entries.map((entry) =>
@@ -89,6 +115,7 @@ export function decodeImportedOffsets(body: Buffer): ImportedOffset[] {
     ...readQueue(fields),
     group: fields.text('group'),
     sourceOffset: fields.integer('sourceOffset'),
+    metadata: fields.optionalText('metadata'),
     end: fields.integer('end'),
     firstOwn: fields.integer('firstOwn'),
   }))
@@ -97,6 +124,17 @@ export function decodeImportedOffsets(body: Buffer): ImportedOffset[] {
 /** @throws MqError badBody */
 export function decodeOffsetOutcomes(body: Buffer): OffsetOutcome[] {
   return entriesOf(body, (fields) => fields.word('outcome', offsetOutcomes))
+}
+
+/** @throws MqError badBody */
+export function decodeCommittedRanges(body: Buffer): CommittedRange[] {
+  return entriesOf(body, (fields) => ({
+    minOffset: fields.integer('minOffset'),
+    maxOffset: fields.integer('maxOffset'),
+    openOffset: fields.optionalInteger('openOffset'),
+    kafkaStart: fields.optionalInteger('kafkaStart'),
+    metadata: fields.has('metadata') ? fields.table('metadata', readText) : undefined,
+  }))
 }
 
 function readQueue(fields: JsonFields): TopicQueue {

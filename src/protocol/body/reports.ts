@@ -29,6 +29,8 @@ export interface TopicReport {
   /** Only for a static topic: the number of its logical queues on all brokers. */
   readonly staticQueues: number | undefined
   readonly messages: number | undefined
+  /** Only if it has kept records: the number of their offsets, of which compaction may have emptied some. */
+  readonly keptOffsets?: number | undefined
   readonly inPerSecond: number | undefined
   readonly lastStoredMs: number | undefined
 }
@@ -173,6 +175,7 @@ export function decodeTopicReports(body: Buffer): TopicReport[] {
     writeQueues: fields.integer('writeQueues'),
     staticQueues: fields.optionalInteger('staticQueues'),
     messages: fields.optionalInteger('messages'),
+    keptOffsets: fields.optionalInteger('keptOffsets'),
     inPerSecond: fields.number('inPerSecond'),
     lastStoredMs: fields.optionalInteger('lastStoredMs'),
   }))

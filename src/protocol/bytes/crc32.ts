@@ -7,6 +7,8 @@ import { ByteView, copyBytes } from './byte-view.ts'
  */
 const LOOP_BYTES_MAX = 700
 
+const POLYNOMIAL = 0xedb88320
+
 /** Bytes per iteration of the loop. */
 const STEP = 16
 
@@ -16,15 +18,16 @@ const STEP = 16
  */
 const table = new Int32Array(STEP * 256)
 
-function fillTable(): void {
+/** Fills the 16 rows of a table for a polynomial, whose bits are reversed. */
+export function fillCrcTable(rows: Int32Array, polynomial: number): void {
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
-    for (let bit = 0; bit < 8; bit++) crc = (crc & 1) === 1 ? (crc >>> 1) ^ 0xedb88320 : crc >>> 1
-    table[byte] = crc
+    for (let bit = 0; bit < 8; bit++) crc = (crc & 1) === 1 ? (crc >>> 1) ^ polynomial : crc >>> 1
+    rows[byte] = crc
   }
-  for (let index = 256; index < table.length; index++) {
-    const before = entry(index - 256)
-    table[index] = (before >>> 8) ^ entry(before & 0xff)
+  for (let index = 256; index < rows.length; index++) {
+    const before = rows[index - 256] as number
+    rows[index] = (before >>> 8) ^ (rows[before & 0xff] as number)
   }
 }
 
@@ -36,7 +39,7 @@ const sourceView = new ByteView()
  */
 export function crc32Of(source: Buffer, at = 0, end: number = source.length): number {
   if (end - at > LOOP_BYTES_MAX) return crc32OfZlib(source.subarray(at, end))
-  if (table[1] === 0) fillTable()
+  if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const view = sourceView.of(source)
   let crc = -1
   let index = at
@@ -76,7 +79,7 @@ export function copyWithCrc(
     copyBytes(target, at, source, from, end)
     return crc32OfZlib(source.buffer.subarray(from, end))
   }
-  if (table[1] === 0) fillTable()
+  if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const into = target.view
   const { view } = source
   let crc = -1

@@ -1,5 +1,8 @@
 const HTTP_START = /^(GET|HEAD|POST|PUT|DELETE|OPTIONS|PATCH|CONNECT) /
 
+/** The key of ApiVersions, with which Kafka's clients begin. */
+const KAFKA_FIRST_KEY = 18
+
 /** Says which protocol the other side uses, if the eight bytes that should begin a frame show it. */
 export function otherProtocolAt(source: Buffer, at: number): string | undefined {
   const start = source.toString('latin1', at, at + 8)
@@ -9,5 +12,7 @@ export function otherProtocolAt(source: Buffer, at: number): string | undefined 
     return "the client uses HTTP/2 or gRPC, but this port has RocketMQ's remoting protocol. Use a remoting client"
   if (HTTP_START.test(start))
     return "the client uses HTTP, but this port has RocketMQ's remoting protocol. Probes and /metrics are at httpPort"
+  if (source[at + 4] === 0 && source[at + 5] === KAFKA_FIRST_KEY && source[at + 6] === 0)
+    return "the client uses Kafka's protocol, but this port has RocketMQ's remoting protocol. Give it the broker's kafkaListenPort"
   return undefined
 }

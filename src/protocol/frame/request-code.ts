@@ -195,6 +195,8 @@ export const RequestCode = {
   TERN_CHECK_GROUP_LIST: 31_022,
   TERN_GET_GRPC_ROUTE: 31_023,
   TERN_FORWARD_GRPC_CALL: 31_024,
+  TERN_GET_KAFKA_NODES: 31_025,
+  TERN_FORWARD_KAFKA_CALL: 31_026,
   TERN_STATE_ORIGIN: 31_030,
   TERN_GET_AUDIT_LOG: 31_031,
   TERN_TEST_PERMISSION: 31_032,
@@ -208,11 +210,15 @@ export const RequestCode = {
   TERN_COUNT_DELAYS: 31_051,
   TERN_LIST_TRANSACTIONS: 31_052,
   TERN_GET_MESSAGE_PROGRESS: 31_053,
+  TERN_LIST_KAFKA_TRANSACTIONS: 31_054,
+  TERN_GET_RECORD_KIND: 31_055,
   TERN_BEGIN_IMPORT: 31_080,
   TERN_GET_IMPORT_PROGRESS: 31_081,
   TERN_IMPORT_MESSAGES: 31_082,
   TERN_IMPORT_DELAYS: 31_083,
   TERN_IMPORT_OFFSETS: 31_084,
+  TERN_GET_COMMITTED_RANGES: 31_085,
+  TERN_READ_COMMITTED: 31_086,
 } as const
 
 export type RequestCodeName = keyof typeof RequestCode
@@ -240,6 +246,9 @@ export const ONLY_GROUP = 'onlyGroup'
 
 /** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. An extension of TernMQ. */
 export const ONLY_STATIC = 'onlyStatic'
+
+/** Header field that asks for `TopicConfig.kafka` in GET_ALL_TOPIC_CONFIG and GET_TOPIC_CONFIG. An extension of TernMQ. */
+export const WITH_KAFKA = 'withKafka'
 
 /**
  * Header field with the name in the setting initAuthenticationUser, in responses to AUTH_LIST_USER. An

@@ -51,7 +51,7 @@ export function decompressBody(body: Buffer, sysFlag: number, bytesMax: number):
 }
 
 /** @throws MqError notSupported with the required package or version of Node.js */
-export function requiredCodec(compression: Exclude<BodyCompression, 'zlib'>): OptionalCodec {
+export function requiredCodec(compression: keyof typeof CODEC_SOURCES): OptionalCodec {
   const codec = optionalCodec(compression)
   if (codec) return codec
   throw new MqError('notSupported', `${compression} compression requires ${CODEC_SOURCES[compression]}`)

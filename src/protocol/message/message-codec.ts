@@ -155,7 +155,8 @@ export function hostBytes(host: HostAddress): Buffer {
   return bytes
 }
 
-function hostAt(source: Buffer, at: number, isV6: boolean): HostAddress {
+/** Reads an address of a record. */
+export function hostAt(source: Buffer, at: number, isV6: boolean): HostAddress {
   return isV6
     ? { ip: ipV6TextAt(source, at), port: int32At(source, at + 16) }
     : { ip: ipV4TextAt(source, at), port: int32At(source, at + 4) }

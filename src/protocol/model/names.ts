@@ -37,6 +37,12 @@ export const SystemTopic = {
   TIMER: 'rmq_sys_wheel_timer',
 } as const
 
+/** Has the records that outlive their log files (docs/kafka-retention.md). It is in no table of topics. */
+export const KEPT_TOPIC = 'rmq_sys_kept'
+
+/** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */
+export const PRODUCER_TRANSACTION_TOPIC = 'rmq_sys_kafka_transactions'
+
 /** Groups that RocketMQ's clients and tools use without creating them. */
 export const SystemGroup = {
   DEFAULT_PRODUCER: 'DEFAULT_PRODUCER',
@@ -68,6 +74,8 @@ const forbiddenTopics: ReadonlySet<string> = new Set([
   SystemTopic.SELF_TEST,
   SystemTopic.OFFSET_MOVED_EVENT,
   SystemTopic.TIMER,
+  KEPT_TOPIC,
+  PRODUCER_TRANSACTION_TOPIC,
 ])
 
 /**

@@ -23,6 +23,12 @@ export interface TopicConfig {
   readonly order: boolean
   /** Settings such as `message.type`. Names and values cannot contain spaces. */
   readonly attributes: ReadonlyMap<string, string>
+  /**
+   * The settings of Kafka clients, such as `cleanup.policy`. Only between TernMQ and its tools: in responses
+   * that were asked for them (`WITH_KAFKA`), and in a list of changes, where they replace all present ones.
+   * They are no attributes, because RocketMQ refuses unknown ones, and has a `cleanup.policy` of its own.
+   */
+  readonly kafka?: ReadonlyMap<string, string> | undefined
 }
 
 /** Maximum number of queues per topic. */
@@ -53,6 +59,7 @@ export function topicConfig(topicName: string, given: Partial<TopicConfig> = {})
 export function topicConfigJson(config: TopicConfig): FastJsonObject {
   return {
     attributes: config.attributes,
+    ...(config.kafka && { kafka: config.kafka }),
     order: config.order,
     perm: config.perm,
     readQueueNums: config.readQueueNums,
@@ -78,6 +85,7 @@ export function readTopicConfig(fields: JsonFields): TopicConfig {
     topicSysFlag: fields.int32('topicSysFlag', 0),
     order: fields.flag('order', false),
     attributes: attributes.size > 0 ? attributes : NO_ATTRIBUTES,
+    ...(fields.has('kafka') && { kafka: fields.table('kafka', readText) }),
   }
 }
 

@@ -81,6 +81,12 @@ export class HaMaster implements CopyRule {
     return this.#parts.settings.copiesNeeded > 1
   }
 
+  get lacksSlaves(): boolean {
+    let missingCount = this.#parts.settings.copiesNeeded - 1
+    if (missingCount > 0) for (const { ackedEnd } of this.#links) if (ackedEnd >= 0) missingCount--
+    return missingCount > 0
+  }
+
   /** Accepts slaves at an address. */
   async listen(at: Endpoint): Promise<Endpoint> {
     const listener = await this.#parts.host.net.listen(at, (connection) => this.#accept(connection))
@@ -118,10 +124,14 @@ export class HaMaster implements CopyRule {
     for (const link of this.#links) link.send()
   }
 
+  copiedEnd(): number | undefined {
+    return this.waits ? this.#wait.copiedEnd(this.slaves.map(({ ackedEnd }) => ackedEnd)) : undefined
+  }
+
   #settle(): void {
-    if (!this.waits) return
+    const copied = this.copiedEnd()
+    if (copied === undefined) return
     const { store } = this.#parts
-    const copied = this.#wait.copiedEnd(this.slaves.map(({ ackedEnd }) => ackedEnd))
     const end = Math.min(copied, store.storedEnd)
     if (end <= store.confirmedEnd) return
     store.confirm(end)
@@ -305,6 +315,21 @@ export class HaMaster implements CopyRule {
     host.log.info({ ...nameOf(link), from, behindBytes: store.storedEnd - from }, 'a slave copies the log')
     link.begin(from)
     this.#settle()
+    if (hello.wantsExpired && store.log.minOffset > 0) void this.#sendExpired(link)
+  }
+
+  /** The search opens all queues, so the log does not wait for it. */
+  async #sendExpired(link: SlaveLink): Promise<void> {
+    const { host, store } = this.#parts
+    try {
+      link.sendChanges(encodeControl(ControlKind.EXPIRED, await store.expiredQueues.encode()))
+    } catch (error) {
+      if (this.#isStopped) return
+      host.log.warn(
+        { ...nameOf(link), error: messageOf(error) },
+        'could not send the ends of queues without messages to a slave; it asks again when it connects again',
+      )
+    }
   }
 
   /** Sends changes of tables to all TernMQ slaves. */

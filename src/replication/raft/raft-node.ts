@@ -169,6 +169,7 @@ export class RaftNode {
       isAccepting: isServing && store.refusal === undefined,
       isFit: this.isFit && this.#elections.mayStand,
       isFull: follower.refusal !== undefined,
+      hasSomeSpace: store.hasSomeSpace,
       needsSpace: store.needsSpace,
       isCopying: this.#inbox.copy !== undefined,
     }
@@ -186,7 +187,7 @@ export class RaftNode {
       this.#drain()
       this.#inbox.copy?.tick()
       this.leadership?.tick()
-      this.#parts.follower.refuseForGroup(this.leadership?.refusal)
+      this.#parts.follower.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace ?? false)
       this.#snapshots.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
     })

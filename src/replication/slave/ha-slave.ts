@@ -87,6 +87,8 @@ export class HaSlave implements CopyRule {
   #left: { readonly address: string; readonly untilMs: number } | undefined
   /** How often no master was found in a row. */
   #missedCount = 0
+  /** See `SlaveGreeting`. */
+  #hasExpired = false
   #isStopped = false
 
   constructor(parts: Parts) {
@@ -267,6 +269,10 @@ export class HaSlave implements CopyRule {
       ...this.#parts,
       copier: this.#copier,
       connection,
+      hasExpired: this.#hasExpired,
+      onExpired: () => {
+        this.#hasExpired = true
+      },
       onWelcome: () => this.#begun(),
       onRefused: (refusal) => this.#refuse(refusal),
     })

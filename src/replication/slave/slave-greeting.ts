@@ -1,4 +1,4 @@
-import { MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
@@ -33,6 +33,9 @@ interface Parts {
   readonly self: Member
   readonly copier: LogCopier
   readonly connection: Connection
+  /** Whether this process has saved the ends of a master's expired queues. */
+  readonly hasExpired: boolean
+  readonly onExpired: () => void
   readonly onWelcome: () => void
   readonly onRefused: (refusal: Refusal) => void
 }
@@ -53,7 +56,7 @@ export class SlaveGreeting {
 
   /** Sends who this broker is and which log it has. */
   begin(): void {
-    const { connection, epochs, self, store } = this.#parts
+    const { connection, epochs, hasExpired, self, store } = this.#parts
     const { files } = store.log
     // a former master may have told where its log begins, and sent nothing of it
     const end = files.isEmpty ? 0 : store.log.end
@@ -63,6 +66,7 @@ export class SlaveGreeting {
       end,
       epochs: reached(epochs.list, end),
       lastRecord: lastRecordOf(store),
+      wantsExpired: end === 0 || (store.log.minOffset > 0 && !hasExpired),
       nonce: this.#nonce,
     }
     connection.write(Buffer.concat([GREETING, encodeSlaveMessage(hello)]))
@@ -99,7 +103,23 @@ export class SlaveGreeting {
       this.#welcome(content)
     } else if (kind === ControlKind.CHANGES) tables.apply(content.toString())
     else if (kind === ControlKind.TABLE) return this.#takeTable(content)
+    else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     return undefined
+  }
+
+  /** A failure does not end the copying of the log. The next connection asks again. */
+  *#takeExpired(content: Buffer): Steps {
+    const { host, onExpired, store } = this.#parts
+    const { expiredQueues, log } = store
+    if (log.minOffset === 0) return
+    const failed = (error: unknown): void =>
+      host.log.warn({ error: messageOf(error) }, 'could not save the ends of queues without messages')
+    try {
+      yield* expiredQueues.taking(content)
+      expiredQueues.save().then(onExpired, failed)
+    } catch (error) {
+      failed(error)
+    }
   }
 
   *#takeTable(frame: Buffer): Steps {

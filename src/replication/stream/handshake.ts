@@ -33,6 +33,8 @@ export const ControlKind = {
   TABLE: 4,
   /** Changes of tables, one per line. */
   CHANGES: 5,
+  /** See `ExpiredQueues`. Only for a slave with `wantsExpired`, after the log that the master had then. */
+  EXPIRED: 6,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */
@@ -57,6 +59,8 @@ export interface SlaveHello extends Member {
   readonly end: number
   readonly epochs: readonly Epoch[]
   readonly lastRecord: RecordMark | undefined
+  /** Whether it may lack the ends of queues whose messages had all expired when it began. */
+  readonly wantsExpired?: boolean
   readonly nonce: string
 }
 
@@ -140,6 +144,7 @@ export function decodeHello(content: Buffer): SlaveHello {
     end: fields.integer('end'),
     epochs: readEpochs(fields),
     lastRecord: lastRecord && { at: lastRecord.integer('at'), crc: lastRecord.integer('crc') },
+    wantsExpired: fields.flag('wantsExpired', false),
     nonce: fields.text('nonce'),
   }
 }

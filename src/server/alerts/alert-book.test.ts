@@ -106,6 +106,12 @@ describe('alertIgnore', () => {
     assert.deepEqual([...yes, ...no].filter(has), yes)
   })
 
+  it('names groups of Kafka clients with or without their alias', () => {
+    const ignored = new IgnoredAlerts('backlog:shop.billing,*:test.*')
+    assert.ok(ignored.has('backlog', 'shop%billing') && ignored.has('noMembers', 'test%1'))
+    assert.ok(!ignored.has('backlog', 'shop%billing2'))
+  })
+
   it('refuses what would have no effect', () => {
     for (const text of ['billing', 'Disk', 'disk:', 'backlog:*-test', ':billing'])
       assert.throws(() => new IgnoredAlerts(text), /alertIgnore must be .* The kinds are noMaster/, text)

@@ -6,6 +6,7 @@ import type { Steps } from '../../base/steps.ts'
 import { Turn } from '../../base/turn.ts'
 import { firstFew } from '../../base/written/first-few.ts'
 import { restoredSignOf } from '../../broker/offsets/restore-point.ts'
+import { noteRestoredMarks } from '../../broker/producers/restored-marks.ts'
 import { offsetName, writeAll } from '../../store/files/file-sequence.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { logSpaceOf, usedRatioOf } from '../../store/retention/retention-plan.ts'
@@ -237,11 +238,13 @@ class RestoreRun {
         isCleanForciblyEnabled: false,
       },
     })
+    const saveMarks = noteRestoredMarks(disk, store)
     const from = log.files[0]?.start ?? 0
     this.#job.begin('building queues and key index', log.end - from)
     const doneBytes = (): number => Math.max((store.index?.nextOffset ?? 0) - from, 0)
     const { scannedRecords } = await this.#run(store.opening(), doneBytes)
     try {
+      saveMarks()
       const ends = log.queueStarts.map(([topic, queueId, end]) => ({ topic, queueId, end }))
       await store.expiredQueues.take(Buffer.from(JSON.stringify({ ends })))
     } finally {

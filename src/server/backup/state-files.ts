@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
+import { isLineOf } from '../../broker/metadata/metadata.ts'
 import { textsOf } from '../../broker/metadata/metadata-journal.ts'
+import { TopicPolicies } from '../../broker/retention/topic-policies.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
@@ -19,7 +21,7 @@ const LEFT_OUT = new RegExp(
   `\\.(tmp|part)$|^ternmq/(lock-owner.*|(${[
     ...['positions', 'queues', 'queue-ends', 'queue-file-size', 'log-folders', 'settled-damage'],
     ...['unsaved', 'sync-failed', 'reserve', 'reserve-start', 'name-refused', 'raft', 'expired', 'aside'],
-    'restored',
+    ...['restored', 'restored-marks'],
   ].join('|')})(\\.bak)?)$`,
 )
 
@@ -62,12 +64,30 @@ function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
   })
 }
 
-/** @returns what is wrong with a table or a journal; undefined if it is intact, or another kind of file */
-export function faultOf({ bytes, file, path }: OpenFile): string | undefined {
-  const isTable = /(^|\/)config\/[^/]+\.json$/.test(path)
-  if (!isTable && !/(^|\/)journal\/\d{20}$/.test(path)) return undefined
+/** A value that changes with the settings of Kafka topics, and when their table is written. */
+export function policyMarkOf(files: readonly OpenFile[]): string {
+  const { fileName, journalKind } = new TopicPolicies().table
+  const hash = createHash('sha256')
+  for (const each of files) {
+    if (each.path === `config/${fileName}`) hash.update(contentOf(each))
+    else if (each.path.startsWith('ternmq/journal/'))
+      for (const text of textsOf(contentOf(each))) if (isLineOf(journalKind, text)) hash.update(text)
+  }
+  return hash.digest('hex')
+}
+
+function contentOf({ bytes, file }: OpenFile): Buffer {
   const content = Buffer.alloc(bytes)
   file.readSync(content, 0)
+  return content
+}
+
+/** @returns what is wrong with a table or a journal; undefined if it is intact, or another kind of file */
+export function faultOf(open: OpenFile): string | undefined {
+  const { path } = open
+  const isTable = /(^|\/)config\/[^/]+\.json$/.test(path)
+  if (!isTable && !/(^|\/)journal\/\d{20}$/.test(path)) return undefined
+  const content = contentOf(open)
   return isTable ? faultOfTable(content) : faultOfJournal(content)
 }
 

@@ -17,7 +17,7 @@ import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
 import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, Stored } from './manifest.ts'
 import { continues, PieceChain } from './piece-chain.ts'
 import { QueueFacts } from './queue-facts.ts'
-import { faultOf, type OpenFile, openStateFiles, saveFile } from './state-files.ts'
+import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
 import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
 
 /** How often a step begins again because the broker has changed its files. */
@@ -154,11 +154,23 @@ export class StoreBackup {
         if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
         // deletions and timers that refer to expired files are forgotten
         if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
+        // without its settings, a compacted topic would lose its records with their files
+        if (policyMarkOf(files) !== this.#policyMark()) throw new StoreMoved('a topic has got other settings')
         return { files, log, last, deletedTopics, notedEnd }
       })
     } catch (error) {
       for (const { file } of files) file.closeSync()
       throw error
+    }
+  }
+
+  /** @throws StoreMoved */
+  #policyMark(): string {
+    const files = openStateFiles(this.#worn, this.#settings.rootDir)
+    try {
+      return policyMarkOf(files)
+    } finally {
+      for (const { file } of files) file.closeSync()
     }
   }
 

@@ -15,8 +15,14 @@ export class TrialFolder {
   }
 
   constructor(parent: string) {
-    this.path = mkdtempSync(resolve(parent, 'ternmq-capacity-'))
+    // first, because a signal without a listener ends the process at once
     for (const signal of SIGNALS) process.on(signal, this.#onSignal)
+    try {
+      this.path = mkdtempSync(resolve(parent, 'ternmq-capacity-'))
+    } catch (error) {
+      this.#stopListening()
+      throw error
+    }
   }
 
   addWriter(child: ChildProcess): void {
@@ -31,6 +37,10 @@ export class TrialFolder {
       running.map((child) => new Promise((ended) => child.once('exit', ended).kill('SIGKILL'))),
     )
     rmSync(this.path, { recursive: true, force: true })
+    this.#stopListening()
+  }
+
+  #stopListening(): void {
     for (const signal of SIGNALS) process.off(signal, this.#onSignal)
   }
 }

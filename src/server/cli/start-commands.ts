@@ -47,6 +47,11 @@ const HELP_END = `
 Each setting is also an environment variable (--listen-port: TERNMQ_LISTEN_PORT) and a key of the file (listenPort).
 Order of precedence: flag, environment, change at run time, file, default.`
 
+const HELP_END_OF_NAMESRV = `
+Each setting is also an environment variable (--namesrv-port: TERNMQ_NAMESRV_PORT) and a key of the file (namesrvPort).
+Order of precedence: flag, environment, change at run time, file, default.
+The flag --listen-port sets the port too, as listenPort does for RocketMQ's NameServer.`
+
 const HELP_ALL = '--help-all'
 
 /** Where `name=value` was given, for errors. */
@@ -119,7 +124,7 @@ function addStart(program: Command, { name, alias, about, parts }: StartCommand)
     .option('-p, --print-config', 'print all settings as a properties file and exit')
     .option('-m, --print-main-config', 'like -p, for the main settings only')
     .option('--insecure-open', 'allow listening beyond loopback without authentication')
-    .addHelpText('after', HELP_END)
+    .addHelpText('after', parts.hasBroker ? HELP_END : HELP_END_OF_NAMESRV)
   if (alias !== name) command.alias(alias)
   // the quick start of RocketMQ 5 has it, and each broker serves gRPC anyway
   if (parts.hasBroker) command.addOption(new Option('--enable-proxy').hideHelp())

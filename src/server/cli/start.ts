@@ -272,6 +272,8 @@ async function announceStart(
   const grpcAddress = advertised ? endpointText(advertised) : ''
   const grpcEndpoints = running.supervisor?.grpcAddresses.join(';') ?? grpcAddress
   const grpcOffReason = broker && offReason
+  const kafka = system.kafkaPort?.endpoint
+  const kafkaAddress = system.kafkaPort?.address ?? ''
   const servers = {
     advertised: advertisedText(values, system, plans),
     namesrv,
@@ -280,13 +282,15 @@ async function announceStart(
     grpc,
     grpcEndpoints,
     grpcOffReason,
+    kafka,
+    kafkaServers: running.supervisor?.kafkaAddresses.join(',') ?? kafkaAddress,
     members,
   }
   const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
-  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, http }, 'listening')
+  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, kafka, http }, 'listening')
   else reportStart(started, log, output)
-  if (process.connected) process.send?.({ grpcAddress } satisfies BrokerStarted)
+  if (process.connected) process.send?.({ grpcAddress, kafkaAddress } satisfies BrokerStarted)
 }
 
 /** The addresses that clients get. For several brokers, only if the settings name them. */
@@ -327,6 +331,11 @@ function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv 
 function warnOfPorts({ config: { sources, values }, log, parts }: Starting): void {
   if (parts.hasBroker && !parts.hasNamesrv && values.namesrvAddr === '')
     log.warn({}, 'no NameServer is set, so clients cannot find this broker: add -n host:9876')
+  if (values.advertisedKafkaAddress !== '' && sources.get('kafkaListenPort') === 'default')
+    log.warn(
+      {},
+      'advertisedKafkaAddress has no effect, so Kafka clients cannot connect: set kafkaListenPort too',
+    )
   if (!parts.hasBroker && sources.get('listenPort') !== 'default' && sources.get('namesrvPort') === 'default')
     log.warn(
       {},

@@ -20,6 +20,10 @@ export interface Started {
   /** What they connect to: `host:port` of each broker, joined by `;`. Empty if there is none. */
   readonly grpcEndpoints?: string
   readonly grpcOffReason?: string | undefined
+  /** The port for Kafka clients. */
+  readonly kafka?: Endpoint | undefined
+  /** Their `bootstrap.servers`. Empty if there is no such port. */
+  readonly kafkaServers?: string
   /** The members of `--replicas`. Default: none. */
   readonly members?: readonly BrokerPlan[]
   /** Time from the start of the process to the open ports. */
@@ -37,6 +41,7 @@ export function startupBanner({
   grpcEndpoints,
   grpcOffReason,
   http,
+  kafkaServers,
   members = [],
   namesrv,
   startMs,
@@ -49,6 +54,7 @@ export function startupBanner({
     rows.push(['advertised', `${advertised} (clients get this from the NameServer, and must reach it)`])
   if (grpcEndpoints) rows.push(['gRPC', `${grpcEndpoints} (for 5.x clients)`])
   else if (grpcOffReason) rows.push(['gRPC', `off: ${grpcOffReason}`])
+  if (kafkaServers) rows.push(['Kafka', `${kafkaServers} (bootstrap.servers)`])
   const dashboard = dashboardAddress({ config, http })
   if (dashboard) rows.push(['dashboard', dashboard])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])

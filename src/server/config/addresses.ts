@@ -9,7 +9,14 @@ import type { Config } from './settings.ts'
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
 
-const PORT_NAMES = ['listenPort', 'haListenPort', 'namesrvDirectPort', 'httpPort', 'grpcServerPort'] as const
+const PORT_NAMES = [
+  'listenPort',
+  'haListenPort',
+  'namesrvDirectPort',
+  'httpPort',
+  'grpcServerPort',
+  'kafkaListenPort',
+] as const
 type PortName = (typeof PORT_NAMES)[number]
 
 /** Warns if any client counts as a load balancer. */
@@ -28,11 +35,17 @@ export function isOpenToOthers(config: Config): boolean {
   return !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && outerSettingOf(config) !== undefined)
 }
 
-type AddressName = 'advertisedAddress' | 'advertisedGrpcAddress' | 'brokerIP1'
+const ADDRESS_NAMES = [
+  'advertisedAddress',
+  'advertisedGrpcAddress',
+  'advertisedKafkaAddress',
+  'brokerIP1',
+] as const
+type AddressName = (typeof ADDRESS_NAMES)[number]
 
 /** The first setting that names a host beyond loopback, as `brokerIP1 10.0.0.1`. */
 export function outerSettingOf(config: Pick<Config, AddressName>): string | undefined {
-  const name = (['advertisedAddress', 'advertisedGrpcAddress', 'brokerIP1'] as const).find(
+  const name = ADDRESS_NAMES.find(
     (each) =>
       config[each] !== '' && !isLoopback(each === 'brokerIP1' ? config[each] : endpointOf(config[each]).host),
   )
@@ -75,7 +88,7 @@ export function checkPorts(config: Config, isSet: (name: PortName) => boolean): 
   const names = new Map<number, PortName>()
   for (const name of PORT_NAMES) {
     const port = config[name]
-    if (port === 0 || !isSet(name)) continue
+    if (port <= 0 || !isSet(name)) continue
     const other = names.get(port)
     if (other)
       throw new MqError('badSetting', `${other} and ${name} are both ${port}: choose another port for one`)

@@ -13,7 +13,7 @@ export function grpcDefaultsOf(
 }
 
 /**
- * What else a broker needs a port for. It opens most of these later than that for gRPC, and the one for
+ * What else a broker needs a port for. It opens most of these later than those for gRPC and Kafka, and the one for
  * slaves perhaps only after a change of its role.
  * @returns undefined if it does not need the port
  */

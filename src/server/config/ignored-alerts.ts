@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { ALERT_KINDS } from '../../protocol/body/alerts.ts'
+import { meantGroupOf } from '../../protocol/model/written-names.ts'
 
 export const IGNORED_FORM = 'entries such as disk, noMembers:nightly or *:test-*, joined by commas'
 
@@ -20,6 +21,7 @@ export class IgnoredAlerts {
       .split(/[\s,;]+/)
       .filter((entry) => entry !== '')
       .map(ruleOf)
+      .flatMap(withAlias)
   }
 
   has(kind: string, subject: string): boolean {
@@ -31,6 +33,12 @@ export class IgnoredAlerts {
           : subject === rule.subject),
     )
   }
+}
+
+/** A subject is an address, or a group that may be written with its name in Kafka. */
+function withAlias(rule: Rule): Rule[] {
+  const subject = rule.subject.replace(/^[^*]+/, meantGroupOf)
+  return subject === rule.subject ? [rule] : [rule, { ...rule, subject }]
 }
 
 function ruleOf(entry: string): Rule {

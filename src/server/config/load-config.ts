@@ -55,7 +55,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
   const file = { ...Object.fromEntries(kept), ...formerNullFolders(disk, written.empty) }
   const given: GivenSettings = {
-    flags: line.flags,
+    flags: flagsOf(line),
     environment: environmentSettings(line.environment, host.log),
     runTime: {},
     file,
@@ -113,6 +113,16 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     unchanged: (name) => readSetting(name, given).value,
     role,
   })
+}
+
+/**
+ * A NameServer alone takes the flag for listenPort as its own, unless it has one for namesrvPort too. The variable
+ * stays that of brokers, because they often share their environment with it.
+ */
+function flagsOf({ flags, isNamesrvOnly }: CommandLine): CommandLine['flags'] {
+  const { listenPort, ...others } = flags
+  if (!isNamesrvOnly || listenPort === undefined || flags.namesrvPort !== undefined) return flags
+  return { ...others, namesrvPort: listenPort }
 }
 
 /** In namesrv.conf, listenPort is the port of the NameServer. In a file that a broker uses too, it is not. */

@@ -10,7 +10,7 @@ export const USED_LABELS: ReadonlySet<string> = new Set([
   ...['consumer_group', 'language', 'version', 'protocol_type', 'consume_mode', 'storage_type'],
   ...['storage_medium', 'quantile', 'kind', 'action', 'namesrv', 'broker_role', 'slave', 'member', 'peer'],
   ...['broker', 'brokerIP', 'brokerHost', 'des', 'boottime', 'broker_version', 'group', 'msgModel'],
-  ...['countOfOnlineConsumers', 'caddr', 'localaddr', 'clientAddr', 'clientId'],
+  ...['countOfOnlineConsumers', 'caddr', 'localaddr', 'clientAddr', 'clientId', 'kafka_call', 'kafka_error'],
 ])
 
 /** Headers that HTTP or gRPC set themselves. */

@@ -90,6 +90,10 @@ export const settings = {
     'host:port that 5.x clients get for this broker. Empty: the host that other clients get, and grpcServerPort',
     'localhost:28081',
   ),
+  advertisedKafkaAddress: dialedAddress(
+    'host:port that Kafka clients get for this broker. Empty: the host that other clients get, and kafkaListenPort',
+    'localhost:29092',
+  ),
   brokerIP1: text(
     '',
     'address that other brokers use to connect, and clients too unless advertisedAddress is set. Empty: bindAddress',
@@ -121,6 +125,11 @@ export const settings = {
     'optional',
     ['disabled', 'optional', 'required'],
     'optional: if grpcServerPort is in use, the broker starts without gRPC. required: the start fails, which is the default if grpcServerPort is set',
+  ),
+  kafkaListenPort: integer(
+    -1,
+    { ...port, min: -1 },
+    'port of the broker for Kafka clients, usually 9092. 0: any free port. -1: none',
   ),
   namesrvAddr: addresses('NameServers to register the broker with', Number.POSITIVE_INFINITY),
   kvConfigPath: path(
@@ -482,6 +491,24 @@ export const settings = {
       'longest delay of a message of a 5.x client. timerMaxDelaySec applies too',
     ),
   ),
+  // Kafka clients
+  kafkaInitialRebalanceDelayMs: dynamic(
+    integer(
+      100,
+      { min: 0, max: 300_000, unit: 'ms' },
+      'how long an empty group of Kafka clients waits for more members after each new one',
+    ),
+  ),
+  kafkaNumPartitions: dynamic(
+    integer(1, { min: 1, max: 65_536 }, 'partitions of a topic that a Kafka client creates without a number'),
+  ),
+  kafkaTransactionTimeoutMsMax: dynamic(
+    integer(
+      900_000,
+      { min: 1, max: 2 ** 31 - 1, unit: 'ms' },
+      'highest transaction.timeout.ms of a Kafka producer',
+    ),
+  ),
   // authentication and authorization
   authenticationEnabled: flag(false, 'require requests to be signed by a user'),
   authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
@@ -631,12 +658,14 @@ export const mainSettings: ReadonlySet<SettingName> = new Set([
   'bindAddress',
   'advertisedAddress',
   'advertisedGrpcAddress',
+  'advertisedKafkaAddress',
   'brokerIP1',
   'listenPort',
   'namesrvPort',
   'httpPort',
   'grpcServerPort',
   'grpcServerMode',
+  'kafkaListenPort',
   'storePathRootDir',
   'flushDiskType',
   'maxMessageSize',
@@ -662,6 +691,7 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   longPollingEnable: 'Delivery',
   rejectTransactionMessage: 'Transactions',
   enableTopicMessageTypeCheck: '5.x clients',
+  kafkaInitialRebalanceDelayMs: 'Kafka clients',
   authenticationEnabled: 'Authentication and authorization',
   tlsServerMode: 'TLS',
   dashboardMode: 'Dashboard',

@@ -153,6 +153,16 @@ describe('settings as people write them', () => {
     assert.equal(await portOf('listenPort=31999', false), 9876)
   })
 
+  it('give a NameServer the flag for listenPort, but not the variable', async () => {
+    const portOf = async (line: Partial<CommandLine>): Promise<number> =>
+      (await read('brokerName=a\nlistenPort=31000', 'shared.conf', { isNamesrvOnly: true, ...line }))
+        .namesrvPort
+    assert.equal(await portOf({ flags: { listenPort: '31999' } }), 31_999)
+    assert.equal(await portOf({ flags: { listenPort: '31999', namesrvPort: '31998' } }), 31_998)
+    assert.equal(await portOf({ flags: { listenPort: '31999' }, isNamesrvOnly: false }), 9876)
+    assert.equal(await portOf({ environment: { TERNMQ_LISTEN_PORT: '31999' } }), 9876)
+  })
+
   it('cause a warning with both values if a change at run time overrides the file', async () => {
     const machine = new Machine()
     machine.disk.mkdirSync('./data/config')

@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import { inTime } from '../../base/in-time.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerRoute, GrpcCluster } from '../../gateways/grpc/grpc-parts.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -9,7 +10,7 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { checkTopic, groupOfTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isWritable, Permission } from '../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../protocol/model/topic-config.ts'
-import { inTime, OtherBrokers, type OtherRoute } from './other-brokers.ts'
+import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
 
 /**
  * The other brokers of a topic are loaded again after the first time. Until the second, no call waits for that.

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Clock, Host } from '../../base/host.ts'
+import type { Host } from '../../base/host.ts'
+import { inTime } from '../../base/in-time.ts'
 import { decodeGrpcRoute, type GrpcRoute } from '../../protocol/body/grpc-route.ts'
 import type { BrokerData } from '../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -107,14 +108,4 @@ export class OtherBrokers {
     this.#warnedMs.set(text, clock.monoMs())
     log.warn(error === undefined ? {} : { error }, text)
   }
-}
-
-/** @throws MqError timeout if the work takes longer. The work is not cancelled */
-export function inTime<Value>(clock: Clock, work: Promise<Value>, limitMs: number): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.after(limitMs, () =>
-      reject(new MqError('timeout', `no response within ${limitMs} ms`)),
-    )
-    work.finally(() => timer.cancel()).then(resolve, reject)
-  })
 }

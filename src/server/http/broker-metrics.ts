@@ -18,6 +18,7 @@ import {
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
+import { kafkaMetrics } from './kafka-metrics.ts'
 import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from './metric.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
@@ -298,6 +299,7 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,
+  ...kafkaMetrics,
 ]
 
 interface Amount {
@@ -400,10 +402,11 @@ function* contradictions({ broker: { clients, host } }: Scrape): Samples {
 }
 
 function clientLabels({ channel, language, version, versionText }: Client): Record<string, string> {
+  const numbered = channel.protocol === 'kafka' ? 'unknown' : versionName(version)
   return {
     language: languageName(language).toLowerCase(),
     // RocketMQ's proxy writes 5.0.8 as v5_0_8
-    version: (versionText ? `v${versionText.replaceAll('.', '_')}` : versionName(version)).toLowerCase(),
+    version: (versionText ? `v${versionText.replaceAll('.', '_')}` : numbered).toLowerCase(),
     protocol_type: channel.protocol,
   }
 }

@@ -90,23 +90,31 @@ class LagReading {
     for (let queueId = 0; queueId < queueCount; queueId++) {
       if (this.#slices.isDue()) await this.#slices.pause()
       const queue = hasLag(this.#broker, offsets, queueId) ? existing(queueId) : undefined
-      const next = queue && addQueue(lag, offsets, queue)
+      const next = queue && addQueue(this.#broker, lag, offsets, queue)
       if (!queue || next === undefined) continue
-      const recordAt =
-        next >= queue.tail.from
-          ? queue.tail.recordAt(next)
-          : (await store.search.entry(queue, next))?.physicalOffset
+      const recordAt = this.#knownAt(queue, next) ?? (await store.search.entry(queue, next))?.physicalOffset
       oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
     }
     const storedMs = Number.isFinite(oldestAt) ? await store.search.storedMs(oldestAt) : undefined
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
   }
+
+  /** Log offset of a message, if that needs no reading. A kept record is older than all that the log has. */
+  #knownAt(queue: ConsumeQueue, offset: number): number | undefined {
+    if (offset < queue.minOffset) return this.#broker.store.log.minOffset
+    return offset >= queue.tail.from ? queue.tail.recordAt(offset) : undefined
+  }
 }
 
 /** @returns the offset of the first message that is not consumed; undefined if there is none */
-function addQueue(lag: Lag, offsets: GroupTopicState, queue: ConsumeQueue): number | undefined {
+function addQueue(
+  broker: Broker,
+  lag: Lag,
+  offsets: GroupTopicState,
+  queue: ConsumeQueue,
+): number | undefined {
   const { maxOffset, queueId } = queue
-  const next = firstUnread(offsets, queue)
+  const next = firstUnread(broker, offsets, queue)
   const ahead = Math.max(0, (offsets.get(queueId) ?? 0) - maxOffset)
   lag.behind += maxOffset - next
   lag.consumed += next + ahead

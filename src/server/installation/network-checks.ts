@@ -4,7 +4,7 @@ import type { Config } from '../config/settings.ts'
 import { GRPC_PORT } from '../grpc/grpc-port.ts'
 import { ownAddressOf } from '../raft/member-mesh.ts'
 import type { GatewayPort } from '../system/gateway.ts'
-import { listenFor } from '../system/listening.ts'
+import { KAFKA_PORT, listenFor } from '../system/listening.ts'
 import { brokerPorts } from '../system/rocketmq-gateways.ts'
 import type { Examination } from './examination.ts'
 
@@ -61,6 +61,7 @@ function portsOf(config: Config, isNamesrv: boolean): GatewayPort[] {
   if (isNamesrv) return [{ what: 'the NameServer', setting: 'namesrvPort', port: namesrvPort }]
   const ports = brokerPorts(listenPort, listenPort)
   if (config.grpcServerMode === 'required') ports.push({ ...GRPC_PORT, port: config.grpcServerPort })
+  if (config.kafkaListenPort > 0) ports.push({ ...KAFKA_PORT, port: config.kafkaListenPort })
   if (enableDLegerCommitLog) {
     const port = Number(ownAddressOf(config).split(':').at(-1))
     return [...ports, { what: 'the Raft group', setting: 'dLegerPeers', port }]

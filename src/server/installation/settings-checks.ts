@@ -78,6 +78,7 @@ export async function checkSettings(
     brokerIP1 = '',
     advertisedAddress,
     advertisedGrpcAddress,
+    advertisedKafkaAddress,
     proxyProtocolAddresses,
     storePathRootDir,
   } = written.texts
@@ -88,7 +89,9 @@ export async function checkSettings(
       proxyProtocolAddresses === undefined &&
       [
         brokerIP1,
-        ...[advertisedAddress, advertisedGrpcAddress].map((each = '') => each.replace(/^\[|\]?:\d+$/g, '')),
+        ...[advertisedAddress, advertisedGrpcAddress, advertisedKafkaAddress].map((each = '') =>
+          each.replace(/^\[|\]?:\d+$/g, ''),
+        ),
       ].some((host) => host !== '' && !isLoopback(host)) && { bindAddress: '0.0.0.0' }),
   }
   const line = {

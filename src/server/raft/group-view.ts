@@ -1,3 +1,4 @@
+import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import type { MemberStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -8,6 +9,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
+import { LagReader } from '../replication/lag-reader.ts'
 import { NO_MASTER, NO_REPLICA } from '../replication/replication-parts.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
@@ -19,9 +21,9 @@ const RECENT_MS = 600_000
 const ELECTIONS_MAX = 100
 
 interface Parts {
+  readonly host: Pick<Host, 'clock' | 'log'>
   readonly config: Config
   readonly peers: ReadonlyMap<string, Peer>
-  readonly monoMs: () => number
   readonly member: () => MemberBroker | undefined
   /** Returns the report of this member. */
   readonly report: () => MemberReport
@@ -30,6 +32,7 @@ interface Parts {
 /** What a member knows about its group, from its own node and the reports of the others. */
 export class GroupView {
   readonly #parts: Parts
+  readonly #lags: LagReader
   /** The highest term that this member has had. It stays while its broker starts again. */
   #term = 0
   #groupId = ''
@@ -39,6 +42,7 @@ export class GroupView {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#lags = new LagReader(parts.host, LAG_MS_MAX)
   }
 
   get term(): number {
@@ -47,7 +51,7 @@ export class GroupView {
 
   /** See `MemberReport`. */
   get electionAgesMs(): number[] {
-    return this.#recentElections.map((atMs) => Math.round(this.#parts.monoMs() - atMs))
+    return this.#recentElections.map((atMs) => Math.round(this.#parts.host.clock.monoMs() - atMs))
   }
 
   /** The other member that handles the requests of clients, if there is one. */
@@ -64,11 +68,11 @@ export class GroupView {
     if (term <= this.#ledTerm) return false
     if (this.#ledTerm > 0) {
       this.#electionCount++
-      this.#electionsMs = [...this.#recentElections, this.#parts.monoMs()].slice(-ELECTIONS_MAX)
+      this.#electionsMs = [...this.#recentElections, this.#parts.host.clock.monoMs()].slice(-ELECTIONS_MAX)
     } else {
       const lists = this.#otherReports.map(({ electionAgesMs }) => electionAgesMs)
       const [longest = []] = lists.sort((one, other) => other.length - one.length)
-      this.#electionsMs = longest.map((ageMs) => this.#parts.monoMs() - ageMs)
+      this.#electionsMs = longest.map((ageMs) => this.#parts.host.clock.monoMs() - ageMs)
     }
     this.#ledTerm = term
     return true
@@ -171,7 +175,7 @@ export class GroupView {
   }
 
   get #recentElections(): number[] {
-    return this.#electionsMs.filter((atMs) => this.#parts.monoMs() - atMs < RECENT_MS)
+    return this.#electionsMs.filter((atMs) => this.#parts.host.clock.monoMs() - atMs < RECENT_MS)
   }
 
   /** Whether a member is a voter of a group that has a leader. */
@@ -210,7 +214,7 @@ export class GroupView {
     const logEnd = confirmedEnd ?? known?.logEnd ?? 0
     const leaderEnd = own.isServing ? own.logEnd : (this.leader?.report?.logEnd ?? own.logEnd)
     const lagBytes = role === 'LEADER' ? 0 : Math.max(leaderEnd - logEnd, 0)
-    const lagMs = lagBytes > 0 ? this.#ageAt(logEnd) : 0
+    const { isInSync, lagMs } = this.#lags.of(name, () => (lagBytes > 0 ? this.#ageAt(logEnd) : 0))
     const problem = this.#problemOf(report, peer)
     return {
       ...NO_REPLICA,
@@ -224,7 +228,7 @@ export class GroupView {
       logEnd,
       lagBytes,
       lagMs,
-      isInSync: this.#isLed(role, own) && lagMs < LAG_MS_MAX && !report?.isCopying,
+      isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying,
       problem,
     }
   }
@@ -250,7 +254,10 @@ export class GroupView {
     return 'its store belongs to another group of the same name. Keep the members of one group, and start the others with empty folders'
   }
 
-  /** Age of the message at an offset of this member's log; 0 if it is unknown. */
+  /**
+   * Age of the message at an offset of this member's log; 0 if it is unknown.
+   * @throws the disk's error
+   */
   #ageAt(offset: number): number {
     const store = this.#parts.member()?.broker.store
     const at = Math.max(offset, store?.log.minOffset ?? 0)

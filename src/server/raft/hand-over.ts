@@ -5,6 +5,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { preferredLeadersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
+import type { KafkaPort } from '../kafka/kafka-port.ts'
 import type { MemberBroker } from './member-broker.ts'
 import type { MemberGrpc } from './member-grpc.ts'
 import { waitUntil } from './wait-until.ts'
@@ -24,6 +25,7 @@ interface Parts {
   readonly config: Config
   readonly port: MemberPort
   readonly grpc: MemberGrpc
+  readonly kafkaPort: Pick<KafkaPort, 'drain' | 'isDrained'> | undefined
   readonly peers: ReadonlyMap<string, Peer>
   /** Called when this member has stopped taking requests. */
   readonly began: () => void
@@ -148,11 +150,13 @@ export class HandOver {
   }
 
   async #run({ broker, node }: MemberBroker, successor: Peer): Promise<void> {
-    const { grpc, host, port } = this.#parts
+    const { grpc, host, kafkaPort, port } = this.#parts
     const hasEnded = (): boolean => !node?.report.isServing
+    const isIdle = (): boolean => port.isIdle && grpc.isDrained && kafkaPort?.isDrained !== false
     grpc.drain()
+    void kafkaPort?.drain()
     broker.refuseWaiting()
-    await waitUntil(host.clock, () => hasEnded() || (port.isIdle && grpc.isDrained), RESPONSES_MS_MAX)
+    await waitUntil(host.clock, () => hasEnded() || isIdle(), RESPONSES_MS_MAX)
     node?.transfer(successor)
     await waitUntil(host.clock, hasEnded, ELECTION_MS_MAX)
     // its broker has refused the long polls for good

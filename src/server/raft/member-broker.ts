@@ -71,6 +71,8 @@ export class MemberBroker {
   readonly #tables: MemberTables
   readonly #derived: DerivedFiles
   #isAbandoned = false
+  /** Whether this member may have lost entries, and has seen no leader since. Then all may have lost them. */
+  #isInDoubt = false
 
   /** @throws MqError; the disk's error */
   static async open(parts: MemberParts, recovery: StepRunner): Promise<MemberBroker> {
@@ -151,6 +153,7 @@ export class MemberBroker {
 
   /** @param leader undefined unless another member serves */
   tick(leader: Peer | undefined): void {
+    if (leader) this.#isInDoubt = false
     this.node?.tick()
     if (this.node) this.#derived.tick(leader)
   }
@@ -171,7 +174,7 @@ export class MemberBroker {
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
     Object.assign(broker.settings, { isSlave: false, brokerId: MASTER_ID })
-    broker.lead()
+    broker.lead(this.#isInDoubt)
   }
 
   /** Changes nothing from now on, and returns no result to a client. Long polls end. */
@@ -182,6 +185,7 @@ export class MemberBroker {
     this.#follower.abandon()
     this.#parts.port.closes()
     this.#parts.grpc.closes()
+    this.#parts.kafkaPort?.abandon()
     this.broker.longRequests.stop()
     this.broker.refuseWaiting()
   }
@@ -258,6 +262,7 @@ export class MemberBroker {
   #startNode(log: RaftLog): void {
     const { config, events, host, peers, turn } = this.#parts
     const address = ownAddressOf(config.values)
+    this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
       { ...this.#storage, host, turn, tables: this.#tables, address, peers, events },
       log,

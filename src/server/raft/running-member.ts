@@ -110,7 +110,7 @@ export class RunningMember {
     const common = { config: config.values, peers }
     this.#view = new GroupView({
       ...common,
-      monoMs: () => host.clock.monoMs(),
+      host,
       member: () => this.#member,
       report: () => this.#report,
     })
@@ -119,6 +119,7 @@ export class RunningMember {
       host,
       port: this.#port,
       grpc: this.#grpc,
+      kafkaPort: parts.kafkaPort,
       began: () => this.#changed(),
     })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
@@ -173,9 +174,10 @@ export class RunningMember {
     }
     await this.#registration.stop()
     const grpcClosed = this.#grpc.close()
+    const kafkaDrained = this.#parts.kafkaPort?.drain()
     if (this.#port.leader === 'self') this.broker?.refuseWaiting()
     await this.#reservation.release()
-    await Promise.all([this.#port.close(), grpcClosed])
+    await Promise.all([this.#port.close(), grpcClosed, kafkaDrained])
     this.#isClosed = true
     this.recovery.stop()
     this.#timer?.cancel()
@@ -212,6 +214,7 @@ export class RunningMember {
       grpcAddress: grpcAddress ? endpointText(grpcAddress) : '',
       directGrpcAddress: directGrpc ? endpointText(directGrpc) : '',
       hasGrpc: this.#hasGrpc,
+      kafkaAddress: this.#parts.kafkaPort?.address ?? '',
       processId,
       problem: this.#trouble || this.#entrance.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
@@ -286,6 +289,7 @@ export class RunningMember {
     this.#damagedAt = logOffset
     for (const connection of this.#port.server.connections.values()) connection.destroy()
     this.#grpc.closes()
+    this.#parts.kafkaPort?.abandon()
     node.failed(new MqError('storeUnreadable', `the message at log offset ${logOffset} is damaged`))
   }
 
@@ -375,8 +379,14 @@ export class RunningMember {
         )
       this.#grpc.leads(grpcGatewayOf({ ...this.#parts, broker, rocketmq, gate, ports }))
     }
+    this.#serveKafka(member, gate)
     this.#changed()
     this.#registration.leads()
+  }
+
+  /** @param gate undefined unless this member is the leader */
+  #serveKafka({ broker, gateway: rocketmq }: MemberBroker, gate?: Gate): void {
+    this.#parts.kafkaPort?.serveMember({ broker, rocketmq, gate }, this.#mesh.peers)
   }
 
   #ended(ending: Ending): void {
@@ -476,6 +486,7 @@ export class RunningMember {
     if (problem !== '' && problem !== REMOVED)
       this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)
     this.#port.opened({ requests: gateway.requests, connectionClosed: (id) => broker.connectionClosed(id) })
+    this.#serveKafka(member)
     this.#changed()
     this.#registration.opened(gateway)
     node?.start()

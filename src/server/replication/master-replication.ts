@@ -8,6 +8,7 @@ import type { Epochs } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import { listenFor } from '../system/listening.ts'
+import { LagReader } from './lag-reader.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { PlainCopies } from './plain-copies.ts'
@@ -54,6 +55,7 @@ export class MasterReplication implements Replication {
   readonly #start: MasterStart
   readonly #startedMs: number
   readonly #plainCopies: PlainCopies
+  readonly #lags: LagReader
   readonly #missing = new MissingSlaves()
   #gateway: Pick<RocketmqGateway, 'invoke'> | undefined
 
@@ -62,6 +64,7 @@ export class MasterReplication implements Replication {
     this.#start = start
     this.#startedMs = parts.host.clock.monoMs()
     const { host, store } = parts
+    this.#lags = new LagReader(host, IN_SYNC_MS_MAX)
     this.#plainCopies = new PlainCopies({
       store,
       note: parts.note,
@@ -227,7 +230,6 @@ export class MasterReplication implements Replication {
 
   #statusOf({ ackedEnd, address, bytesPerSecond, member }: SlaveState): ReplicaStatus {
     const { store } = this.#parts
-    const lagMs = missingSinceMs(store, ackedEnd)
     return {
       ...NO_REPLICA,
       address: member?.address ?? address,
@@ -236,9 +238,8 @@ export class MasterReplication implements Replication {
       processId: member?.processId ?? NO_REPLICA.processId,
       logEnd: ackedEnd,
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
-      lagMs,
       // under load, the newest messages are always on their way
-      isInSync: lagMs < IN_SYNC_MS_MAX,
+      ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
       bytesPerSecond,
     }
   }

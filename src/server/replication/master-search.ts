@@ -78,6 +78,11 @@ export class MasterSearch {
     return rival
   }
 
+  /** `host:port` of the TernMQ slaves with messages that have responded. */
+  get runningSlaves(): readonly string[] {
+    return this.#slaves.filter(({ status }) => status !== undefined).map(({ address }) => address)
+  }
+
   /**
    * Returns a slave with messages that this broker must have as the master, and does not have.
    * @param end end of the own log

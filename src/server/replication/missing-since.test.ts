@@ -17,3 +17,13 @@ it('a slave that has only a part of the last message lacks it', async () => {
   )
   await store.close()
 })
+
+it('a slave may end anywhere in a log that is not synced yet, also at the end of a file', async () => {
+  const test = new TestStore()
+  const { store } = test
+  store.open()
+  while (store.log.end < store.settings.commitLogFileBytes)
+    await test.send({ topic: 'T', body: 'x'.repeat(500) })
+  for (let end = 0; end < store.storedEnd; end++) assert.equal(missingSinceMs(store, end), 0)
+  await store.close()
+})

@@ -11,6 +11,29 @@ function configOf(flags: Readonly<Record<string, string>>): Config {
   return readConfig({ ...given, paths: { file: '', 'run time': '' } }, log).config
 }
 
+describe('the ports for Kafka clients', () => {
+  it('are those of the members of the first shard', () => {
+    const config = configOf({ kafkaListenPort: '9092', advertisedKafkaAddress: 'host:29092' })
+    const plans = brokerPlans(config, { shards: 2, replicas: 2 }, [
+      [1, 2],
+      [3, 4],
+    ])
+    assert.deepEqual(
+      plans.map(({ settings }) => [settings.kafkaListenPort, settings.advertisedKafkaAddress]),
+      [
+        ['9092', 'host:29092'],
+        ['9093', 'host:29093'],
+        ['-1', undefined],
+        ['-1', undefined],
+      ],
+    )
+    assert.deepEqual(
+      [0, 1].map((shard) => shardSettings(config, shard).kafkaListenPort),
+      ['9092', '-1'],
+    )
+  })
+})
+
 describe('shardSettings', () => {
   it('maps the ports of later shards by the same distance as that of the first', () => {
     const addressesOf = (flags: Readonly<Record<string, string>>): unknown[] => {

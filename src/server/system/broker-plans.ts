@@ -102,7 +102,10 @@ function needsPort(config: Config, { member, settings }: BrokerPlan, port: numbe
     dLegerPeers: settings.dLegerPeers ?? '',
     ...(member !== undefined && { enableDLegerCommitLog: true, dLegerSelfId: member }),
   }
-  return port === Number(settings.httpPort) || otherUseOf(own, port) !== undefined
+  return (
+    [settings.httpPort, settings.kafkaListenPort].includes(String(port)) ||
+    otherUseOf(own, port) !== undefined
+  )
 }
 
 /** The port for other members of broker `index`: the next after that for clients. Undefined if that is 0. */
@@ -138,6 +141,7 @@ export function shardSettings(config: Config, index: number): OwnSettings {
   return {
     brokerName: `${brokerName}-${index}`,
     ...portsOf(config, index),
+    ...kafkaPortsOf(config, index, 0),
     haListenPort: portOf(haListenPort, PORT_DISTANCE * index),
     haMasterAddress: haMasterAddress && addressOf(haMasterAddress, index),
     ...(enableDLegerCommitLog && {
@@ -166,6 +170,7 @@ function memberPlans(config: Config, shard: number | undefined, ports: readonly 
     settings: {
       brokerName,
       ...portsOf(config, index),
+      ...kafkaPortsOf(config, shard ?? 0, number),
       enableDLegerCommitLog: 'true',
       dLegerGroup: brokerName,
       dLegerPeers: members.map((each) => `${each.name}-${each.address}`).join(';'),
@@ -191,6 +196,18 @@ function portsOf(config: Config, index: number): Partial<Record<SettingName, str
       : portOf(listenPort, PORT_DISTANCE * index + GRPC_DISTANCE),
     grpcServerMode,
     ...(index > 0 && advertisedPortsOf(config, index)),
+  }
+}
+
+/** Kafka clients use one broker name, so only the first shard serves them. Its members have consecutive ports. */
+function kafkaPortsOf(config: Config, shard: number, member: number): Partial<Record<SettingName, string>> {
+  const { advertisedKafkaAddress, kafkaListenPort } = config
+  if (kafkaListenPort < 0) return {}
+  if (shard > 0) return { kafkaListenPort: '-1' }
+  const given = advertisedKafkaAddress === '' ? undefined : endpointOf(advertisedKafkaAddress)
+  return {
+    kafkaListenPort: portOf(kafkaListenPort, member),
+    ...(given && { advertisedKafkaAddress: endpointText({ ...given, port: given.port + member }) }),
   }
 }
 

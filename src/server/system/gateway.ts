@@ -9,6 +9,7 @@ import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
+import type { KafkaPort } from '../kafka/kafka-port.ts'
 import type { Auth } from '../security/auth.ts'
 import type { Histories } from './histories.ts'
 import { listenFor, type PortUse } from './listening.ts'
@@ -42,6 +43,8 @@ export interface SharedParts {
   readonly alerting?: Alerting | undefined
   /** It is open before a broker starts, unless gRPC is off. */
   readonly grpcPort: GrpcPort
+  /** The same for Kafka clients. Undefined if it is off. */
+  readonly kafkaPort: KafkaPort | undefined
   /** Release of the program. */
   readonly version?: string | undefined
   readonly registrationHistory: RegistrationHistory

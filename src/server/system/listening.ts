@@ -6,6 +6,7 @@ import type { SettingName } from '../config/settings.ts'
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
   [8081, " (RocketMQ's proxy has this port too)"],
   [8082, " (RocketMQ's dashboard has this port too)"],
+  [9092, ' (Kafka has this port too)'],
 ])
 
 /** Purpose of a port, and its setting. */
@@ -17,6 +18,8 @@ export interface PortUse {
   /** Default: bindAddress. */
   readonly addressSetting?: SettingName
 }
+
+export const KAFKA_PORT: PortUse = { what: 'the listener for Kafka clients', setting: 'kafkaListenPort' }
 
 /**
  * Listens, and adds the setting to change to errors.

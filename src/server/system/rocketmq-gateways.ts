@@ -5,6 +5,7 @@ import { permissionTestHandlers } from '../../gateways/rocketmq/admin/permission
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
 import { leaderHistoryHandlers } from '../../gateways/rocketmq/audit/history-requests.ts'
 import type { AuditParts } from '../../gateways/rocketmq/audit/request-audit.ts'
+import { kafkaHandlers } from '../../gateways/rocketmq/clients/kafka-requests.ts'
 import { Sources } from '../../gateways/rocketmq/guard/sources.ts'
 import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -60,15 +61,14 @@ export const rocketmqGateway = {
       connections,
       signer: auth.signer,
       direct: parts.direct,
-      extendedFacts: {
+      extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(advertised),
         [START_ID_INFO]: parts.startId,
-        get [GRPC_MARKS_INFO]() {
-          return parts.grpcPort.marks.join(' ')
-        },
+        [GRPC_MARKS_INFO]: parts.grpcPort.marks.join(' '),
         ...grpcFactsOf(parts),
+        ...parts.kafkaPort?.facts,
         ...(parts.version && { [TERNMQ_VERSION_INFO]: parts.version }),
-      },
+      }),
       ...(onNameLost && { onNameLost }),
       ...(onNameWanted && { onNameWanted }),
       config: {
@@ -92,6 +92,8 @@ export const rocketmqGateway = {
     for (const family of authFamilies(parts)) gateway.add(family)
     gateway.add(permissionTestHandlers(auth.authority, audit.sources))
     gateway.add(leaderHistoryHandlers(parts.histories.leaders))
+    gateway.add(kafkaHandlers(parts.kafkaPort))
+    broker.kafkaFigures = parts.kafkaPort
     broker.alerting = parts.alerting
     gateway.add(alertHandlers(broker, mayChangeSettings))
     return gateway

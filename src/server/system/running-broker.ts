@@ -147,6 +147,7 @@ export class RunningBroker {
     const context = { replication, cut, note, former: known?.former }
     const gateway = await this.#openGateways({ ...this.#parts, broker }, context)
     this.#connect(replication, gateway)
+    this.#parts.kafkaPort?.serveBroker({ broker, rocketmq: gateway }, search?.runningSlaves ?? [])
   }
 
   #noteRole(note: GroupNote, settings: BrokerSettings, known: KnownMasters | undefined): void {
@@ -183,7 +184,9 @@ export class RunningBroker {
     const master = replication instanceof MasterReplication ? replication : undefined
     // a slave sends requests to its master through the gateway
     if (!master) await replication?.stop()
+    const kafkaDrained = this.#parts.kafkaPort?.drain()
     await Promise.all([...this.gateways.splice(0), this.#grpc].map((gateway) => gateway?.close()))
+    await kafkaDrained
     await this.broker?.close()
     // slaves also need the last messages of the broker itself: otherwise, this log would have
     // messages that a slave which takes over does not have

@@ -2,6 +2,8 @@
 export interface BrokerStarted {
   /** `host:port` for 5.x clients. Empty if gRPC is off. */
   readonly grpcAddress: string
+  /** The same for Kafka clients. */
+  readonly kafkaAddress: string
 }
 
 /** Question of the supervisor whether clients can use the broker. The answer is a `BrokerState`. */

@@ -32,6 +32,7 @@ interface Supervised {
   isReady: boolean
   /** See `BrokerStarted`. */
   grpcAddress: string
+  kafkaAddress: string
 }
 
 /**
@@ -57,7 +58,13 @@ export class Supervisor {
     readonly clock: Clock
     readonly log: Logger
   }) {
-    this.#brokers = parts.plans.map((plan) => ({ plan, child: undefined, isReady: false, grpcAddress: '' }))
+    this.#brokers = parts.plans.map((plan) => ({
+      plan,
+      child: undefined,
+      isReady: false,
+      grpcAddress: '',
+      kafkaAddress: '',
+    }))
     this.#line = parts.line
     this.#namesrvAddr = parts.namesrvAddr
     this.#variables = parts.variables ?? {}
@@ -68,6 +75,11 @@ export class Supervisor {
   /** Those of the brokers that serve gRPC, as `host:port`. */
   get grpcAddresses(): string[] {
     return this.#brokers.map(({ grpcAddress }) => grpcAddress).filter((address) => address !== '')
+  }
+
+  /** The same for Kafka clients. */
+  get kafkaAddresses(): string[] {
+    return this.#brokers.map(({ kafkaAddress }) => kafkaAddress).filter((address) => address !== '')
   }
 
   /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
@@ -172,6 +184,7 @@ export class Supervisor {
       child.on('message', (message: BrokerState | BrokerStarted) => {
         if (!('grpcAddress' in message)) return
         broker.grpcAddress = message.grpcAddress
+        broker.kafkaAddress = message.kafkaAddress
         broker.isReady = true
         this.#log.info({ shard, member, pid: child.pid }, `${kindOf(plan)} started`)
         resolve(true)

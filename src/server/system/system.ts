@@ -16,6 +16,7 @@ import { endpointText, localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { GrpcPort } from '../grpc/grpc-port.ts'
+import type { KafkaPort } from '../kafka/kafka-port.ts'
 import { RunningMember } from '../raft/running-member.ts'
 import type { Rival } from '../replication/rival.ts'
 import type { Restart } from '../replication/role-parts.ts'
@@ -58,6 +59,8 @@ export class System {
   namesrvEndpoint: Endpoint | undefined
   brokerEndpoint: Endpoint | undefined
   readonly grpcPort = new GrpcPort()
+  /** Undefined unless kafkaListenPort is set. */
+  kafkaPort: KafkaPort | undefined
   /** Whether the log is recovered and the broker has tried to register. */
   isReady = false
   #options: SystemOptions
@@ -105,8 +108,11 @@ export class System {
   async start(): Promise<void> {
     try {
       if (this.#options.hasBroker) await this.#takeStore()
-      const parts = this.#sharedParts(await this.#openAuth())
-      if (this.#options.hasNamesrv) await this.#startNamesrv(parts)
+      const shared = this.#sharedParts(await this.#openAuth())
+      if (this.#options.hasNamesrv) await this.#startNamesrv(shared)
+      // first, because gRPC can do without its port
+      await this.#openKafkaPort(shared)
+      const parts = { ...shared, kafkaPort: this.kafkaPort }
       await this.#openGrpcPort()
       const isMember = this.#options.config.values.enableDLegerCommitLog
       if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
@@ -192,11 +198,11 @@ export class System {
     this.#running?.recovery.stop()
     if (this.#alerts) await this.#alerts.stop()
     // a member of a Raft group passes calls on for some time
-    if (!this.#member) await this.grpcPort.close()
+    if (!this.#member) await Promise.all([this.grpcPort.close(), this.kafkaPort?.close()])
     await this.#restarting
     await this.#closeBroker()
     await this.#member?.close()
-    await this.grpcPort.close()
+    await Promise.all([this.grpcPort.close(), this.kafkaPort?.close()])
     this.#member = undefined
     await this.#namesrv?.close()
     await this.#histories?.close()
@@ -324,6 +330,14 @@ export class System {
       await openPort(namesrv, config.values.bindAddress, { ...use, setting: 'namesrvDirectPort', port })
   }
 
+  async #openKafkaPort(parts: SharedParts): Promise<void> {
+    const { config, hasBroker, host } = this.#options
+    if (!hasBroker || config.values.kafkaListenPort < 0) return
+    const { KafkaPort } = await import('../kafka/kafka-code.ts')
+    this.kafkaPort = new KafkaPort({ ...parts, host })
+    await this.kafkaPort.open()
+  }
+
   async #openGrpcPort(): Promise<void> {
     const {
       config,
@@ -369,6 +383,7 @@ export class System {
       histories: this.#histories,
       alerting: this.#alerts,
       grpcPort: this.grpcPort,
+      kafkaPort: undefined,
       version: this.#options.version,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },

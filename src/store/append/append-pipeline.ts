@@ -46,6 +46,8 @@ export class AppendPipeline {
   isCopy = false
   /** Why the other members of a Raft group cannot store messages; undefined while they can. */
   groupRefusal: string | undefined
+  /** Whether they can still store a few small records then. */
+  groupHasSomeSpace = false
   /** Whether rolling back the log after a failed write has failed. Only `repair` or a restart ends that. */
   isBroken = false
   /** End of the messages that are dispatched and may be read. */
@@ -67,6 +69,7 @@ export class AppendPipeline {
   readonly #syncWriteBytesMax: number
   readonly #onArrival: (queue: ConsumeQueue) => void
   readonly #onWriteFailed: (error: unknown) => void
+  readonly #onRolledBack: () => void
   readonly #onExtendFailed: () => void
   readonly #pending = new PendingAppends()
   readonly #touched: ConsumeQueue[] = []
@@ -77,7 +80,7 @@ export class AppendPipeline {
   /** Whether messages that are not confirmed can still be removed, so that nobody may rely on them. */
   #isRevocable = false
   #isScheduled = false
-  /** Records that begin below this offset belong to a batch that was accepted as a whole. */
+  /** Records that begin below this offset belong to a batch that was accepted as a whole, in this turn. */
   #reservedEnd = 0
   #isRollingBack = false
   #mayRepair = false
@@ -102,6 +105,8 @@ export class AppendPipeline {
     undurableBytesMax: number
     onArrival: (queue: ConsumeQueue) => void
     onWriteFailed: (error: unknown) => void
+    /** Called after that, when the queues have taken back the offsets of the rejected messages. */
+    onRolledBack: () => void
     /** Called when the next file of the log cannot be created. */
     onExtendFailed: () => void
   }) {
@@ -116,6 +121,7 @@ export class AppendPipeline {
     this.undurableBytesMax = parts.undurableBytesMax
     this.#onArrival = parts.onArrival
     this.#onWriteFailed = parts.onWriteFailed
+    this.#onRolledBack = parts.onRolledBack
     this.#onExtendFailed = parts.onExtendFailed
   }
 
@@ -276,6 +282,7 @@ export class AppendPipeline {
   /** Writes all appended bytes. If a write is under way, it continues with them when it is done. */
   readonly commit = (): void => {
     this.#isScheduled = false
+    this.#reservedEnd = 0
     if (this.#log.unwrittenBytes === 0) return
     if (this.#log.isWriting || this.#log.unwrittenBytes > this.#syncWriteBytesMax) {
       if (!this.#log.isWriting) void this.#commitOffLoop()
@@ -522,6 +529,7 @@ export class AppendPipeline {
       'messages rejected: could not write the log',
     )
     this.#isRollingBack = true
+    this.#reservedEnd = 0
     this.#wipeRejected()
     this.#onWriteFailed(error)
     const pending = this.#pending
@@ -534,6 +542,7 @@ export class AppendPipeline {
       this.#answer(index, 'notWritable')
     }
     while (pending.tail > first) pending.pop()
+    this.#onRolledBack()
     this.#isRollingBack = false
     this.#notifyIdle()
   }

@@ -37,6 +37,10 @@ export interface CopyRule {
    * a result before that, also not after a timeout.
    */
   readonly isRevocable?: boolean
+  /** Offset before which enough slaves have everything, if messages without their copies are confirmed too. */
+  copiedEnd?(): number | undefined
+  /** Whether fewer slaves are connected than a message waits for. */
+  readonly lacksSlaves?: boolean
   /** Called at the end of a turn whose messages are written in a later one. */
   writesLater?(): void
   /** Called when a write or a datasync of the log has failed. */

@@ -56,6 +56,36 @@ export class Intake {
     if (before === undefined && pipeline.refusal !== undefined) this.#onRefusal()
   }
 
+  /** Whether nothing but a full disk may keep it from accepting messages. */
+  get isSound(): boolean {
+    return !this.#pipeline.isBroken && this.#reason === undefined
+  }
+
+  /** Runs appends that a full disk does not refuse. Other reasons still do. */
+  despiteFullDisk<Result>(append: () => Result): Result {
+    const pipeline = this.#pipeline
+    const { refusal } = pipeline
+    if (!this.isSound) return append()
+    pipeline.refusal = undefined
+    try {
+      return append()
+    } finally {
+      pipeline.refusal ??= refusal
+    }
+  }
+
+  /** Runs appends that a Raft group does not refuse while a majority has some space. */
+  despiteFullGroup<Result>(append: () => Result): Result {
+    const pipeline = this.#pipeline
+    const { groupRefusal } = pipeline
+    if (pipeline.groupHasSomeSpace) pipeline.groupRefusal = undefined
+    try {
+      return append()
+    } finally {
+      pipeline.groupRefusal = groupRefusal
+    }
+  }
+
   /**
    * Called when a datasync has failed. Accepts no messages until the data that the device may have
    * lost is written again and confirmed.

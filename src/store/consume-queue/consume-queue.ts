@@ -3,7 +3,14 @@ import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 import type { QueueEnd } from './queue-ends.ts'
-import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE, putEntry, type QueueEntry } from './queue-entry.ts'
+import {
+  CQ_ENTRY_BYTES,
+  EXPIRED_SIZE,
+  entryAt,
+  FILLER_SIZE,
+  putEntry,
+  type QueueEntry,
+} from './queue-entry.ts'
 import { QueueTail } from './queue-tail.ts'
 
 /** Number of entries read to look beyond a lost page. More than a page of a file has. */
@@ -274,6 +281,7 @@ export class ConsumeQueue implements ArrivalSource {
     else if (queueOffset < this.maxOffset) this.#cutTo(queueOffset)
     this.append(queueOffset, physicalOffset, bytes, tagsCode)
     this.nextOffset = this.maxOffset
+    if (bytes === EXPIRED_SIZE) this.#minOffsetOf = -1
   }
 
   /**

@@ -132,6 +132,17 @@ export class QueueEnds {
    */
   saveLost(queue: QueueLength, logMinOffset: number, log: Logger): void {
     runToEnd(this.add([queue], logMinOffset))
+    this.#saveSync(log)
+  }
+
+  /** Durably removes the ends that the log cannot restore. Called when queues have lost their files. */
+  forgetExpired(logMinOffset: number, log: Logger): void {
+    const { length } = this.#rows
+    runToEnd(this.add([], logMinOffset))
+    if (this.#rows.length < length) this.#saveSync(log)
+  }
+
+  #saveSync(log: Logger): void {
     const newest = this.#rows
     try {
       replaceFileSync(this.#disk, this.#path, withCrc(newest))

@@ -36,3 +36,6 @@ export function putEntry(
   view.setInt32(at + 8, bytes)
   setInt64(view, at + 12, tagsCode)
 }
+
+/** Size in an entry that stands for an expired record. It points to offset 0, before the start of the log. */
+export const EXPIRED_SIZE = 1

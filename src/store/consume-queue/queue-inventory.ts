@@ -102,13 +102,13 @@ export class QueueInventory {
 
   /**
    * Finds the queues that should have files and have none, as `topic queueId`.
-   * @param isThorough whether to check the folder of each topic too, which takes time with very
+   * @param isThorough whether to look into the folder of a topic too, which takes time with very
    *   many topics
    */
-  *missing(queues: ConsumeQueueTable, isThorough: boolean): Steps<string[]> {
+  *missing(queues: ConsumeQueueTable, isThorough: (topic: string) => boolean): Steps<string[]> {
     const topics = new Set(queues.folders.namesOnDisk())
     for (const [topic, ids] of this.#idsByTopic ?? []) {
-      if (topics.has(topic) && !isThorough) continue
+      if (topics.has(topic) && !isThorough(topic)) continue
       const there = new Set(queues.folders.queueIdsOnDisk(topic))
       for (const queueId of ids) {
         if (!there.has(queueId) || !queues.hasFiles(topic, queueId)) this.#missing.push({ topic, queueId })

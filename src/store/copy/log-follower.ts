@@ -123,8 +123,10 @@ export class LogFollower {
   }
 
   /** See `AppendPipeline.groupRefusal`. */
-  refuseForGroup(reason: string | undefined): void {
-    this.#parts.pipeline.groupRefusal = reason
+  refuseForGroup(reason: string | undefined, hasSomeSpace: boolean): void {
+    const { pipeline } = this.#parts
+    pipeline.groupRefusal = reason
+    pipeline.groupHasSomeSpace = hasSomeSpace
   }
 
   /** Accepts nothing more, and forgets what is not confirmed. The store must be closed next. */

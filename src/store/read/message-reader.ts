@@ -142,8 +142,11 @@ export class MessageReader {
     return this.#seenAt < 0 ? 0 : this.#logEnd() - this.#seenAt
   }
 
-  /** Reads messages. The result is in `status` and the other fields. */
-  read(queue: ConsumeQueue, request: ReadRequest): ReadStatus {
+  /**
+   * Reads messages. The result is in `status` and the other fields.
+   * @param end lets the queue end earlier for this read
+   */
+  read(queue: ConsumeQueue, request: ReadRequest, end?: number): ReadStatus {
     this.count = 0
     this.slices.clear()
     this.#load = undefined
@@ -151,7 +154,7 @@ export class MessageReader {
     this.#seenAt = -1
     this.#log.begin()
     this.minOffset = queue.minOffset
-    this.maxOffset = queue.maxOffset
+    this.maxOffset = end ?? queue.maxOffset
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
     if (this.status === 'FOUND') this.#collect(queue, request)
     return this.status

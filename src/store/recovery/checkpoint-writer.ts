@@ -148,9 +148,9 @@ export class CheckpointWriter {
     return undefined
   }
 
-  /** Whether queues have lost their files. */
-  *areQueuesMissing(wasCleanStop: boolean): Steps<boolean> {
-    const missing = yield* this.inventory.missing(this.#queues, !wasCleanStop)
+  /** Whether queues have lost their files. See `QueueInventory.missing`. */
+  *areQueuesMissing(isThorough: (topic: string) => boolean): Steps<boolean> {
+    const missing = yield* this.inventory.missing(this.#queues, isThorough)
     const some = { missing: missing.slice(0, 10), count: missing.length }
     if (missing.length > 0) this.#host.log.warn(some, 'queues have lost their files; rebuilding them')
     return missing.length > 0
@@ -302,6 +302,8 @@ export class CheckpointWriter {
    */
   async #round(): Promise<void> {
     const positions = this.#current()
+    // an empty copy can be at the offset at which its master begins. A start would take that for a lost log
+    const hasLog = !this.#log.files.isEmpty
     if (positions.dispatched === this.notedOffset && !this.mark.isSet && !this.#isStopped) return
     await this.#syncLog(positions.dispatched)
     await this.#saveQueues()
@@ -313,7 +315,9 @@ export class CheckpointWriter {
     if (this.#isStopped) await this.#noteQueueEnds()
     this.#checkOwner()
     this.#beforePositions()
-    await this.#positions.write({ ...positions, index: this.#index?.position ?? NO_INDEX })
+    await this.#positions.write(
+      hasLog ? { ...positions, index: this.#index?.position ?? NO_INDEX } : NOTHING_DISPATCHED,
+    )
     this.#checkOwner()
     this.notedOffset = positions.dispatched
     if (!this.#log.isSuspect) this.mark.clear()

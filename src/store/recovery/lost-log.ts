@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { highestOf } from '../../base/lists.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
-import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
+import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
 import { type NotedFolder, notedLogFolders } from './log-folders.ts'
@@ -145,6 +145,8 @@ function endOfQueue(disk: Disk, dir: string): number {
     if (dataEnd === 0) continue
     const at = Math.floor((dataEnd - 1) / CQ_ENTRY_BYTES) * CQ_ENTRY_BYTES
     const { physicalOffset, bytes } = entryAt(bytesAt(disk, `${dir}/${name}`, at, CQ_ENTRY_BYTES), 0)
+    // a copy gets such entries before its first message
+    if (bytes === EXPIRED_SIZE && physicalOffset === 0) return 0
     return physicalOffset + (bytes === FILLER_SIZE ? 1 : bytes)
   }
   return 0

@@ -12,7 +12,7 @@ import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { checkDevice, makeDurable } from './make-durable.ts'
 import type { Positions } from './recovery-positions.ts'
-import { QueueGap, Redispatch } from './redispatch.ts'
+import { type MarkListener, QueueGap, Redispatch } from './redispatch.ts'
 import type { DamagedPlace } from './settled-damage.ts'
 import { startGapRule } from './start-gap-rule.ts'
 import type { SyncFailureMark } from './sync-failure-mark.ts'
@@ -49,6 +49,7 @@ export interface RecoveryParts {
   readonly queues: ConsumeQueueTable
   readonly index: IndexService | undefined
   readonly tagsCode: TagsCode
+  readonly onMark: MarkListener
   /** The store's saved positions, if they are readable and fit the log. */
   readonly positions: Positions | undefined
   /** End of the log at the deletion of each deleted topic. */

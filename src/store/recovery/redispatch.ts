@@ -1,3 +1,4 @@
+import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -27,6 +28,9 @@ export interface RedispatchRules {
   readonly misplaced: ReadonlySet<number>
 }
 
+/** See `MessageStore.onMark`. */
+export type MarkListener = (queue: ConsumeQueue, queueOffset: number) => void
+
 /** See `Redispatch.copied`. */
 export interface CopiedEntry {
   queue: ConsumeQueue | undefined
@@ -53,6 +57,8 @@ export class Redispatch {
   lastRecordAt = -1
   readonly #queues: ConsumeQueueTable
   readonly #tagsCode: TagsCode
+  readonly #onMark: MarkListener | undefined
+  readonly #onCopiedMark: MarkListener | undefined
   readonly #properties = new PropertyScan()
   readonly #keys = new IndexKeys()
   readonly #copied: CopiedEntry = { queue: undefined, tagsCode: 0, keys: this.#keys }
@@ -63,7 +69,15 @@ export class Redispatch {
   #topic = Buffer.alloc(0)
   #canHaveQueues = false
 
-  constructor(parts: { queues: ConsumeQueueTable; tagsCode: TagsCode }) {
+  /** @param parts `onMark` is called by `queue`, `onCopiedMark` by `copied` */
+  constructor(parts: {
+    queues: ConsumeQueueTable
+    tagsCode: TagsCode
+    onMark?: MarkListener
+    onCopiedMark?: MarkListener
+  }) {
+    this.#onMark = parts.onMark
+    this.#onCopiedMark = parts.onCopiedMark
     this.#queues = parts.queues
     this.#tagsCode = parts.tagsCode
   }
@@ -91,6 +105,7 @@ export class Redispatch {
       return
     }
     const queue = this.#queues.queueAt(this.#queues.topic(name), queueId, queueOffset)
+    if (this.#properties.find(PRODUCER_MARK) >= 0) this.#onMark?.(queue, queueOffset)
     if (queueOffset > queue.maxOffset) queue.keepDamaged(rules.gaps)
     const isNext = this.#strays.isNoneWaiting && queueOffset === queue.maxOffset
     if (isNext || this.#isTurnOf(queue, placed(queue, record, tagsCode), rules))
@@ -278,6 +293,7 @@ export class Redispatch {
     if (isDeleted || transaction === PREPARED || queueId < 0 || queueId >= TOPIC_QUEUES_MAX) return entry
     entry.queue = this.#queues.queue(topic, queueId)
     entry.tagsCode = this.#tagsCode.of(name, this.#properties, record.storeTimestampMs)
+    if (this.#properties.find(PRODUCER_MARK) >= 0) this.#onCopiedMark?.(entry.queue, record.queueOffset)
     return entry
   }
 

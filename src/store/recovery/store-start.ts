@@ -15,7 +15,7 @@ import type { LogGuard } from './log-guard.ts'
 import type { LostLog } from './lost-log.ts'
 import { type RecoveryReport, recover } from './recovery.ts'
 import type { Positions } from './recovery-positions.ts'
-import { NONE_MISPLACED } from './redispatch.ts'
+import { type MarkListener, NONE_MISPLACED } from './redispatch.ts'
 import { settleDamage } from './settled-damage.ts'
 
 interface Parts {
@@ -31,6 +31,8 @@ interface Parts {
   readonly pipeline: AppendPipeline
   readonly checkpointer: CheckpointWriter
   readonly abort: AbortFile
+  readonly onMark: MarkListener
+  readonly watchedTopics: () => Steps<ReadonlySet<string>> | undefined
 }
 
 /** Reads what the last process has left in a store's folder, and recovers the store from it. */
@@ -63,6 +65,7 @@ export class StoreStart {
       notedEnd: noted?.dispatched ?? 0,
       deletedTopics: inventory.deletedTopics,
       mark: checkpointer.mark,
+      onMark: this.#parts.onMark,
       copy: this.#parts.unsaved,
       cutDir: `${rootDir}/ternmq/cut`,
       isRebuild: settings.isRebuild ?? false,
@@ -115,7 +118,12 @@ export class StoreStart {
     adoptQueueFileSize({ disk, log, rootDir: settings.rootDir }, queues, settings.consumeQueueFileBytes)
     if (settings.isRebuild) queues.removal.deleteUnreadable(log)
     if (positions) checkpointer.queueEnds.load(log, inventory.deletedTopics)
-    const areQueuesMissing = yield* checkpointer.areQueuesMissing(wasCleanStop)
+    const finding = wasCleanStop ? this.#parts.watchedTopics() : undefined
+    const watched = finding && (yield* finding)
+    const areQueuesMissing = yield* checkpointer.areQueuesMissing(
+      (topic) => watched?.has(topic) ?? !wasCleanStop,
+    )
+    if (areQueuesMissing) checkpointer.queueEnds.forgetExpired(this.#parts.log.minOffset, log)
     this.isRecovering = !wasCleanStop || areQueuesMissing
     for (const [topic, offset] of inventory.deletedTopics) {
       queues.removal.deleteOlder(topic, offset)

@@ -26,6 +26,9 @@ const PAGE_BYTES = 4096
 /** Maximum size of the reserve for a start. It takes at most half of the free space. */
 const START_BYTES_MAX = 64 * 1024
 
+/** See `hasSomeSpace`. The rest is left to tables and checkpoints. */
+const SOME_BYTES_MIN = 128 * 1024
+
 /**
  * Checks every second whether the store's disks have free space, and reserves some for metadata.
  */
@@ -46,6 +49,8 @@ export class DiskWatch {
   /** Whether a call has failed because too many files were open, and no check has succeeded since. */
   #areFilesInDoubt = false
   #filesRefusal: string | undefined
+  /** At the last check; 0 if a write has lacked space since. */
+  #freeBytes = 0
 
   /**
    * @param parts `onChange`: called whenever `refusal` may have changed
@@ -71,6 +76,17 @@ export class DiskWatch {
     return this.#gate.refusal ?? this.#filesRefusal ?? this.#growthRefusal
   }
 
+  /** Whether messages are rejected only because of diskSpaceWarningLevelRatio, so that writes would succeed. */
+  get isOnlyAboveLimit(): boolean {
+    return this.#gate.isOnlyAboveLimit && (this.#filesRefusal ?? this.#growthRefusal) === undefined
+  }
+
+  /** Whether a few small records can be written, although messages may be rejected. */
+  get hasSomeSpace(): boolean {
+    if (this.refusal === undefined || this.isOnlyAboveLimit) return true
+    return this.#freeBytes >= SOME_BYTES_MIN && !this.#isGrowthInDoubt && this.#filesRefusal === undefined
+  }
+
   /** Frees the reserves if the disk is full, because the start must write some data. */
   prepareStart(): void {
     this.#refuseIfFull()
@@ -94,7 +110,9 @@ export class DiskWatch {
   writeFailed(error: unknown): void {
     this.accessFailed(error)
     if (errnoOf(error) === 'EFBIG' || errnoOf(error) === 'EDQUOT') this.#isGrowthInDoubt = true
-    if (isDiskFull(error)) this.#refuse(this.#newestLogDir())
+    if (!isDiskFull(error)) return
+    this.#freeBytes = 0
+    this.#refuse(this.#newestLogDir())
   }
 
   /** Called when a file or folder could not be accessed. The next check finds out whether any can be opened. */
@@ -130,6 +148,7 @@ export class DiskWatch {
     if (this.#areFilesInDoubt) this.#checkFiles()
     try {
       const space = this.#measure()
+      this.#freeBytes = space.freeBytes
       const missingBytes = this.#reserve.sizeBytes > 0 ? 0 : reserveBytesOf(space)
       this.#gate.measured(space, FREE_BYTES_MIN + missingBytes)
       if (space.freeBytes < FREE_BYTES_MIN) this.#refuse(space.dir)

@@ -95,6 +95,11 @@ export class DiskGate {
     this.#settings = settings
   }
 
+  /** Whether it refuses although no write has lacked space. */
+  get isOnlyAboveLimit(): boolean {
+    return this.refusal !== undefined && this.#fullDir === undefined
+  }
+
   /** Called after a write to this folder failed for lack of space. */
   refused(dir: string): void {
     this.#fullDir = dir

@@ -38,7 +38,7 @@ export class Retention {
   readonly #index: IndexService | undefined
   readonly #settings: StoreSettings
   readonly #neededFrom: () => number
-  readonly #waitingFrom: (minOffset: number) => Promise<number>
+  readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
   readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
   readonly #afterDeletion: () => void
@@ -58,7 +58,7 @@ export class Retention {
     /** Offset of the log from which on its files must be kept. */
     neededFrom: () => number
     /** See `MessageStore.waitingFrom`. */
-    waitingFrom: (minOffset: number) => Promise<number>
+    waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
     /** See `CopyRule.forcibleEnd`. */
     forcibleEnd: () => number
     /** Called before log files are deleted, with the first offset that is kept. */
@@ -155,8 +155,7 @@ export class Retention {
     }))
     const settings = isAnyHour ? { ...retention, deleteWhen: [hour] } : retention
     const { count: due, reason } = this.#plan(states, hour, settings)
-    // a full disk could not store the waiting messages again
-    const planned = reason === 'expired' ? await this.#withoutWaiting(starts, due) : due
+    const planned = await this.#withoutWaiting(starts, due, reason !== 'expired')
     const count = this.#prepare(planned)
     let deleted = 0
     let unexpired = 0
@@ -239,10 +238,10 @@ export class Retention {
   }
 
   /** @returns how many of the first `count` files have no message that waits for its delivery */
-  async #withoutWaiting(starts: readonly number[], count: number): Promise<number> {
+  async #withoutWaiting(starts: readonly number[], count: number, isForced: boolean): Promise<number> {
     const end = starts[count]
     if (count === 0 || end === undefined) return 0
-    const waitingFrom = await this.#waitingFrom(end)
+    const waitingFrom = await this.#waitingFrom(end, isForced)
     const { fileBytes } = this.#log.files
     return starts.slice(0, count).filter((start) => start + fileBytes <= waitingFrom).length
   }

@@ -21,6 +21,9 @@ interface Transaction {
 interface Pending extends Transaction {
   readonly ageSeconds: Maybe<number>
   readonly checks: Maybe<number>
+  readonly kind: string
+  readonly queue: Maybe<number>
+  readonly offset: Maybe<number>
 }
 
 interface Parked extends Transaction {
@@ -41,6 +44,7 @@ export function Transactions(): ReactNode {
             pageSize={20}
             columns={[
               ...columnsOf<Pending>(),
+              ...(rows.some(({ kind }) => kind === 'kafka') ? kafkaColumns() : []),
               { title: t('Age'), key: 'ageSeconds', kind: 'seconds' },
               { title: t('Checks'), key: 'checks', kind: 'number' },
             ]}
@@ -70,6 +74,15 @@ function columnsOf<Row extends Transaction>(): Column<Row>[] {
     { title: t('Producer group'), key: 'group', kind: 'long' },
     { title: t('Keys'), key: 'keys', kind: 'long' },
     { title: t('Message id'), key: 'id', kind: 'code' },
+  ]
+}
+
+/** Where a Kafka transaction holds up consumers. */
+function kafkaColumns(): Column<Pending>[] {
+  return [
+    { title: t('Protocol'), key: 'kind' },
+    { title: t('Queue'), key: 'queue', kind: 'number' },
+    { title: t('Offset'), key: 'offset', kind: 'number' },
   ]
 }
 

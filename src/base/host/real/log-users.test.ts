@@ -16,14 +16,16 @@ describe('mappingProcess', () => {
     t.after(() => fs.rmSync(dir, { recursive: true }))
     const path = join(dir, NAME)
     // the process that runs a program has its file mapped
-    fs.copyFileSync('/bin/sleep', path)
+    fs.copyFileSync('/bin/cat', path)
     fs.chmodSync(path, 0o755)
     fs.symlinkSync(dir, `${dir}/link`)
     fs.mkdirSync(`${dir}/other`)
     fs.copyFileSync(path, `${dir}/other/${NAME}`)
-    const child = spawn(path, ['60'], { argv0: 'sleep' })
+    const child = spawn(path, { argv0: 'cat' })
     t.after(() => child.kill())
-    await once(child, 'spawn')
+    // The event `spawn` may come before the kernel has mapped the program. An answer comes after it.
+    child.stdin.write('running')
+    await once(child.stdout, 'data')
     assert.ok(child.pid)
     const pids = [process.pid, child.pid]
     assert.equal(mappingProcess(pids, logFilesIn(`${dir}/link`)), child.pid)

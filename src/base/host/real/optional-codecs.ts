@@ -1,21 +1,47 @@
 import { createRequire } from 'node:module'
-import { errnoOf } from '../../errors.ts'
+import { errnoOf, messageOf } from '../../errors.ts'
+import { installed } from './installed-package.ts'
 import { lz4ContentBytes } from './lz4-frame.ts'
-import { isZstdCut } from './zstd-frame.ts'
+import { isZstdCut, zstdStatedBytes } from './zstd-frame.ts'
 
 /** A compression that is not always available. Both methods throw the errors of their library. */
 export interface OptionalCodec {
   compress(bytes: Buffer): Buffer
-  /** @throws Error if the data is damaged or would be larger than `bytesMax` when decompressed */
+  /** @throws Error if the data is damaged or would be larger than `bytesMax` when decompressed (`isBeyondLimit`) */
   decompress(bytes: Buffer, bytesMax: number): Buffer
 }
 
 /** What must be installed to use a codec. */
-export const CODEC_SOURCES = { lz4: 'the package lz4-napi', zstd: 'Node.js 22.15 or 23.8 or later' } as const
+export const CODEC_SOURCES = {
+  lz4: 'the package lz4-napi',
+  snappy: 'the package snappy',
+  zstd: 'Node.js 22.15 or 23.8 or later',
+} as const
+
+/** The code with which node:zlib reports that `maxOutputLength` is exceeded. */
+const BEYOND_LIMIT = 'ERR_BUFFER_TOO_LARGE'
+
+/** ZSTD_error_dstSize_tooSmall, at the end of an error text of the package. */
+const ZSTD_FULL = 'code -70'
+
+/** That of Node.js and of zstd-jni. */
+const ZSTD_LEVEL = 3
 
 interface Lz4Package {
   compressFrameSync(bytes: Buffer): Buffer
   decompressFrameSync(bytes: Buffer): Buffer
+}
+
+interface SnappyPackage {
+  compressSync(bytes: Buffer): Buffer
+  uncompressSync(bytes: Buffer): Buffer
+}
+
+interface ZstdPackage {
+  init(): Promise<void>
+  compress(bytes: Buffer, level: number): Uint8Array
+  /** @param options `defaultHeapSize`: the limit for a frame that does not state its size */
+  decompress(bytes: Buffer, options: { readonly defaultHeapSize: number }): Uint8Array
 }
 
 interface ZlibWithZstd {
@@ -28,8 +54,39 @@ const found = new Map<keyof typeof CODEC_SOURCES, OptionalCodec | undefined>()
 
 /** Returns the codec. Undefined if neither Node.js nor an installed package provides it. */
 export function optionalCodec(name: keyof typeof CODEC_SOURCES): OptionalCodec | undefined {
-  if (!found.has(name)) found.set(name, name === 'lz4' ? lz4Codec() : zstdCodec())
+  if (!found.has(name)) found.set(name, { lz4: lz4Codec, snappy: snappyCodec, zstd: zstdCodec }[name]())
   return found.get(name)
+}
+
+let zstdLoading: Promise<void> | undefined
+let wasZstdSought = false
+
+/** Whether `loadZstd` may still provide the codec. */
+export function mayLoadZstd(): boolean {
+  return !wasZstdSought && !optionalCodec('zstd')
+}
+
+/**
+ * Provides zstd also in a Node.js that lacks it, by the reference library as WebAssembly. That cannot be
+ * loaded synchronously.
+ */
+export function loadZstd(): Promise<void> {
+  zstdLoading ??= loadZstdPackage().then(
+    () => {
+      wasZstdSought = true
+    },
+    (error: unknown) => {
+      // the process may have had no free file handle
+      zstdLoading = undefined
+      throw error
+    },
+  )
+  return zstdLoading
+}
+
+/** Whether a codec or node:zlib has refused data because of the size of its content. */
+export function isBeyondLimit(error: unknown): boolean {
+  return errnoOf(error) === BEYOND_LIMIT
 }
 
 /** LZ4 frames in the format of lz4-java's LZ4FrameOutputStream. */
@@ -40,10 +97,28 @@ function lz4Codec(): OptionalCodec | undefined {
       compress: (bytes) => lz4.compressFrameSync(bytes),
       decompress: (bytes, bytesMax) => {
         // the package has no size limit
-        const size = lz4ContentBytes(bytes)
-        if (size > bytesMax)
-          throw new RangeError(`the decompressed data has ${size} bytes, more than the limit of ${bytesMax}`)
+        checkSize(lz4ContentBytes(bytes), bytesMax)
         return lz4.decompressFrameSync(bytes)
+      },
+    }
+  )
+}
+
+/** One block of Snappy, without a framing. It begins with the size of its content, as a varint. */
+function snappyCodec(): OptionalCodec | undefined {
+  const snappy = installed('snappy') as SnappyPackage | undefined
+  return (
+    snappy && {
+      compress: (bytes) => snappy.compressSync(bytes),
+      decompress: (bytes, bytesMax) => {
+        let size = 0
+        for (let at = 0, hasMore = true; hasMore && at < 5; at++) {
+          const byte = bytes.readUInt8(at)
+          size += (byte & 0x7f) * 128 ** at
+          hasMore = byte >= 0x80
+        }
+        checkSize(size, bytesMax)
+        return snappy.uncompressSync(bytes)
       },
     }
   )
@@ -63,16 +138,40 @@ function zstdCodec(): OptionalCodec | undefined {
   }
 }
 
-function hasZstd(module: object): module is ZlibWithZstd {
-  return 'zstdCompressSync' in module
+async function loadZstdPackage(): Promise<void> {
+  if (optionalCodec('zstd')) return
+  const zstd = installed('@bokuweb/zstd-wasm') as ZstdPackage | undefined
+  if (!zstd) return
+  await zstd.init()
+  found.set('zstd', {
+    compress: (bytes) => bufferOf(zstd.compress(bytes, ZSTD_LEVEL)),
+    decompress: (bytes, bytesMax) => {
+      const stated = zstdStatedBytes(bytes)
+      checkSize(stated, bytesMax)
+      try {
+        return bufferOf(zstd.decompress(bytes, { defaultHeapSize: bytesMax }))
+      } catch (cause) {
+        if (stated === 0 && messageOf(cause).endsWith(ZSTD_FULL))
+          throw beyondLimit(`more bytes than the limit of ${bytesMax}`)
+        throw new Error('invalid Zstandard data', { cause })
+      }
+    },
+  })
 }
 
-/** Loads an optional package. Undefined if it is not installed. */
-function installed(name: string): unknown {
-  try {
-    return createRequire(import.meta.url)(name)
-  } catch (error) {
-    if (errnoOf(error) === 'MODULE_NOT_FOUND') return undefined
-    throw error
-  }
+function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length)
+}
+
+function checkSize(bytes: number, bytesMax: number): void {
+  if (bytes > bytesMax) throw beyondLimit(`${bytes} bytes, more than the limit of ${bytesMax}`)
+}
+
+function beyondLimit(size: string): Error {
+  const error = new RangeError(`the decompressed data has ${size}`)
+  return Object.assign(error, { code: BEYOND_LIMIT })
+}
+
+function hasZstd(module: object): module is ZlibWithZstd {
+  return 'zstdCompressSync' in module
 }

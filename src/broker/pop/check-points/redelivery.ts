@@ -12,6 +12,7 @@ import type { BrokerSettings } from '../../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../offsets/consumer-offsets.ts'
+import type { Producers } from '../../producers/producers.ts'
 import type { MessageCopier } from '../../send/message-copier.ts'
 import type { BrokerCounters } from '../../stats/broker-counters.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
@@ -32,6 +33,7 @@ const RETRY_TIMES_DEFAULT = 16
 interface Parts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
+  readonly producers: Producers
   readonly clock: Clock
   readonly log: Logger
   readonly topics: TopicTable
@@ -109,8 +111,12 @@ export class Redelivery {
 
   /** @returns false if the message must be loaded from the disk first */
   #deliverOne(point: PopCheckPoint, offset: number): boolean {
-    const { store } = this.#parts
+    const { producers, store } = this.#parts
     const queue = store.queues.existing(point.topic, point.queueId)
+    if (queue && !producers.isKnown(queue)) {
+      this.#load(point, producers.whenKnown(queue))
+      return false
+    }
     const request = { queueOffset: offset, countMax: 1, bytesMax: 1, filter: undefined }
     const status = queue && !point.queue.offsets.isDeleted ? this.#reader.read(queue, request) : undefined
     if (status === 'loading') {
@@ -125,6 +131,9 @@ export class Redelivery {
     if (record === 'damaged') this.#skip(point, offset, 'its record is damaged')
     // the reader has skipped offsets that the log has lost
     else if (record?.queueOffset !== offset) this.#skip(point, offset, 'it no longer exists')
+    // the offsets of a lost check point are guessed
+    else if (producers.visibilityOf(record.buffer, record.at) === 'skipped')
+      this.#skip(point, offset, 'it is a marker or an aborted record of a Kafka producer')
     else this.#copy(point, record)
     return true
   }

@@ -29,13 +29,13 @@ import type { NameClaim } from '../name-claim.ts'
  * Requests for the state, statistics and files of the broker
  * (docs/protocol/requests.md#offsets-and-messages and #administration).
  * @param groupBefore see `ReplicationStatus`
- * @param extendedFacts fields of the runtime info that only a request with `EXTENDED_INFO` gets
+ * @param extendedFacts returns fields of the runtime info that only a request with `EXTENDED_INFO` gets
  */
 export function brokerInfoHandlers(
   broker: Broker,
   claim: Pick<NameClaim, 'conflict' | 'waitsFor'>,
   groupBefore: () => string | undefined = () => undefined,
-  extendedFacts: Readonly<Record<string, string>> = {},
+  extendedFacts: () => Readonly<Record<string, string>> = () => ({}),
 ): HandlerFamily {
   return {
     ...fileHandlers(broker),
@@ -46,7 +46,7 @@ export function brokerInfoHandlers(
       // mqadmin prints all fields, and shall print the same as with RocketMQ. Older tools, such as
       // rocketmq-exporter, need this one
       if (language === Language.JAVA && version >= ClientVersion.V5_5_0) info.delete('brokerVersion')
-      if (request.optionalText(EXTENDED_INFO) === 'true') extend(info, broker, extendedFacts)
+      if (request.optionalText(EXTENDED_INFO) === 'true') extend(info, broker, extendedFacts())
       if (claim.conflict !== undefined) info.set(SAME_NAME_INFO, claim.conflict)
       for (const { error, namesrv } of broker.registrations())
         if (error !== undefined) info.set(UNREGISTERED_INFO + namesrv, error)

@@ -1,18 +1,29 @@
 import type { Broker } from '../../../broker/broker.ts'
+import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { ImportSearch } from '../../../broker/import/import-search.ts'
 import { ImportedRecords } from '../../../broker/import/imported-records.ts'
 import {
   decodeImportedOffsets,
   decodeProgressQueries,
   encodeImportEntries,
+  START_OF_KAFKA,
 } from '../../../protocol/body/import-bodies.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
-/** Requests of `ternmq import` to its target (docs/import.md#requests). */
+/** Requests of `ternmq import` to its source and its target (docs/import.md#requests). */
 export function importHandlers(broker: Broker): HandlerFamily {
   const records = new ImportedRecords(broker)
+  const committed = new CommittedRecords(broker)
   return {
+    [RequestCode.TERN_GET_COMMITTED_RANGES]: async (request) => ({
+      body: encodeImportEntries(await committed.ranges(request.text('topic'))),
+    }),
+    [RequestCode.TERN_READ_COMMITTED]: async (request) => {
+      const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
+      const part = await committed.read(queue, request.integer('offset'), request.integer('maxNum'))
+      return { ...withNumbers({ first: part.first, next: part.next }), body: part.records }
+    },
     [RequestCode.TERN_BEGIN_IMPORT]: () => ({ extFields: { token: records.begin() } }),
     [RequestCode.TERN_GET_IMPORT_PROGRESS]: async ({ body }) => {
       const search = new ImportSearch(broker)
@@ -40,7 +51,7 @@ export function importHandlers(broker: Broker): HandlerFamily {
       records.check(request.text('token'))
       const search = new ImportSearch(broker)
       const outcomes = await search.first(decodeImportedOffsets(request.body), (entry) =>
-        search.moveGroup(entry),
+        entry.group === START_OF_KAFKA ? search.moveStart(entry) : search.moveGroup(entry),
       )
       return { body: encodeImportEntries(outcomes.map((outcome) => ({ outcome }))) }
     },

@@ -1,8 +1,14 @@
 import { MqError } from '../../../base/errors.ts'
+import {
+  kindOfRecord,
+  listHoldingTransactions,
+  listKafkaTransactions,
+} from '../../../broker/admin/kafka-transactions.ts'
 import { messageProgress } from '../../../broker/admin/message-progress.ts'
 import { countDelays, listDelays } from '../../../broker/admin/pending-delays.ts'
 import { listTransactions } from '../../../broker/admin/pending-transactions.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { encodeKafkaTransactions, encodeKindOfRecord } from '../../../protocol/body/kafka-transactions.ts'
 import { encodeMessageProgress } from '../../../protocol/body/message-progress.ts'
 import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
@@ -29,6 +35,16 @@ export function pendingHandlers(broker: Broker, readable: ReadableTopics): Handl
         ),
       ),
     }),
+    [RequestCode.TERN_LIST_KAFKA_TRANSACTIONS]: (request) => {
+      const topic = request.optionalText('topic')
+      if (topic) return { body: encodeKafkaTransactions(listHoldingTransactions(broker, topic)) }
+      const wanted = { id: request.optionalText('group'), isShown: readable(request) }
+      return { body: encodeKafkaTransactions(listKafkaTransactions(broker, wanted, countOf(request))) }
+    },
+    [RequestCode.TERN_GET_RECORD_KIND]: async (request) => {
+      const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }
+      return { body: encodeKindOfRecord(await kindOfRecord(broker, queue, request.integer('offset'))) }
+    },
     [RequestCode.TERN_GET_MESSAGE_PROGRESS]: async (request) => {
       const queue = {
         group: request.text('consumerGroup'),

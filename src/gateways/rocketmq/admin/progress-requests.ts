@@ -89,6 +89,7 @@ function resetHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       // TernMQ's command line sets this for a group that exists, if only on another broker
       if (request.boolean('isKnownGroup') && broker.topics.get(wanted.topic))
         broker.groups.forUse(wanted.group)
+      reset.checkMovable(wanted.group)
       const table = await reset.plan(wanted)
       if (broker.settings.useServerSideResetOffset ?? true)
         await longRequests.run(request, reset.applying(wanted, table))

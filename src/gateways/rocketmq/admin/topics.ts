@@ -7,7 +7,7 @@ import { encodeGroupList, encodeTopicList } from '../../../protocol/body/topic-l
 import { topicStatsJson } from '../../../protocol/body/topic-stats.ts'
 import { ignoredChange } from '../../../protocol/frame/ignored-change.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
-import { DELETED_COUNT, ONLY_STATIC, RequestCode } from '../../../protocol/frame/request-code.ts'
+import { DELETED_COUNT, ONLY_STATIC, RequestCode, WITH_KAFKA } from '../../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
@@ -54,7 +54,8 @@ export function topicHandlers(broker: Broker): HandlerFamily {
     [RequestCode.GET_TOPIC_CONFIG]: (request) => {
       const { config, name } = broker.topics.require(request.text('topic'))
       const mapping = request.boolean('lo') ? broker.mappings.get(name)?.mapping : undefined
-      return { body: encodeMappedTopic({ config, mapping }) }
+      const shown = request.boolean(WITH_KAFKA) ? withKafka(broker, config) : config
+      return { body: encodeMappedTopic({ config: shown, mapping }) }
     },
     [RequestCode.GET_TOPIC_STATS_INFO]: async (request) => {
       const stats = await admin.stats(request.text('topic'))
@@ -96,24 +97,33 @@ function tableHandler(broker: Broker): HandlerFamily {
       topicQueueMappingInfoMap: new Map(),
       topicQueueMappingDetailMap: mappings.details(names),
     })
-  const whole = new WholeTable(host.clock, words, () => jsonOf(topics.configs(), topics.dataVersion))
+  const shown = (configs: readonly TopicConfig[], hasKafka: boolean): readonly TopicConfig[] =>
+    hasKafka ? configs.map((config) => withKafka(broker, config)) : configs
+  const wholeOf = (hasKafka: boolean): WholeTable =>
+    new WholeTable(host.clock, words, () => jsonOf(shown(topics.configs(), hasKafka), topics.dataVersion))
+  const [whole, wholeWithKafka] = [wholeOf(false), wholeOf(true)]
   const pagesOf = (table: PagedTable<TopicConfig>): TablePages<TopicConfig> =>
     new TablePages(table, ({ topicName }) => topicName, host.clock)
   const allPages = pagesOf(topics)
   return {
     [RequestCode.GET_ALL_TOPIC_CONFIG]: async (request) => {
       const wanted = pageRequestOf(request, 'topicSeq', 'maxTopicNum')
-      if (!wanted) return { body: await whole.body(), extFields: {} }
+      const hasKafka = request.boolean(WITH_KAFKA)
+      if (!wanted) return { body: await (hasKafka ? wholeWithKafka : whole).body(), extFields: {} }
       const pages = request.boolean(ONLY_STATIC) ? pagesOf(staticTopicsOf(broker)) : allPages
       const { count, dataVersion, entries } = await pages.page(wanted)
       const json = jsonOf(
-        entries,
+        shown(entries, hasKafka),
         dataVersion,
         entries.map(({ topicName }) => topicName),
       )
       return { body: await tableBody(json, host.clock, words), extFields: { totalTopicNum: String(count) } }
     },
   }
+}
+
+function withKafka({ policies }: Broker, config: TopicConfig): TopicConfig {
+  return { ...config, kafka: policies.of(config.topicName).configs }
 }
 
 function staticTopicsOf({ mappings, topics }: Broker): PagedTable<TopicConfig> {

@@ -28,6 +28,7 @@ export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): Han
     [RequestCode.QUERY_ASSIGNMENT]: async (request) => {
       const reading = JsonFields.readingBody(request.body, 'assignment query')
       const query = decodeAssignmentQuery(await longRequests.run(request, reading))
+      broker.kafkaGroups.refuseConsumer(query.consumerGroup)
       const setting = requestModes.of(query.topic, query.consumerGroup)
       // pops read the physical queues of static topics
       const mapping = setting.mode === 'POP' ? undefined : mappings.get(query.topic)?.mapping

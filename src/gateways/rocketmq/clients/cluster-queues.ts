@@ -1,6 +1,7 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Broker } from '../../../broker/broker.ts'
+import { decodeClusterInfo } from '../../../protocol/body/cluster-info.ts'
 import { decodeTopicRouteData, type TopicRouteData } from '../../../protocol/body/topic-route-data.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
@@ -99,6 +100,18 @@ export class ClusterQueues {
     const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
     if (!response || response.code === ResponseCode.TOPIC_NOT_EXIST) return undefined
     if (response.code === ResponseCode.SUCCESS) return decodeTopicRouteData(response.body)
+    throw new MqError('refused', `${response.remark ?? ''} (code ${response.code})`)
+  }
+
+  /**
+   * Requests the names of all registered brokers from the NameServers.
+   * @throws MqError as `load`
+   */
+  async brokerNames(): Promise<string[]> {
+    const response = await this.#namesrvs?.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })
+    if (!response) return []
+    if (response.code === ResponseCode.SUCCESS)
+      return [...decodeClusterInfo(response.body).brokerAddrTable.keys()]
     throw new MqError('refused', `${response.remark ?? ''} (code ${response.code})`)
   }
 

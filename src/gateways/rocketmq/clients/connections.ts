@@ -21,7 +21,7 @@ import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { tableBody } from '../admin/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
-import { consumeResultOf, runningInfoOf } from './popping-clients.ts'
+import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'
 
 /** Sends requests from the broker to its clients. */
 export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
@@ -99,8 +99,8 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       const client = onlineClient(broker, group, clientId)
       if (!client) return notOnline(group, clientId)
       const { popper } = client.channel
-      if (!popper) return forward(calls, client, { code: request.code, extFields: request.fields })
-      const stacks = request.optionalText('jstackEnable') === 'true' ? popper.stackTrace() : undefined
+      if (isRemoting(client)) return forward(calls, client, { code: request.code, extFields: request.fields })
+      const stacks = request.optionalText('jstackEnable') === 'true' ? popper?.stackTrace() : undefined
       return asked(client, runningInfoOf(broker, onlineGroup(broker, group), client, stacks))
     },
     [RequestCode.CONSUME_MESSAGE_DIRECTLY]: (request) => {
@@ -113,6 +113,10 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
         return { code: ResponseCode.SYSTEM_ERROR, remark: `no message begins at offset ${offset} of the log` }
       const { popper } = client.channel
       if (popper) return asked(client, consumeResultOf(broker, popper, body))
+      if (!isRemoting(client)) {
+        const remark = `group ${groupName} has Kafka members, and their protocol cannot hand them a single message`
+        return { code: ResponseCode.SYSTEM_ERROR, remark }
+      }
       const topic = broker.topics.get(request.optionalText('topic') ?? '')
       const group = broker.groups.get(groupName)
       const extFields = {
@@ -127,7 +131,7 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       const [topic, group] = [request.text('topic'), request.text('group')]
       const clientId = request.optionalText('clientAddr') || undefined
       const chosen = onlineGroup(broker, group).clients.filter(
-        (client) => !client.channel.popper && (clientId === undefined || client.clientId === clientId),
+        (client) => isRemoting(client) && (clientId === undefined || client.clientId === clientId),
       )
       const table = await Promise.all(
         chosen.map((client) => statusOf(broker, calls, client, { topic, group })),
@@ -135,6 +139,10 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       return { body: encodeConsumerStatusTable(new Map(table.filter((entry) => entry !== undefined))) }
     },
   }
+}
+
+function isRemoting({ channel }: Client): boolean {
+  return !channel.popper && channel.protocol !== 'kafka'
 }
 
 /** Forwards a request to a client and returns its response. */

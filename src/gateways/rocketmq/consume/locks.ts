@@ -17,6 +17,7 @@ export function lockHandlers(broker: Broker): HandlerFamily {
       const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
       // clients may lock queues before their first heartbeat to this broker
       broker.groups.forUse(consumerGroup)
+      broker.kafkaGroups.refuseConsumer(consumerGroup)
       checkClientId(clientId)
       const locked: MessageQueue[] = []
       yield* forPartsInSteps(queues, (part) => {

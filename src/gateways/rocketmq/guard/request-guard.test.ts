@@ -286,6 +286,8 @@ describe('the rights to requests', () => {
       'QUERY_CONSUMER_OFFSET',
       'QUERY_MESSAGE',
       'SEARCH_OFFSET_BY_TIMESTAMP',
+      'TERN_GET_RECORD_KIND',
+      'TERN_LIST_KAFKA_TRANSACTIONS',
       'UNLOCK_BATCH_MQ',
       'UNREGISTER_CLIENT',
       'UPDATE_CONSUMER_OFFSET',

@@ -206,6 +206,7 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   UNLOCK_BATCH_MQ: { ofBody: lock },
   QUERY_ASSIGNMENT: { ofBody: assignment },
   GET_ROUTEINFO_BY_TOPIC: route,
+  TERN_GET_KAFKA_NODES: cluster('Get'),
   TERN_GET_GRPC_ROUTE: both(cluster('Get'), optional('create', topic('topic', 'Create'))),
 
   UPDATE_AND_CREATE_TOPIC: topic('topic', 'Create'),
@@ -250,6 +251,8 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   TERN_LEAVE_MASTER: cluster('Update'),
   // the sender has checked the rights of its client
   TERN_FORWARD_GRPC_CALL: cluster('Update'),
+  // the sender has checked the password of its client
+  TERN_FORWARD_KAFKA_CALL: cluster('Update'),
   TERN_GET_SLAVE_READS: both(topic('topic', 'Get'), group('group', 'Get')),
   TERN_PREVIEW_OFFSET_RESET: both(topic('topic', 'Get'), group('group', 'Get')),
   // these apply to all groups
@@ -300,8 +303,13 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   TERN_LIST_DELAYS: cluster('Get'),
   TERN_COUNT_DELAYS: cluster('Get'),
   TERN_LIST_TRANSACTIONS: cluster('Get'),
+  TERN_LIST_KAFKA_TRANSACTIONS: oneOrAll('topic', topic('topic', ...reads)),
+  TERN_GET_RECORD_KIND: topic('topic', ...reads),
   TERN_GET_MESSAGE_PROGRESS: consuming('Get'),
   TERN_GET_IMPORT_PROGRESS: cluster('Get'),
+  // these concern all groups
+  TERN_GET_COMMITTED_RANGES: both(cluster('Get'), topic('topic', 'Get')),
+  TERN_READ_COMMITTED: both(cluster('Get'), topic('topic', 'Sub')),
   TERN_BEGIN_IMPORT: cluster('Update'),
   TERN_IMPORT_MESSAGES: cluster('Update'),
   TERN_IMPORT_DELAYS: cluster('Update'),

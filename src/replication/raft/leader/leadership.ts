@@ -97,6 +97,17 @@ export class Leadership {
     return `no majority of the group can store messages: the disk of ${full.map(({ name }) => name).join(' and of ')} is full or has failed${down}`
   }
 
+  /** Whether a majority can store a few small records, if this member can. */
+  get hasSomeSpace(): boolean {
+    const voters = votersOf(this.#parts.roster())
+    const able = this.#parts
+      .peers()
+      .filter(
+        ({ report }) => report && voters.includes(report.node) && (!report.isFull || report.hasSomeSpace),
+      )
+    return 1 + able.length >= majorityOf(voters.length)
+  }
+
   /** @throws MqError refused, busy */
   remove(name: string): void {
     const { log, peers } = this.#parts

@@ -20,6 +20,8 @@ export interface MemberReport {
   readonly directGrpcAddress: string
   /** Whether it serves the 5.x clients of the others when it leads. Earlier releases do not. */
   readonly hasGrpc: boolean
+  /** `host:port` for Kafka clients. Empty if it has no such port. */
+  readonly kafkaAddress: string
   readonly processId: number
   /** What is wrong with it, and what to do. Empty if nothing is. */
   readonly problem: string
@@ -53,6 +55,8 @@ export interface MemberReport {
   readonly isFit: boolean
   /** Whether its store accepts no messages. */
   readonly isFull: boolean
+  /** See `MessageStore.hasSomeSpace`. */
+  readonly hasSomeSpace: boolean
   /** Whether its disk is so full that it would delete messages before they expire. */
   readonly needsSpace: boolean
   /** Whether it copies the messages of a snapshot. */
@@ -69,6 +73,7 @@ export const NO_NODE: Omit<
   | 'grpcAddress'
   | 'directGrpcAddress'
   | 'hasGrpc'
+  | 'kafkaAddress'
   | 'processId'
   | 'problem'
   | 'peers'
@@ -90,6 +95,7 @@ export const NO_NODE: Omit<
   isAccepting: false,
   isFit: false,
   isFull: false,
+  hasSomeSpace: false,
   needsSpace: false,
   isCopying: false,
 }
@@ -104,6 +110,7 @@ export function decodeReport(content: Buffer): MemberReport {
     grpcAddress: fields.text('grpcAddress', ''),
     directGrpcAddress: fields.text('directGrpcAddress', ''),
     hasGrpc: fields.flag('hasGrpc', false),
+    kafkaAddress: fields.text('kafkaAddress', ''),
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),
@@ -124,6 +131,7 @@ export function decodeReport(content: Buffer): MemberReport {
     isAccepting: fields.flag('isAccepting'),
     isFit: fields.flag('isFit'),
     isFull: fields.flag('isFull'),
+    hasSomeSpace: fields.flag('hasSomeSpace', false),
     needsSpace: fields.flag('needsSpace'),
     isCopying: fields.flag('isCopying'),
   }

@@ -1,0 +1,125 @@
+import { MqError } from '../../base/errors.ts'
+import type { Clock } from '../../base/host.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+
+/** A group that Kafka clients have joined or committed for, as it was when it was last stable or empty. */
+export interface StoredKafkaGroup {
+  /** `consumer`, `connect` ... */
+  readonly protocolType: string
+  readonly generation: number
+  /** Whether a member has created it by joining. */
+  readonly isAutoCreated: boolean
+  /** The longest session of its members; 0 if it has none. */
+  readonly sessionMs: number
+  /** Its members and their assignments, in base64. Only the gateway reads them. */
+  readonly members: string
+}
+
+export const NEW_KAFKA_GROUP: StoredKafkaGroup = {
+  protocolType: '',
+  generation: 0,
+  isAutoCreated: false,
+  sessionMs: 0,
+  members: '',
+}
+
+/** What the core knows of the groups of Kafka clients. Their coordinator is part of the gateway. */
+export class KafkaGroups {
+  /** By the name of the group. A group has its entry before it has a member. */
+  readonly table: KeyedTable<StoredKafkaGroup> = new KeyedTable({
+    fileName: 'kafkaGroups.json',
+    journalKind: 'G',
+    // an older generation would let a former member commit a transaction again
+    isVital: true,
+    read: (fields) => ({
+      protocolType: fields.text('protocolType'),
+      generation: fields.integer('generation'),
+      isAutoCreated: fields.flag('isAutoCreated'),
+      sessionMs: fields.integer('sessionMs'),
+      members: fields.text('members'),
+    }),
+    write: (group) => ({ ...group }),
+  })
+  readonly #clients: ClientRegistry
+  readonly #clock: Clock
+  #startedMs: number | undefined
+  #onStart: (() => void) | undefined
+
+  constructor(clients: ClientRegistry, clock: Clock) {
+    this.#clients = clients
+    this.#clock = clock
+  }
+
+  /**
+   * Called when the broker begins to work as a master or leader.
+   * @param hasLost whether the end of the log may be lost. Members may have read it, and would skip the new messages with
+   * its offsets. So they must join again, which returns them to the committed offsets
+   */
+  start(hasLost: boolean): void {
+    if (hasLost) for (const [group, { members }] of this.table.all) if (members) this.dropMembers(group)
+    this.#startedMs = this.#clock.monoMs()
+    this.#onStart?.()
+  }
+
+  /** Calls back at `start`, or now if that has passed. */
+  whenStarted(callback: () => void): void {
+    if (this.#startedMs === undefined) this.#onStart = callback
+    else callback()
+  }
+
+  /** Forgets the stored members of a group. It keeps its generation. */
+  dropMembers(group: string): void {
+    const stored = this.table.get(group)
+    if (stored) this.table.set(group, { ...stored, sessionMs: 0, members: '' })
+  }
+
+  /** After a start, stored members count for one session, also before the gateway has restored them. */
+  hasMembers(group: string): boolean {
+    const stored = this.table.get(group)
+    if (!stored) return false
+    const online = this.#clients.consumerGroup(group)
+    if (online) return online.isManaged
+    return this.#startedMs !== undefined && this.#clock.monoMs() - this.#startedMs < stored.sessionMs
+  }
+
+  /**
+   * For requests of RocketMQ's consumers.
+   * @throws MqError noPermission if the group has Kafka members
+   */
+  refuseConsumer(group: string): void {
+    if (this.hasMembers(group))
+      throw new MqError(
+        'noPermission',
+        `group ${group} has Kafka members, so RocketMQ clients cannot consume or commit for it. Stop these members first, or use another group`,
+      )
+  }
+
+  /**
+   * For changes by admins. Kafka's consumers keep their positions themselves, and would overwrite new ones.
+   * @param change such as `reset the offsets of`
+   * @throws MqError invalidParameter if the group has Kafka members
+   */
+  refuseChange(group: string, change: string): void {
+    if (this.hasMembers(group))
+      throw new MqError(
+        'invalidParameter',
+        `cannot ${change} group ${group} while it has Kafka members. Stop them, or pause them with ternmq group create '${group}' --enable false`,
+      )
+  }
+
+  /** Gives an entry to a group that gets offsets for Kafka clients without being joined. */
+  noteCommit(group: string): void {
+    if (!this.table.get(group)) this.table.set(group, NEW_KAFKA_GROUP)
+  }
+
+  /** Whether Kafka clients have joined a group or committed for it, and no consumer of RocketMQ has it now. */
+  isReadByKafka(group: string): boolean {
+    return this.table.get(group) !== undefined && !this.hasOtherConsumers(group)
+  }
+
+  /** Whether consumers of RocketMQ are connected to a group. */
+  hasOtherConsumers(group: string): boolean {
+    return this.#clients.consumerGroup(group)?.isManaged === false
+  }
+}

@@ -1,0 +1,116 @@
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { KafkaGroups } from '../groups/kafka-groups.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import type { ConsumerOffsets } from './consumer-offsets.ts'
+import type { OffsetQueries } from './offset-queries.ts'
+
+/** What a Kafka client has committed. */
+export interface KafkaCommit {
+  readonly offset: number
+  readonly metadata: string
+}
+
+/** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
+const EARLIEST = -2
+
+/** It counts only while the group is at `stored`, so a reset or a RocketMQ consumer outdates it. */
+interface Note extends KafkaCommit {
+  readonly stored: number
+}
+
+interface Parts {
+  readonly topics: TopicTable
+  readonly groups: SubscriptionGroupTable
+  readonly kafkaGroups: KafkaGroups
+  readonly offsets: ConsumerOffsets
+  readonly queries: OffsetQueries
+}
+
+/**
+ * The offsets of groups as Kafka clients see them. They are those of `ConsumerOffsets`. A table has what these
+ * cannot hold: a text of the client, `EARLIEST`, or an offset beyond the end of its queue, which Kafka allows.
+ */
+export class KafkaOffsets {
+  readonly table: KeyedTable<Note> = new KeyedTable({
+    fileName: 'kafkaOffsets.json',
+    journalKind: 'O',
+    isVital: false,
+    read: (fields) => ({
+      offset: fields.integer('offset'),
+      metadata: fields.text('metadata'),
+      stored: fields.integer('stored'),
+    }),
+    write: (note) => ({ ...note }),
+  })
+  readonly #parts: Parts
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Undefined if the group has no offset in the queue. */
+  committed(group: string, queue: TopicQueue): KafkaCommit | undefined {
+    const { offsets, queries } = this.#parts
+    const offset = offsets.find(group, queue.topic)?.get(queue.queueId)
+    if (offset === undefined) return undefined
+    // before the start of the partition, a consumer would apply `auto.offset.reset` instead of the operator's reset
+    if (offsets.hasReset(group, queue.topic, queue.queueId))
+      return { offset: Math.max(offset, queries.kafkaMin(queue)), metadata: '' }
+    const note = this.table.get(keyOf(group, queue))
+    return note?.stored === offset ? note : { offset, metadata: '' }
+  }
+
+  /**
+   * Commits without a check of the group's members. A negative offset other than `EARLIEST` means none. Does
+   * nothing if the topic was deleted.
+   */
+  commit(group: string, queue: TopicQueue, { metadata, offset: given }: KafkaCommit): void {
+    const { groups, kafkaGroups, offsets, queries, topics } = this.#parts
+    const { queueId, topic } = queue
+    if (!topics.get(topic)) return
+    if (given < 0 && given !== EARLIEST) {
+      this.forget(group, queue)
+      return
+    }
+    // a transaction can end after its group was deleted
+    if (groups.get(group)) kafkaGroups.noteCommit(group)
+    const offset = Math.min(given, Number.MAX_SAFE_INTEGER)
+    const stored =
+      offset === EARLIEST ? queries.minFor(group, queue) : Math.min(offset, queries.consumableEnd(queue))
+    // no pull will come that takes it
+    offsets.takeReset(group, topic, queueId)
+    offsets.of(group, topic).commit(queueId, stored)
+    const key = keyOf(group, queue)
+    const note = this.table.get(key)
+    if (metadata === '' && offset === stored) this.table.delete(key)
+    else if (note?.offset !== offset || note.stored !== stored || note.metadata !== metadata)
+      this.table.set(key, { offset, metadata, stored })
+  }
+
+  /** Deletes an offset. With its last one, the group has no lag in the topic any more. */
+  forget(group: string, queue: TopicQueue): void {
+    const { offsets } = this.#parts
+    const state = offsets.find(group, queue.topic)
+    if (state?.get(queue.queueId) === undefined) return
+    this.table.delete(keyOf(group, queue))
+    offsets.forget(group, queue.topic, queue.queueId)
+    if (state.offsets.findLastIndex((offset) => offset >= 0) < 0) offsets.delete(state)
+  }
+
+  /** Called when the offsets of a group are deleted. */
+  groupDeleted(group: string): void {
+    const part = `@${group} `
+    for (const key of this.table.all.keys()) if (key.includes(part)) this.table.delete(key)
+  }
+
+  topicDeleted(topic: string): void {
+    const start = `${topic}@`
+    for (const key of this.table.all.keys()) if (key.startsWith(start)) this.table.delete(key)
+  }
+}
+
+function keyOf(group: string, { queueId, topic }: TopicQueue): string {
+  return `${topic}@${group} ${queueId}`
+}

@@ -1,0 +1,132 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import type { KafkaCommit, KafkaOffsets } from '../offsets/kafka-offsets.ts'
+import type { StateLog } from './state-log.ts'
+import { type LoggedState, offsetKeyOf, type PendingOffset } from './transaction-state.ts'
+
+/** Commits can be taken back for this long. A slave that is further behind keeps offsets that are ahead. */
+const KEPT_MS = 600_000
+
+const NO_OFFSET = -1
+
+/** Commits of transactions that follow each other in one queue of a group. */
+export interface Run extends Omit<PendingOffset, 'metadata'> {
+  /** Records of the first and the last commit. */
+  readonly since: number
+  readonly at: number
+  /** The offset before the first. */
+  readonly before: number
+  /** The offset before the last. */
+  readonly previous: number
+  readonly changedMs: number
+}
+
+export interface CommittedOffsetsParts {
+  readonly kafkaOffsets: KafkaOffsets
+  readonly offsets: ConsumerOffsets
+  readonly log: Logger
+}
+
+/**
+ * Gives groups the offsets of committed transactions. Their table can survive a commit that the log loses.
+ * The group would then skip messages whose results are gone. So this table notes how to take commits back.
+ */
+export class CommittedOffsets {
+  readonly table = new KeyedTable<Run>({
+    fileName: 'transactionOffsets.json',
+    journalKind: 'U',
+    isVital: false,
+    read: (fields) => ({
+      group: fields.text('group'),
+      topic: fields.text('topic'),
+      queueId: fields.integer('queueId'),
+      offset: fields.integer('offset'),
+      since: fields.integer('since'),
+      at: fields.integer('at'),
+      before: fields.integer('before'),
+      previous: fields.integer('previous', NO_OFFSET),
+      changedMs: fields.integer('changedMs'),
+    }),
+    write: (run) => ({ ...run }),
+  })
+  readonly #parts: CommittedOffsetsParts
+
+  constructor(parts: CommittedOffsetsParts) {
+    this.#parts = parts
+  }
+
+  commit(state: LoggedState): void {
+    for (const pending of state.offsets) this.#commit(state, pending)
+  }
+
+  /** Like `commit`, for those offsets of an earlier record that the tables lack. Later changes of a group stay. */
+  commitMissing(state: LoggedState): void {
+    for (const pending of state.offsets) {
+      const run = this.table.get(offsetKeyOf(pending))
+      if (!run || run.at < state.at) this.#commit(state, pending)
+      else if (run.at === state.at && run.previous === this.#offsetOf(pending)) this.#give(pending, pending)
+    }
+  }
+
+  /** Returns the runs whose last commit is not before this record. */
+  runsFrom(at: number): Run[] {
+    return [...this.table.all.values()].filter((run) => run.at >= at)
+  }
+
+  /** Gives each group the offset of the last commit that the log has. `forget` must follow. */
+  takeBack(runs: readonly Run[], log: StateLog): void {
+    const { end, start } = log
+    const sought = new Set(runs.filter(({ since }) => since < end).map(offsetKeyOf))
+    const found = new Map<string, PendingOffset>()
+    for (let at = end - 1; at >= start && sought.size > 0; at--) {
+      const state = log.read(at)
+      for (const pending of state?.status === 'committed' ? state.offsets : [])
+        if (sought.delete(offsetKeyOf(pending))) found.set(offsetKeyOf(pending), pending)
+    }
+    for (const run of runs) {
+      const last = found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' }
+      // the group may have been deleted
+      if (this.#offsetOf(run) !== NO_OFFSET) this.#give(run, last)
+    }
+  }
+
+  forget(runs: readonly Run[]): void {
+    for (const run of runs) this.table.delete(offsetKeyOf(run))
+  }
+
+  expire(nowMs: number): void {
+    for (const [key, { changedMs }] of this.table.all) if (nowMs - changedMs > KEPT_MS) this.table.delete(key)
+  }
+
+  #commit({ at, changedMs }: LoggedState, pending: PendingOffset): void {
+    const { group, offset, queueId, topic } = pending
+    const key = offsetKeyOf(pending)
+    const previous = this.#offsetOf(pending)
+    const run = this.table.get(key)
+    const { since, before } = run?.offset === previous ? run : { since: at, before: previous }
+    // first, so that no journal has the offset without it
+    this.table.set(key, { group, topic, queueId, offset, since, at, before, previous, changedMs })
+    this.#give(pending, pending)
+  }
+
+  /** The log has decided, so the group gets the offset also if its queue cannot be read. */
+  #give(place: Omit<PendingOffset, 'metadata'>, commit: KafkaCommit): void {
+    const { kafkaOffsets, log, offsets } = this.#parts
+    const { group, queueId, topic } = place
+    try {
+      kafkaOffsets.commit(group, place, commit)
+    } catch (error) {
+      offsets.of(group, topic).commit(queueId, Math.max(commit.offset, 0))
+      log.warn(
+        { group, topic, queueId, error: messageOf(error) },
+        'the offset of a Kafka transaction is committed without its metadata: its queue cannot be read',
+      )
+    }
+  }
+
+  #offsetOf(place: Omit<PendingOffset, 'metadata'>): number {
+    return this.#parts.kafkaOffsets.committed(place.group, place)?.offset ?? NO_OFFSET
+  }
+}

@@ -1,0 +1,91 @@
+import type { Clock, Random } from '../../base/host.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+
+/** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
+const IDS_PER_MS = 1024
+
+/** Later times, after the year 2109, are ignored. So ids stay safe integers. */
+const TIME_MS_MAX = 2 ** 42
+
+/** Ids that one line of the journal reserves. */
+const BLOCK = 1_000_000
+
+const UNNOTED_MIN = 2 ** 52 + 2 ** 50
+
+const KEY = 'ids'
+
+interface Reservation {
+  /** All ids that were given out are lower. */
+  readonly end: number
+  /** See `retire`. */
+  readonly validFrom: number
+}
+
+/**
+ * Gives out the ids of idempotent and transactional producers. The table protects against a clock that is
+ * set back. The clock protects against a table that is old: after a power loss, a restore, or the promotion of
+ * a slave. If both happen, a random jump makes it unlikely that an id is given again.
+ */
+export class ProducerIds {
+  readonly table = new KeyedTable<Reservation>({
+    fileName: 'producerIds.json',
+    journalKind: 'I',
+    isVital: true,
+    read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom') }),
+    write: (reservation) => ({ ...reservation }),
+  })
+  readonly #clock: Clock
+  readonly #random: Random
+  #next = 0
+  #end = 0
+  #nextUnnoted: number | undefined
+
+  constructor(clock: Clock, random: Random) {
+    this.#clock = clock
+    this.#random = random
+  }
+
+  take(): number {
+    if (this.#next === this.#end) this.#reserve(0, false)
+    return this.#next++
+  }
+
+  /**
+   * For a slave or follower, which cannot change the table. Its ids begin at random, among 2^51 that no master
+   * gives out.
+   */
+  takeUnnoted(): number {
+    this.#nextUnnoted ??= UNNOTED_MIN + (this.#random.u32() >>> 13) * 2 ** 32 + this.#random.u32()
+    return this.#nextUnnoted++
+  }
+
+  /**
+   * Ends the transactions of all present producers for good. They need a new id.
+   * @param highest the highest id that is known to be in use
+   */
+  retire(highest: number): void {
+    this.#reserve(highest + 1, true)
+  }
+
+  isRetired(producerId: number): boolean {
+    return producerId < this.#stored.validFrom
+  }
+
+  /** Writes the table again, which syncs the journal with all earlier changes of any table. */
+  sync(): void {
+    this.table.set(KEY, this.#stored)
+  }
+
+  get #stored(): Reservation {
+    return this.table.get(KEY) ?? { end: 0, validFrom: 0 }
+  }
+
+  #reserve(min: number, retires: boolean): void {
+    const { end, validFrom } = this.#stored
+    const used = Math.max(end, min)
+    const byTime = Math.min(this.#clock.nowMs(), TIME_MS_MAX) * IDS_PER_MS
+    this.#next = byTime > used ? byTime : used + (this.#random.u32() >>> 2)
+    this.#end = this.#next + BLOCK
+    this.table.set(KEY, { end: this.#end, validFrom: retires ? this.#next : validFrom })
+  }
+}

@@ -1,0 +1,331 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Timer } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { StoredTable } from '../metadata/metadata.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import { type Marker, type MarkerParts, Markers } from './markers.ts'
+import { OpenTransactions } from './open-transactions.ts'
+import type { ProducerIds } from './producer-ids.ts'
+import { StateLog, type StateLogParts } from './state-log.ts'
+import { StateTable, type StateTableParts } from './state-table.ts'
+import {
+  EPOCH_MAX,
+  type LoggedState,
+  NOTHING_OPEN,
+  type ProducerEpoch,
+  type TransactionState,
+} from './transaction-state.ts'
+
+/** Kafka's transactional.id.expiration.ms. */
+const IDLE_MS_MAX = 7 * 24 * 3_600_000
+
+/** Above half of this number, ids expire after an hour: some programs take a new one for each transaction. */
+const IDS_MAX = 100_000
+const CROWDED_IDLE_MS_MAX = 3_600_000
+
+/** Limit of the queues and offsets of all open transactions. */
+const OPEN_BYTES_MAX = 64 * 1024 * 1024
+
+const SWEEP_MS = 60_000
+const SWEPT_MAX = 5000
+const RETRY_MS = 1000
+
+/** A producer has this long to find the broker after its start. */
+const GRACE_MS = 5000
+
+interface Parts extends MarkerParts, StateLogParts, StateTableParts {
+  readonly ids: ProducerIds
+  readonly topics: TopicTable
+  /** See `Host.bootId`. */
+  readonly bootId: string | undefined
+}
+
+/** What a start knows about the end of the log. */
+export interface LogEnd {
+  /** Whether confirmed messages may be missing. */
+  readonly mayHaveLost: boolean
+  /** Whether they may be if the machine has been booted since they were written. */
+  readonly isUnsynced: boolean
+  /** Whether the tables come from the journal of a process that has crashed. */
+  readonly hasCrashed: boolean
+}
+
+/**
+ * The transactions of Kafka's producers: messages in several queues, and offsets of groups. Each change of a
+ * transactional id is a record of the log. The record of a commit follows all its messages, and precedes all its
+ * markers. So wherever the log ends, it has the whole transaction or no commit of it.
+ *
+ * The gateway decides what a producer may do. Timeouts and recovery are here, because they must work without it.
+ */
+export class ProducerTransactions {
+  readonly #parts: Parts
+  readonly #table: StateTable
+  readonly #log: StateLog
+  readonly #markers: Markers
+  readonly #open: OpenTransactions
+  /** The last piece of work of each id that has any. */
+  readonly #work = new Map<string, Promise<unknown>>()
+  /** States after which the producer has tried to begin a transaction. See `#presentOf`. */
+  readonly #outdated = new WeakSet<TransactionState>()
+  #sweeper: Timer | undefined
+  #isActive = false
+  /** Pending until it is known which markers the last master has left unwritten. */
+  #starting: Promise<void> | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#table = new StateTable(parts)
+    this.#log = new StateLog(parts, (state) => this.#stored(state))
+    this.#markers = new Markers(parts)
+    this.#open = new OpenTransactions(parts.clock, (state) => this.#timeOut(state))
+    parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
+  }
+
+  get tables(): StoredTable[] {
+    return this.#table.tables
+  }
+
+  /** By transactional id. */
+  get all(): ReadonlyMap<string, TransactionState> {
+    return this.#table.states.all
+  }
+
+  /** The wall clock without the steps by which it was set. */
+  get nowMs(): number {
+    return this.#parts.clock.nowMs() - this.#table.progress.shiftMs
+  }
+
+  /** Whether the open transaction of an id accepts messages for this queue. */
+  accepts(id: string, queue: TopicQueue): boolean {
+    return this.#open.has(id, queue)
+  }
+
+  /** Whether a transaction may still change the offset of a group. */
+  hasPendingOffset(group: string, topic: string, queueId: number): boolean {
+    return this.#open.hasOffset(group, topic, queueId)
+  }
+
+  /**
+   * Runs `work` when earlier work for this id has ended, and its last transaction has all its markers.
+   * @throws MqError notWritable; what `work` throws
+   */
+  exclusive<Result>(
+    id: string,
+    work: (state: TransactionState | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    const run = async (): Promise<Result> => {
+      if (this.#starting) await this.#starting
+      const producerId = this.all.get(id)?.producerId ?? -1
+      if (this.#markers.isOwed(producerId) && !(await this.#markers.settle(producerId)))
+        throw new MqError('notWritable', 'the last transaction could not be ended in all its queues yet')
+      if (!this.#isActive)
+        throw new MqError('shuttingDown', 'the broker does not coordinate transactions now')
+      return work(this.#presentOf(id))
+    }
+    const result = this.#work.get(id)?.then(run, run) ?? run()
+    const end = (): void => {
+      if (this.#work.get(id) === result) this.#work.delete(id)
+    }
+    this.#work.set(id, result)
+    result.then(end, end)
+    return result
+  }
+
+  /**
+   * Stores a new state, within `exclusive`. If it ends a transaction, the markers follow in the same turn.
+   * @throws MqError flushTimeout, replicaTimeout if it has taken effect, but may be lost; else notWritable, busy,
+   *   messageIllegal, refused
+   */
+  async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
+    const state = { ...given, changedMs: this.nowMs }
+    const { epoch, id, offsets, producerId, status } = state
+    const known = this.all.get(id)
+    if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
+    this.#checkRoom(state, known)
+    const isCommit = status === 'committed'
+    const ended = status === 'open' ? [] : (known?.queues ?? [])
+    const markers = ended.map((queue) => ({ ...queue, producerId, epoch, isCommit }))
+    // in a later turn, a marker could outlive a failed write of its decision
+    const isAtOnce = ended.every((queue) => this.#isKnown(queue))
+    const stored = this.#log.append(state)
+    const marking = isAtOnce ? this.#markers.write(markers) : markers
+    if (status !== 'open') this.#open.ending.add(id)
+    // a new owner of the queue must not read the old offset meanwhile
+    this.#open.countOffsets(offsets, 1)
+    const outcome = await stored
+    this.#open.countOffsets(offsets, -1)
+    this.#open.ending.delete(id)
+    const missing = await marking
+    // a failed write takes all later records with it
+    if (outcome !== 'notWritable') this.#markers.owe(missing)
+    if (outcome !== 'stored')
+      throw new MqError(outcome, `the state of transactional id ${id} is not confirmed`)
+    return state
+  }
+
+  /**
+   * Begins the next epoch, and aborts an open transaction. Like `change`.
+   * @param heir see `TransactionState`
+   */
+  fence(state: TransactionState, heir: ProducerEpoch | undefined): Promise<TransactionState> {
+    const status = state.status === 'open' ? 'aborted' : 'empty'
+    return this.change({
+      ...state,
+      ...NOTHING_OPEN,
+      epoch: Math.min(state.epoch + 1, EPOCH_MAX),
+      heir,
+      status,
+    })
+  }
+
+  /** Completes or aborts what the last master has left. */
+  start(logEnd: LogEnd): void {
+    const { log, producers } = this.#parts
+    this.#isActive = true
+    if (!this.#table.states.isUnused || this.#log.end > 0) this.#recover(logEnd)
+    this.#starting = producers
+      .whenKnown()
+      .then(() => this.#endLeftOpen())
+      .catch((error) => log.error({ err: error }, 'could not find the open Kafka transactions'))
+      .finally(() => {
+        this.#starting = undefined
+      })
+  }
+
+  clockSet(byMs: number): void {
+    if (this.#isActive && this.all.size > 0)
+      this.#table.note({ shiftMs: this.#table.progress.shiftMs + byMs })
+  }
+
+  stop(): void {
+    this.#isActive = false
+    this.#sweeper?.cancel()
+    this.#log.stop()
+    this.#markers.stop()
+    this.#open.stop()
+  }
+
+  /**
+   * librdkafka also aborts a transaction whose beginning was refused, as on a full disk. That must not count as an
+   * attempt to abort the commit before it, which would be a fatal error.
+   */
+  #presentOf(id: string): TransactionState | undefined {
+    const state = this.all.get(id)
+    return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
+  }
+
+  #recover({ hasCrashed, isUnsynced, mayHaveLost }: LogEnd): void {
+    const { addWork, bootId, ids, log } = this.#parts
+    const hasBooted = bootId !== this.#table.progress.bootId
+    if (hasCrashed) this.#table.fillGaps(this.#log)
+    const hasLost = this.#table.reconcile(this.#log) || mayHaveLost || (isUnsynced && hasBooted)
+    // a producer would go on with a transaction that has lost some of its messages, or even its beginning
+    if (hasLost) {
+      ids.retire(
+        highestOf(
+          [...this.all.values()].map(({ producerId }) => producerId),
+          0,
+        ),
+      )
+      // new records take the places of lost ones, so the tables must not come back as they were
+      addWork(() => ids.sync())
+      log.warn(
+        { count: this.all.size },
+        'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
+      )
+    }
+    for (const state of this.all.values()) {
+      const { beganMs, producerId, timeoutMs } = state
+      const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
+      this.#open.set(state, ids.isRetired(producerId) ? 0 : leftMs)
+    }
+    this.#noteUse()
+  }
+
+  /** A producer begins no transaction before the log has all markers of its last one. So its state decides. */
+  #endLeftOpen(): void {
+    const open = this.#isActive ? this.#parts.producers.openTransactions() : []
+    if (open.length === 0) return
+    const byProducer = new Map([...this.all.values()].map((state) => [state.producerId, state]))
+    const markers: Marker[] = []
+    for (const { epoch, producerId, queueId, topic } of open) {
+      const state = byProducer.get(producerId)
+      if (state && this.accepts(state.id, { topic, queueId })) continue
+      const isCommit = state?.status === 'committed'
+      markers.push({ topic, queueId, producerId, epoch: Math.max(epoch, state?.epoch ?? 0), isCommit })
+    }
+    this.#markers.owe(markers, 0)
+  }
+
+  #isKnown({ queueId, topic }: TopicQueue): boolean {
+    const queue = this.#parts.store.queues.existing(topic, queueId)
+    return !queue || this.#parts.producers.isKnown(queue)
+  }
+
+  #stored(state: LoggedState): void {
+    this.#table.apply(state, this.#log.lastRecordAt)
+    this.#open.set(state, state.timeoutMs)
+    this.#noteUse()
+  }
+
+  #noteUse(): void {
+    const { bootId = '', clock } = this.#parts
+    if (bootId !== this.#table.progress.bootId) this.#table.note({ bootId })
+    if (this.all.size > 0) this.#sweeper ??= clock.after(SWEEP_MS, () => this.#sweep())
+  }
+
+  #checkRoom({ status }: TransactionState, known: TransactionState | undefined): void {
+    if (!known && this.all.size + this.#work.size >= IDS_MAX)
+      throw new MqError(
+        'busy',
+        `the broker has ${IDS_MAX} transactional ids. Those unused for an hour expire`,
+      )
+    if (status === 'open' && this.#open.weight > OPEN_BYTES_MAX)
+      throw new MqError('busy', 'the open transactions have too many partitions and offsets. Try again')
+  }
+
+  #timeOut({ beganMs, epoch, id, producerId, timeoutMs }: TransactionState): void {
+    const { ids, log } = this.#parts
+    const abort = async (state: TransactionState | undefined): Promise<void> => {
+      if (state?.status !== 'open' || state.beganMs !== beganMs) return
+      await this.fence(state, { producerId, epoch })
+      if (!ids.isRetired(producerId))
+        log.warn({ transactionalId: id, timeoutMs }, 'aborted a Kafka transaction that has timed out')
+    }
+    this.exclusive(id, abort).catch((error) => {
+      if (!this.#isActive || this.all.get(id)?.beganMs !== beganMs) return
+      log.warn(
+        { transactionalId: id, error: messageOf(error) },
+        'could not abort a Kafka transaction; retrying',
+      )
+      this.#open.timeOutAfter(id, RETRY_MS)
+    })
+  }
+
+  /** Offsets that are pending in a topic would apply to a new one of that name. */
+  #topicDeleted(topic: string): void {
+    for (const id of this.#open.withOffsetsIn(topic)) {
+      this.#parts.log.warn(
+        { transactionalId: id, topic },
+        'a Kafka transaction times out now: it has offsets in a deleted topic',
+      )
+      this.#open.timeOutAfter(id, 0)
+    }
+  }
+
+  #sweep(): void {
+    const { nowMs } = this
+    const idleMsMax = this.all.size > IDS_MAX / 2 ? CROWDED_IDLE_MS_MAX : IDLE_MS_MAX
+    let count = 0
+    for (const { changedMs, id, producerId, status } of this.all.values()) {
+      if (nowMs - changedMs <= idleMsMax || status === 'open') continue
+      if (this.#work.has(id) || this.#markers.isOwed(producerId)) continue
+      this.#table.states.delete(id)
+      if (++count === SWEPT_MAX) break
+    }
+    this.#table.committed.expire(nowMs)
+    this.#sweeper = undefined
+    this.#noteUse()
+  }
+}

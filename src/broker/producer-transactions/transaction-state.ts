@@ -1,0 +1,90 @@
+import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
+import type { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+
+/** No producer gets this epoch. So the one before it can still be fenced. */
+export const EPOCH_MAX = 32_767
+
+const STATUSES = ['empty', 'open', 'committed', 'aborted'] as const
+
+/** That of the last transaction; `empty` if the producer has had none. */
+export type TransactionStatus = (typeof STATUSES)[number]
+
+export interface ProducerEpoch {
+  readonly producerId: number
+  readonly epoch: number
+}
+
+/** An offset that a group gets when the transaction is committed. */
+export interface PendingOffset extends TopicQueue {
+  readonly group: string
+  readonly offset: number
+  readonly metadata: string
+}
+
+/** All that is known of one transactional id. Times are those of `ProducerTransactions.nowMs`. */
+export interface TransactionState extends ProducerEpoch {
+  readonly id: string
+  /** The producer that may take over this epoch: it has asked for it, or its transaction has timed out. */
+  readonly heir: ProducerEpoch | undefined
+  readonly timeoutMs: number
+  readonly status: TransactionStatus
+  /** Only an open transaction has queues and groups. */
+  readonly queues: readonly TopicQueue[]
+  readonly groups: readonly string[]
+  /** Of an open transaction, and in the record of its commit. */
+  readonly offsets: readonly PendingOffset[]
+  readonly beganMs: number
+  readonly changedMs: number
+}
+
+/** A state with the queue offset of its record. */
+export interface LoggedState extends TransactionState {
+  readonly at: number
+}
+
+export const NOTHING_OPEN = { queues: [], groups: [], offsets: [] } as const
+
+export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly group: string }): string {
+  return `${topic}@${group}/${queueId}`
+}
+
+export function stateJson({ heir, offsets, queues, ...state }: TransactionState): FastJsonObject {
+  return {
+    ...state,
+    heir: heir && { producerId: heir.producerId, epoch: heir.epoch },
+    queues: queues.map((queue) => ({ ...queue })),
+    offsets: offsets.map((offset) => ({ ...offset })),
+  }
+}
+
+/** @throws MqError badBody */
+export function readState(fields: JsonFields, at: number): LoggedState {
+  const heir = fields.optionalObject('heir')
+  return {
+    id: fields.text('id'),
+    ...readProducer(fields),
+    heir: heir && readProducer(heir),
+    timeoutMs: fields.integer('timeoutMs'),
+    status: fields.word('status', STATUSES),
+    queues: fields.objects('queues', readQueue),
+    groups: fields.texts('groups'),
+    offsets: fields.objects('offsets', (each) => ({
+      ...readQueue(each),
+      group: each.text('group'),
+      offset: each.integer('offset'),
+      metadata: each.text('metadata'),
+    })),
+    beganMs: fields.integer('beganMs'),
+    changedMs: fields.integer('changedMs'),
+    at,
+  }
+}
+
+function readProducer(fields: JsonFields): ProducerEpoch {
+  return { producerId: fields.integer('producerId'), epoch: fields.integer('epoch') }
+}
+
+function readQueue(fields: JsonFields): TopicQueue {
+  return { topic: fields.text('topic'), queueId: fields.integer('queueId') }
+}

@@ -1,0 +1,118 @@
+import { AbortedRanges } from './aborted-ranges.ts'
+import { type MarkedRun, type ProducerState, stateAfter } from './producer-state.ts'
+
+/** Maximum number of producers of one queue. Beyond it, the one that has been silent longest is forgotten. */
+export const QUEUE_PRODUCERS_MAX = 10_000
+
+/** All that follows from the marks of a queue up to some offset. */
+export interface LedgerContent {
+  /** By id, the one that has been silent longest first. */
+  readonly producers: ReadonlyMap<number, ProducerState>
+  readonly aborted: AbortedRanges
+  /** Offset after the last transactional record or marker. */
+  readonly transactionalEnd: number
+  /** From here to `transactionalEnd` there are only markers, and records that are aborted or open. */
+  readonly shownEnd: number
+}
+
+export function emptyLedger(): LedgerContent {
+  return { producers: new Map(), aborted: new AbortedRanges(), transactionalEnd: 0, shownEnd: 0 }
+}
+
+/** Producers and transactions of one queue, from its confirmed records. It has no clock or I/O. */
+export class ProducerLedger implements LedgerContent {
+  readonly producers: Map<number, ProducerState>
+  aborted: AbortedRanges
+  transactionalEnd: number
+  shownEnd: number
+  /** First offset of the oldest open transaction; infinite without one. */
+  firstOpen: number = Number.POSITIVE_INFINITY
+  /** Grows with each change. */
+  changeCount = 0
+  /** First offsets of the open transactions by producer id, the oldest first. */
+  readonly #open: Map<number, number>
+
+  constructor(content: LedgerContent) {
+    this.producers = new Map(content.producers)
+    this.aborted = content.aborted
+    this.transactionalEnd = content.transactionalEnd
+    this.shownEnd = content.shownEnd
+    const open = [...this.producers.values()].flatMap(({ open, producerId }) =>
+      open ? [[producerId, open.firstOffset] as const] : [],
+    )
+    this.#open = new Map(open.sort((one, other) => one[1] - other[1]))
+    this.#findFirstOpen()
+  }
+
+  /** The producers with an open transaction, the oldest first. */
+  get withOpen(): ProducerState[] {
+    return [...this.#open.keys()].flatMap((producerId) => this.producers.get(producerId) ?? [])
+  }
+
+  /** Later changes leave the result as it is. */
+  content(): LedgerContent {
+    const { aborted, shownEnd, transactionalEnd } = this
+    return { producers: new Map(this.producers), aborted, transactionalEnd, shownEnd }
+  }
+
+  /** Takes the next marked records of the queue. */
+  apply(run: MarkedRun): void {
+    const { producers } = this
+    const before = producers.get(run.producerId)
+    producers.delete(run.producerId)
+    producers.set(run.producerId, stateAfter(before, run))
+    this.changeCount++
+    if (run.kind !== 'plain') this.#applyToTransactions(before, run)
+    if (producers.size > QUEUE_PRODUCERS_MAX) this.forgetSilent(Number.POSITIVE_INFINITY, 1)
+  }
+
+  /** Forgets producers without an open transaction whose last record was stored before a time. */
+  forgetSilent(beforeMs: number, countMax: number = Number.POSITIVE_INFINITY): void {
+    let count = 0
+    for (const { lastMs, open, producerId } of this.producers.values()) {
+      if (lastMs >= beforeMs || count === countMax) break
+      if (open) continue
+      this.producers.delete(producerId)
+      count++
+    }
+    this.changeCount += count
+  }
+
+  /** Forgets the transactions whose records have all been deleted. */
+  forgetBefore(minOffset: number): void {
+    const aborted = this.aborted.from(minOffset)
+    if (aborted !== this.aborted) this.changeCount++
+    this.aborted = aborted
+    if (this.firstOpen >= minOffset) return
+    for (const producer of this.withOpen) {
+      if ((producer.open?.endOffset ?? 0) > minOffset) continue
+      this.producers.set(producer.producerId, { ...producer, open: undefined })
+      this.#open.delete(producer.producerId)
+      this.changeCount++
+    }
+    this.#findFirstOpen()
+  }
+
+  #applyToTransactions(before: ProducerState | undefined, run: MarkedRun): void {
+    const { kind, offset, producerId } = run
+    if (offset > this.transactionalEnd) this.shownEnd = offset
+    this.transactionalEnd = offset + run.count
+    const open = before?.open
+    if (kind === 'transactional' && !open) {
+      this.#open.set(producerId, offset)
+      this.firstOpen = Math.min(this.firstOpen, offset)
+    }
+    if (kind === 'transactional' || !open) return
+    this.#open.delete(producerId)
+    this.#findFirstOpen()
+    if (kind === 'commit') this.shownEnd = Math.max(this.shownEnd, open.endOffset)
+    else {
+      const range = { producerId, firstOffset: open.firstOffset, markerOffset: offset }
+      this.aborted = this.aborted.with(range, Math.min(this.firstOpen, offset + 1))
+    }
+  }
+
+  #findFirstOpen(): void {
+    this.firstOpen = this.#open.values().next().value ?? Number.POSITIVE_INFINITY
+  }
+}

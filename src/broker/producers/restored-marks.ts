@@ -1,0 +1,44 @@
+// The file `ternmq/restored-marks`: the end of the log in its first line, then `topic queueId offset` in each.
+import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
+import type { Disk } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+
+function pathOf({ settings }: MessageStore): string {
+  return `${settings.rootDir}/ternmq/restored-marks`
+}
+
+/**
+ * Notes the first mark of each queue while a restore builds the queues. The tables of a backup are older than the
+ * end of its log, so they can lack a queue with marks. After a kill the recovery finds such a queue, but a restored
+ * store needs no recovery.
+ * @returns a function that saves the marks, when the store has opened
+ */
+export function noteRestoredMarks(disk: Disk, store: MessageStore): () => void {
+  const firsts = new Map<object, string>()
+  store.onMark = (queue, offset) => {
+    if (!firsts.has(queue)) firsts.set(queue, `${queue.topic} ${queue.queueId} ${offset}`)
+  }
+  return () => {
+    if (firsts.size > 0)
+      replaceFileSync(disk, pathOf(store), Buffer.from([store.log.end, ...firsts.values()].join('\n')))
+  }
+}
+
+/**
+ * Reports these marks as a recovery would. Each start repeats that until the log has grown, because a kill can
+ * come before the table of the producers is saved.
+ * @throws the disk's error
+ */
+export function replayRestoredMarks(disk: Disk, store: MessageStore): void {
+  const [logEnd, ...lines] = readFile(disk, pathOf(store))?.toString().split('\n') ?? []
+  if (logEnd === undefined) return
+  if (store.log.end > Number(logEnd)) {
+    disk.unlinkSync(pathOf(store))
+    return
+  }
+  for (const line of lines) {
+    const [topic = '', queueId, offset] = line.split(' ')
+    const queue = store.queues.existing(topic, Number(queueId))
+    if (queue) store.onMark(queue, Number(offset))
+  }
+}

@@ -1,0 +1,279 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
+import { StepRunner, type Steps } from '../../base/steps.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import type { Producers } from '../producers/producers.ts'
+import { shuttingDown } from '../shutting-down.ts'
+import { type Carry, CarryJob, type JobParts } from './carry-job.ts'
+import type { Part } from './kept-format.ts'
+import { usedQueuesOf } from './kept-queues.ts'
+import { hasOwnRetention, type KeptRecords } from './kept-records.ts'
+import { RecordForm } from './record-form.ts'
+import type { TopicPolicies } from './topic-policies.ts'
+
+/** How long the deletion of files waits for a run. A longer run continues in the background. */
+const WAIT_MS_MAX = 2000
+
+/** Pause after a failed run. It doubles with each further one. */
+const RETRY_MS_MIN = 5000
+const RETRY_MS_MAX = 600_000
+
+/** How often a job looks again while the store is busy. */
+const POLL_MS = 100
+
+/** A younger part is written again only if that frees enough space. */
+const YOUNG_MS = 3_600_000
+
+/** Share of a log file at which a part is complete, unless its topic is compacted. */
+const PART_SHARE = 1 / 4
+
+/** Maximum number of offsets that one job adds to a compacted part. Each takes a bit of memory. */
+const OFFSETS_MAX = 2 ** 28
+
+/** Memory for the keys of a job: a share of the machine's, up to a limit. */
+const KEY_MEMORY_PART = 1 / 32
+const KEY_BYTES_MAX = 64 * 1024 * 1024
+
+interface Parts {
+  readonly store: MessageStore
+  readonly clock: Clock
+  readonly log: Logger
+  readonly random: Random
+  readonly memoryBytes: number
+  readonly storeHost: Buffer
+  readonly topics: TopicTable
+  readonly policies: TopicPolicies
+  readonly kept: KeptRecords
+  readonly producers: Producers
+}
+
+/** What the queues need of the log. */
+interface Survey {
+  /** The queues that need files which are about to be deleted, each with its first log offset. */
+  readonly due: Map<ConsumeQueue, number>
+  /** The lowest of these offsets, and its topic. */
+  at: number
+  topic: string
+  /** Size of all parts. */
+  keptBytes: number
+}
+
+/**
+ * Carries the records that must be kept to the end of the log, before their files are deleted. Until then it
+ * holds these files, also on a full disk. Slaves and followers only hold them: they copy the new parts.
+ */
+export class Carrier {
+  readonly #parts: Parts
+  readonly #steps: StepRunner
+  #job: JobParts | undefined
+  #isActive = false
+  #isStopped = false
+  #running: Promise<void> | undefined
+  #wake: () => void = () => undefined
+  #retryMs = 0
+  #restsUntilMs = 0
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#steps = new StepRunner(parts.clock)
+  }
+
+  get #jobParts(): JobParts {
+    const parts = this.#parts
+    this.#job ??= {
+      ...parts,
+      blocks: parts.kept.blocks,
+      form: new RecordForm(parts.producers),
+      slices: new WorkSlices(parts.clock),
+      keyMemoryBytes: Math.floor(Math.min(KEY_BYTES_MAX, parts.memoryBytes * KEY_MEMORY_PART)),
+      until: (isDone) => this.#until(isDone),
+      wake: () => this.#wake(),
+    }
+    return this.#job
+  }
+
+  /** Called when the broker may add to its log. */
+  start(): void {
+    this.#isActive = true
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#steps.stop()
+    this.#wake()
+  }
+
+  /** See `MessageStore.waitingFrom`. */
+  async waitingFrom(minOffset: number, isForced: boolean): Promise<number> {
+    const { clock, log, policies, store } = this.#parts
+    if (policies.table.all.size === 0 || minOffset <= store.log.minOffset) return minOffset
+    let survey = await this.#survey(minOffset)
+    if (survey.due.size > 0 && this.#isActive && clock.monoMs() >= this.#restsUntilMs) {
+      this.#running ??= this.#run(survey, minOffset, isForced).finally(() => {
+        this.#running = undefined
+      })
+      await this.#within(WAIT_MS_MAX, this.#running)
+      survey = await this.#survey(minOffset)
+    }
+    const { at, keptBytes, topic } = survey
+    if (this.#isStopped) return 0
+    if (isForced && !this.#running && at < store.log.minOffset + store.log.files.fileBytes)
+      log.error({ topic, keptBytes }, this.#isActive ? FULL_TEXT : FULL_COPY_TEXT)
+    // a power loss must not take the new parts after the old ones are deleted
+    if (keptBytes > 0 && at > store.log.minOffset) await store.log.datasync()
+    return at
+  }
+
+  /** After a stop, it says that all files are needed. */
+  async #survey(minOffset: number): Promise<Survey> {
+    try {
+      return await this.#steps.run(this.#surveying(minOffset))
+    } catch (error) {
+      if (!this.#isStopped) throw error
+      return { due: new Map(), at: 0, topic: '', keptBytes: 0 }
+    }
+  }
+
+  *#surveying(minOffset: number): Steps<Survey> {
+    const { kept, policies } = this.#parts
+    const survey: Survey = { due: new Map(), at: minOffset, topic: '', keptBytes: 0 }
+    yield* kept.parts.updating()
+    for (const [topic, policy] of policies.table.all) {
+      for (const queue of hasOwnRetention(policy) ? usedQueuesOf(this.#parts, topic) : []) {
+        const at = this.#neededFrom(queue)
+        if (at < minOffset) survey.due.set(queue, at)
+        if (at < survey.at) Object.assign(survey, { at, topic })
+        survey.keptBytes += sizeOf(kept.partsOf(queue))
+        yield
+      }
+      yield
+    }
+    return survey
+  }
+
+  /** The first offset of a queue that is neither in a part nor deleted. */
+  #uncoveredOf(queue: ConsumeQueue): number {
+    const { kept } = this.#parts
+    return Math.max(kept.partsOf(queue).at(-1)?.end ?? 0, kept.startOf(queue), queue.minOffset)
+  }
+
+  /** Log offset from which on a queue needs the files. */
+  #neededFrom(queue: ConsumeQueue): number {
+    const { kept, policies, store } = this.#parts
+    const offset = this.#uncoveredOf(queue)
+    const isNeeded = offset < queue.maxOffset && kept.isKeeping(policies.of(queue.topic))
+    const at = isNeeded
+      ? (queue.entrySync(offset)?.physicalOffset ?? store.log.minOffset)
+      : Number.POSITIVE_INFINITY
+    return kept.partsOf(queue).reduce((lowest, { logAt }) => Math.min(lowest, logAt), at)
+  }
+
+  /** Frees one file after the other, so that the first ones can go although the disk has no space for the rest. */
+  async #run({ due, keptBytes }: Survey, minOffset: number, isForced: boolean): Promise<void> {
+    const { clock, log, store } = this.#parts
+    const { fileBytes } = store.log.files
+    // so the bytes that are written again are paid for by others that came since, whatever fileReservedTime is
+    const otherBytes = store.log.end - store.log.minOffset - keptBytes
+    const isWorthIt = otherBytes >= fileBytes + (isForced ? keptBytes / 4 : keptBytes)
+    const mayCarry = ({ parts }: Carry): boolean =>
+      isWorthIt || parts.every(({ sealedMs }) => !isForced && store.time.ageMs(sealedMs) >= YOUNG_MS)
+    let topic = ''
+    try {
+      for (let end = store.log.minOffset + fileBytes; end <= minOffset; end += fileBytes) {
+        for (const [queue, at] of due) {
+          topic = queue.topic
+          if (at < end && !(await this.#free(queue, end, mayCarry))) return
+        }
+      }
+      this.#retryMs = 0
+    } catch (error) {
+      if (this.#isStopped) return
+      this.#retryMs = Math.min(Math.max(2 * this.#retryMs, RETRY_MS_MIN), RETRY_MS_MAX)
+      this.#restsUntilMs = clock.monoMs() + this.#retryMs
+      log.warn(
+        { topic, error: messageOf(error), retryMs: this.#retryMs },
+        'could not carry kept records forward; their log files stay',
+      )
+    }
+  }
+
+  /** @returns whether the queue no longer needs the log before `end` */
+  async #free(queue: ConsumeQueue, end: number, mayCarry: (carry: Carry) => boolean): Promise<boolean> {
+    const { log } = this.#parts
+    const { slices } = this.#jobParts
+    const { queueId, topic } = queue
+    if (slices.isDue(8)) await slices.pause()
+    await this.#until(() => true)
+    try {
+      while (!queue.isDeleted && this.#neededFrom(queue) < end) {
+        const carry = this.#plan(queue, end)
+        if (!carry || !mayCarry(carry)) return false
+        const lost = carry.queueFrom - Math.max(carry.parts.at(-1)?.end ?? carry.queueFrom, carry.from)
+        if (lost > 0)
+          log.error({ topic, queueId, lost }, 'log files were deleted before their records were kept')
+        const bytes = await new CarryJob(this.#jobParts, carry).run()
+        log.info({ topic, queueId, from: carry.from, bytes }, 'carried kept records forward')
+      }
+    } catch (error) {
+      if (!queue.isDeleted) throw error
+    }
+    return true
+  }
+
+  /** @returns undefined if an open transaction is in the way */
+  #plan(queue: ConsumeQueue, logEnd: number): Carry | undefined {
+    const { kept, policies, producers, store } = this.#parts
+    const policy = policies.of(queue.topic)
+    const [all, start, uncovered] = [kept.partsOf(queue), kept.startOf(queue), this.#uncoveredOf(queue)]
+    const bytesMax = policy.isCompacted ? Number.POSITIVE_INFINITY : store.log.files.fileBytes * PART_SHARE
+    const expiring = all.find(({ logAt }) => logAt < logEnd)
+    // a small last part grows, so that a quiet queue has only one
+    const growing = all.slice(-1).filter(({ logBytes }) => logBytes < bytesMax)
+    const carry = { queue, policy, bytesMax }
+    if (expiring && !policy.isCompacted && !(growing.includes(expiring) && kept.isKeeping(policy))) {
+      const { end, from } = expiring
+      return { ...carry, parts: [expiring], from: Math.max(from, start), queueFrom: end, end }
+    }
+    const parts = policy.isCompacted ? all : growing
+    const end = Math.max(uncovered, Math.min(producers.stableEnd(queue), uncovered + OFFSETS_MAX))
+    if (!expiring && end === uncovered) return undefined
+    return { ...carry, parts, from: Math.max(parts[0]?.from ?? uncovered, start), queueFrom: uncovered, end }
+  }
+
+  /** See `WriterParts`. A leader that steps down never learns the outcome of its messages. */
+  async #until(isDone: () => boolean): Promise<void> {
+    for (;;) {
+      if (this.#isStopped) throw shuttingDown()
+      if (isDone()) return
+      await this.#within(
+        POLL_MS,
+        new Promise((resolve) => {
+          this.#wake = resolve
+        }),
+      )
+    }
+  }
+
+  async #within(limitMs: number, work: Promise<void>): Promise<void> {
+    let timer: Timer | undefined
+    const late = new Promise<void>((resolve) => {
+      timer = this.#parts.clock.after(limitMs, resolve)
+    })
+    await Promise.race([work, late])
+    timer?.cancel()
+  }
+}
+
+const FULL_TEXT =
+  'the disk is nearly full, but the oldest log file has records that a topic must keep. Add space, or delete records or topics'
+
+const FULL_COPY_TEXT =
+  'the disk is nearly full, but the oldest log file has kept records that the master or leader has not carried forward yet. Give this broker as much space as that one'
+
+/** An empty part counts too, because it has its seal. */
+function sizeOf(parts: readonly Part[]): number {
+  return parts.reduce((sum, { logBytes }) => sum + (logBytes || 1), 0)
+}

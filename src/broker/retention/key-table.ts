@@ -1,0 +1,85 @@
+import { createHash } from 'node:crypto'
+
+/** A longer key is replaced by its SHA-256. */
+const KEY_BYTES_MAX = 64
+const HASHED = 255
+
+/** An entry is `index:u32 bytes:u32 length:u8 key`. */
+const ENTRY_HEAD_BYTES = 9
+
+/** Memory for entries per slot, of which at most half are used. A slot has four bytes. */
+const ENTRY_BYTES_PER_SLOT = 12
+
+/** Returns a hash of 32 bits (FNV-1a, and the last step of MurmurHash3). */
+export function hashOf(key: Buffer, seed: number): number {
+  let hash = seed | 0
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ (key[at] as number), 0x01000193)
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)
+  return (hash ^ (hash >>> 16)) >>> 0
+}
+
+/**
+ * The last record of each key, in memory of a fixed size that the garbage collector need not walk. Keys are
+ * compared, so equal hashes lose nothing.
+ */
+export class KeyTable {
+  /** The record that the last `put` has replaced. */
+  replacedIndex = 0
+  replacedBytes = 0
+  /** Positions of entries plus one. */
+  readonly #slots: Uint32Array
+  readonly #entries: Buffer
+  #end = 0
+  #count = 0
+
+  /** @param countMax number of records that will be put */
+  constructor(countMax: number, memoryBytes: number) {
+    const slotCount = Math.min(2 * countMax + 2, Math.floor(memoryBytes / (4 + ENTRY_BYTES_PER_SLOT)))
+    const neededBytes = countMax * (ENTRY_HEAD_BYTES + KEY_BYTES_MAX)
+    this.#slots = new Uint32Array(slotCount)
+    this.#entries = Buffer.allocUnsafeSlow(Math.min(neededBytes, memoryBytes - 4 * slotCount))
+  }
+
+  clear(): void {
+    if (this.#count > 0) this.#slots.fill(0)
+    this.#end = 0
+    this.#count = 0
+  }
+
+  /** Notes a record, by its number and size. */
+  put(key: Buffer, hash: number, index: number, bytes: number): 'new' | 'replaced' | 'full' {
+    const [entries, slots] = [this.#entries, this.#slots]
+    const length = key.length > KEY_BYTES_MAX ? HASHED : key.length
+    const stored = length === HASHED ? createHash('sha256').update(key).digest() : key
+    let slot = hash % slots.length
+    while (slots[slot] !== 0 && !this.#has((slots[slot] as number) - 1, length, stored))
+      slot = (slot + 1) % slots.length
+    let at = (slots[slot] as number) - 1
+    const isNew = at < 0
+    if (isNew) {
+      at = this.#end
+      if (2 * this.#count + 2 > slots.length || at + ENTRY_HEAD_BYTES + stored.length > entries.length)
+        return 'full'
+      slots[slot] = at + 1
+      entries[at + 8] = length
+      entries.set(stored, at + ENTRY_HEAD_BYTES)
+      this.#end += ENTRY_HEAD_BYTES + stored.length
+      this.#count++
+    } else {
+      this.replacedIndex = entries.readUInt32LE(at)
+      this.replacedBytes = entries.readUInt32LE(at + 4)
+    }
+    entries.writeUInt32LE(index, at)
+    entries.writeUInt32LE(bytes, at + 4)
+    return isNew ? 'new' : 'replaced'
+  }
+
+  #has(at: number, length: number, stored: Buffer): boolean {
+    const entries = this.#entries
+    if (entries[at + 8] !== length) return false
+    for (let i = stored.length - 1; i >= 0; i--)
+      if (entries[at + ENTRY_HEAD_BYTES + i] !== stored[i]) return false
+    return true
+  }
+}

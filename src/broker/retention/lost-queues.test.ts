@@ -1,0 +1,202 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { readFile } from '../../base/atomic-file.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Disk } from '../../base/host.ts'
+import { KEPT_TOPIC, PRODUCER_TRANSACTION_TOPIC } from '../../protocol/model/names.ts'
+import { deleteBelow } from '../../store/files/delete-below.ts'
+import { imageOf } from '../../store/test-kit/test-crash.ts'
+import { TestStore } from '../../store/test-kit/test-store.ts'
+import { NOTHING_OPEN } from '../producer-transactions/transaction-state.ts'
+import { encodeSeal, KeptQueue } from './kept-format.ts'
+import { lastOfKeys, queueOf, TestKept, type TestRecord } from './test-kept.ts'
+
+const COMPACT = { 'cleanup.policy': 'compact' }
+const QUEUES = '/store/consumequeue'
+const STOPS = ['stop', 'kill'] as const
+
+type Damage = (disk: Disk) => void
+
+function removal(path: string): Damage {
+  return (disk) => {
+    deleteBelow(disk, QUEUES + path)
+    disk.rmdirSync(QUEUES + path)
+  }
+}
+
+function lossesOf(topic: string, queueId = 0): Record<string, Damage> {
+  return {
+    [`the folder of ${topic}`]: removal(`/${topic}`),
+    [`the folders in that of ${topic}`]: (disk) => deleteBelow(disk, `${QUEUES}/${topic}`),
+    [`the folder of ${topic}/${queueId}`]: removal(`/${topic}/${queueId}`),
+    [`the files of ${topic}/${queueId}`]: (disk) => deleteBelow(disk, `${QUEUES}/${topic}/${queueId}`),
+  }
+}
+
+const ALL = { 'the folder of all queues': removal('') }
+
+async function restart(kept: TestKept, stop: (typeof STOPS)[number], damage?: Damage): Promise<TestKept> {
+  if (stop === 'stop') await kept.test.close()
+  else await kept.clock.advance(11_000)
+  kept.disk.crash()
+  const disk = imageOf(kept.disk, 'kill')
+  damage?.(disk)
+  return new TestKept({ disk, clock: new VirtualClock(kept.clock.nowMs() + 1000) })
+}
+
+/** Each record has a key of its own. */
+function putSome(kept: TestKept, count: number): TestRecord[] {
+  const queue = queueOf(kept.broker, 'T')
+  return Array.from({ length: count }, () => kept.put(queue, `k${queue.nextOffset}`, 'v'))
+}
+
+/** A broker whose last clean stop has saved the end of T, before all records of T expired. */
+async function expired(): Promise<{ kept: TestKept; sent: TestRecord[] }> {
+  const first = new TestKept()
+  first.topic('T', COMPACT)
+  const sent = putSome(first, 20)
+  const kept = await restart(first, 'stop')
+  await kept.expire()
+  return { kept, sent }
+}
+
+async function checkContinues(kept: TestKept, sent: readonly TestRecord[]): Promise<void> {
+  const added = putSome(kept, 3)
+  assert.equal(added[0]?.offset, sent.length)
+  assert.deepEqual(await kept.read('T'), [...sent, ...added])
+  await kept.expire()
+  assert.deepEqual(await (await restart(kept, 'kill')).read('T'), lastOfKeys([...sent, ...added]))
+}
+
+describe('a compacted topic keeps its records and its offsets', () => {
+  const losses = {
+    ...ALL,
+    ...lossesOf('T'),
+    ...lossesOf(KEPT_TOPIC),
+    ...lossesOf(KEPT_TOPIC, KeptQueue.SEALS),
+  }
+  for (const [what, damage] of Object.entries(losses))
+    for (const stop of STOPS) {
+      it(`without ${what} after a ${stop}, if its log files have expired`, async () => {
+        const { kept, sent } = await expired()
+        await checkContinues(await restart(kept, stop, damage), sent)
+      })
+    }
+
+  for (const [what, damage] of Object.entries({ ...ALL, ...lossesOf('T') }))
+    it(`without ${what}, if no stop has saved its end, and nobody reads it before its files expire`, async () => {
+      const first = new TestKept()
+      first.topic('T', COMPACT)
+      const sent = putSome(first, 20)
+      const kept = await restart(await restart(first, 'kill'), 'stop', damage)
+      await kept.expire()
+      await checkContinues(kept, sent)
+    })
+
+  it('if its queue is replaced by an older copy', async () => {
+    const { kept, sent } = await expired()
+    const path = `${QUEUES}/T/0/${'0'.repeat(20)}`
+    const older = readFile(kept.disk, path) ?? assert.fail()
+    sent.push(...putSome(kept, 20))
+    await kept.expire()
+    const replace: Damage = (disk) => {
+      const file = disk.openSync(path, 'write')
+      file.writeSync([older], 0)
+      file.closeSync()
+    }
+    await checkContinues(await restart(kept, 'kill', replace), sent)
+  })
+
+  for (const stop of STOPS)
+    it(`if ternmq store rebuild has replaced an unreadable queue after a ${stop}`, async () => {
+      const { kept, sent } = await expired()
+      const { settings } = kept.broker.store
+      if (stop === 'stop') await kept.test.close()
+      else await kept.clock.advance(11_000)
+      kept.disk.crash()
+      const [disk, clock] = [imageOf(kept.disk, 'kill'), new VirtualClock(kept.clock.nowMs())]
+      const file = disk.openSync(`${QUEUES}/T/0/${'0'.repeat(20)}`, 'write')
+      file.truncateSync(7)
+      file.closeSync()
+      const { store } = new TestStore({ ...kept.broker.host, disk, clock }, { ...settings, isRebuild: true })
+      store.open()
+      await clock.advanceUntilSettled(store.close(), 10_000)
+      await checkContinues(new TestKept({ disk, clock }), sent)
+    })
+})
+
+describe('the saved end of a queue', () => {
+  it('does not count if its messages have expired and its files are lost, also after a second kill', async () => {
+    const first = new TestKept()
+    first.topic('T', {})
+    putSome(first, 5)
+    const kept = await restart(first, 'stop')
+    await kept.expire()
+    const next = await restart(await restart(kept, 'kill', removal('')), 'kill')
+    assert.equal(next.broker.store.queues.reaches('T', 0, 5), false)
+  })
+})
+
+describe('the blocks of kept records', () => {
+  it('continue after those that a seal names, if their queue was lost and only the seal is in the log', async () => {
+    const { kept } = await expired()
+    const end = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.BLOCKS).maxOffset
+    const seals = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.SEALS)
+    const seal = kept.broker.kept.parts.of({ topic: 'T', queueId: 0 })[0] ?? assert.fail()
+    kept.broker.policies.set('T', new Map([['max.message.bytes', '1000']]))
+    await kept.expire()
+    kept.put(seals, undefined, encodeSeal(seal).toString())
+    const next = await restart(kept, 'kill', removal(''))
+    assert.equal(queueOf(next.broker, KEPT_TOPIC, KeptQueue.BLOCKS).maxOffset, end)
+  })
+})
+
+describe('the seals of kept records', () => {
+  for (const count of [1, 2, 3])
+    it(`are all found by a copy whose master has begun their queue at 0 again, and has written ${count}`, async () => {
+      const { kept } = await expired()
+      const { parts } = kept.broker.kept
+      const seals = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.SEALS)
+      const seal = parts.of({ topic: 'T', queueId: 0 })[0] ?? assert.fail()
+      const put = (queueId: number): void =>
+        void kept.put(seals, undefined, encodeSeal({ ...seal, queueId }).toString())
+      put(0)
+      await kept.clock.settle()
+      parts.of({ topic: 'T', queueId: 0 })
+      seals.cutAfter(0)
+      for (let queueId = 1; queueId <= count; queueId++) put(queueId)
+      await kept.clock.settle()
+      assert.equal(parts.of({ topic: 'T', queueId: 1 }).length, 1)
+    })
+})
+
+describe('Kafka transactions keep their state', () => {
+  const state = { ...NOTHING_OPEN, id: 'tx', producerId: 1, heir: undefined, timeoutMs: 1000, beganMs: 0 }
+  const place = { group: 'g', topic: 'T', queueId: 0 }
+
+  async function commit({ broker, clock }: TestKept, offset: number): Promise<void> {
+    const { producerTransactions: transactions } = broker
+    const next = { ...state, epoch: offset, offsets: [{ ...place, offset, metadata: '' }] }
+    const change = transactions.exclusive('tx', () => transactions.change({ ...next, status: 'committed' }))
+    await clock.advanceUntilSettled(change, 5000)
+  }
+
+  for (const [what, damage] of Object.entries({ ...ALL, ...lossesOf(PRODUCER_TRANSACTION_TOPIC) }))
+    for (const stop of STOPS)
+      for (const isExpired of [false, true])
+        it(`without ${what} after a ${stop}${isExpired ? ', if its log files have expired' : ''}`, async () => {
+          const first = new TestKept()
+          first.topic('T', COMPACT)
+          putSome(first, 5)
+          await first.clock.settle()
+          await commit(first, 2)
+          const kept = await restart(first, 'stop')
+          if (isExpired) await kept.expire()
+          const next = await restart(kept, stop, damage)
+          await next.clock.settle()
+          assert.equal(next.broker.producerTransactions.all.get('tx')?.epoch, 2)
+          assert.equal(next.broker.kafkaOffsets.committed('g', place)?.offset, 2)
+          await commit(next, 3)
+          assert.equal(queueOf(next.broker, PRODUCER_TRANSACTION_TOPIC).maxOffset, 2)
+        })
+})

@@ -1,0 +1,130 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Clock, Logger, Timer } from '../../base/host.ts'
+import { StepRunner } from '../../base/steps.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+import { usedQueuesOf } from './kept-queues.ts'
+import { hasOwnRetention, type KeptRecords } from './kept-records.ts'
+import { settleQueues } from './settle-queues.ts'
+import type { TopicPolicies } from './topic-policies.ts'
+
+const INTERVAL_MS = 30_000
+
+interface Parts {
+  readonly store: MessageStore
+  readonly clock: Clock
+  readonly log: Logger
+  readonly topics: TopicTable
+  readonly policies: TopicPolicies
+  readonly kept: KeptRecords
+}
+
+/**
+ * Moves the start offsets of a master past the records that are older than `retention.ms`. It also notes
+ * starts that deleted files have moved, so that slaves hold no file for records that are gone here.
+ */
+export class StartMover {
+  readonly #parts: Parts
+  readonly #steps: StepRunner
+  /** Store time of the first record of each queue, when it was last looked up. */
+  readonly #firstMs = new WeakMap<ConsumeQueue, number>()
+  #timer: Timer | undefined
+  #isRunning = false
+  #isStopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#steps = new StepRunner(parts.clock)
+  }
+
+  /** A member of a Raft group reads the seals ahead, because a new leader must not be silent for long. */
+  follow(): void {
+    if (this.#isUsed) this.#steps.begin(this.#parts.kept.parts.updating(), (error) => this.#failed(error))
+  }
+
+  /** @param isWhole whether log and tables are known to belong together, as in a Raft group */
+  start(isWhole: boolean): void {
+    this.#isRunning = true
+    this.#parts.policies.onSet = () => this.#arm()
+    if (!this.#isUsed) return
+    try {
+      const ends = settleQueues(this.#parts, isWhole)
+      if (ends.length > 0)
+        this.#parts.store.expiredQueues.continueAt(ends).catch((error) => this.#failed(error))
+    } catch (error) {
+      if (!isWhole && !(error instanceof UnreadableQueueError)) throw error
+      this.#failed(error)
+    }
+    this.#arm()
+  }
+
+  stop(): void {
+    this.#isRunning = false
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#steps.stop()
+  }
+
+  get #isUsed(): boolean {
+    const { kept, policies } = this.#parts
+    return policies.table.all.size > 0 || kept.starts.table.all.size > 0
+  }
+
+  #arm(): void {
+    if (!this.#isRunning || this.#timer) return
+    this.#timer = this.#parts.clock.after(INTERVAL_MS, () => {
+      void this.#moveAll().finally(() => {
+        this.#timer = undefined
+        if (this.#parts.policies.table.all.size > 0) this.#arm()
+      })
+    })
+  }
+
+  async #moveAll(): Promise<void> {
+    const { clock, kept, policies } = this.#parts
+    const slices = new WorkSlices(clock)
+    const own = [...policies.table.all].filter(([, policy]) => hasOwnRetention(policy))
+    for (const topic of new Set([...own.map(([name]) => name), ...kept.parts.topics])) {
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (!this.#isRunning) return
+      await this.#move(topic, slices).catch((error) => this.#failed(error))
+    }
+  }
+
+  async #move(name: string, slices: WorkSlices): Promise<void> {
+    const { kept, policies, topics } = this.#parts
+    const [topic, policy] = [topics.get(name), policies.of(name)]
+    const retentionMs = (policy.isDeleting ? policy.retentionMs : undefined) ?? Number.POSITIVE_INFINITY
+    const starts = new Map<number, number>()
+    for (const queue of usedQueuesOf(this.#parts, name)) {
+      starts.set(queue.queueId, await this.#startOf(queue, retentionMs))
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (!this.#isRunning) return
+    }
+    if (!topic?.isDeleted && policies.of(name) === policy) kept.starts.raise(name, starts)
+  }
+
+  async #startOf(queue: ConsumeQueue, retentionMs: number): Promise<number> {
+    const { kept, store } = this.#parts
+    const start = kept.startOf(queue)
+    if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
+    const limitMs = store.time.timeBefore(retentionMs)
+    if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
+    const { minOffset } = queue
+    const first = await kept.firstSince(queue, limitMs)
+    const offset = first?.offset ?? (await store.search.offsetByTime(queue, limitMs, 'LOWER'))
+    const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
+    // records that have moved from the queue to a part meanwhile were in neither search
+    if (queue.minOffset !== minOffset) return start
+    this.#firstMs.set(queue, firstMs)
+    return Math.max(start, offset)
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#isStopped)
+      this.#parts.log.warn({ error: messageOf(error) }, 'could not update the start offsets of a topic')
+  }
+}

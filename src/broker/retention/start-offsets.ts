@@ -1,0 +1,29 @@
+import { readInteger } from '../../protocol/json/json-fields.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+
+/** The offsets before which Kafka clients get no records, although the log may still have them. */
+export class StartOffsets {
+  /** By topic and queue id. */
+  readonly table: KeyedTable<ReadonlyMap<number, number>> = new KeyedTable({
+    fileName: 'startOffsets.json',
+    journalKind: 'S',
+    isVital: false,
+    read: (fields) => fields.numberedTable('offsets', readInteger),
+    write: (offsets) => ({ offsets: new Map([...offsets].map(([id, offset]) => [String(id), offset])) }),
+  })
+
+  of({ queueId, topic }: TopicQueue): number {
+    return this.table.get(topic)?.get(queueId) ?? 0
+  }
+
+  /** Replaces the offsets of some queues. */
+  set(topic: string, offsets: ReadonlyMap<number, number>): void {
+    if (offsets.size > 0) this.table.set(topic, new Map([...(this.table.get(topic) ?? []), ...offsets]))
+  }
+
+  /** Like `set`, but no offset goes back. */
+  raise(topic: string, offsets: ReadonlyMap<number, number>): void {
+    this.set(topic, new Map([...offsets].filter(([queueId, offset]) => offset > this.of({ topic, queueId }))))
+  }
+}

@@ -1,0 +1,74 @@
+import { readText } from '../../protocol/json/json-fields.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+
+const DAY_MS = 86_400_000
+
+/** The settings that a Kafka client has given to a topic. */
+export interface TopicPolicy {
+  /** All that were given, by Kafka's names. */
+  readonly configs: ReadonlyMap<string, string>
+  /** Whether the last record of each key is kept. */
+  readonly isCompacted: boolean
+  /** Whether records are deleted by their age. */
+  readonly isDeleting: boolean
+  /** That age; Infinity for no limit. Undefined: they go with the files of the log. */
+  readonly retentionMs: number | undefined
+  /** How long a compacted topic keeps a key whose last value is null. */
+  readonly tombstoneMs: number
+  /** How long it keeps each record, whatever follows. */
+  readonly compactionLagMs: number
+  /** Largest batch of a Kafka producer. Undefined: maxMessageSize. */
+  readonly batchBytesMax: number | undefined
+  /** Whether the time of a record is its store time. */
+  readonly hasAppendTime: boolean
+}
+
+/** @param configs their values must be valid */
+function policyOf(configs: ReadonlyMap<string, string>): TopicPolicy {
+  const numberOf = (name: string): number | undefined =>
+    configs.has(name) ? Number(configs.get(name)) : undefined
+  const cleanup = configs.get('cleanup.policy') ?? 'delete'
+  const retentionMs = numberOf('retention.ms')
+  return {
+    configs,
+    isCompacted: cleanup.includes('compact'),
+    isDeleting: cleanup.includes('delete'),
+    retentionMs: retentionMs === -1 ? Number.POSITIVE_INFINITY : retentionMs,
+    tombstoneMs: numberOf('delete.retention.ms') ?? DAY_MS,
+    compactionLagMs: numberOf('min.compaction.lag.ms') ?? 0,
+    batchBytesMax: numberOf('max.message.bytes'),
+    hasAppendTime: configs.get('message.timestamp.type') === 'LogAppendTime',
+  }
+}
+
+const DEFAULT_POLICY = policyOf(new Map())
+
+/** The policies of topics, by their stored names. */
+export class TopicPolicies {
+  /** Has only the topics with settings of their own. */
+  readonly table: KeyedTable<TopicPolicy> = new KeyedTable({
+    fileName: 'topicPolicies.json',
+    journalKind: 'C',
+    isVital: true,
+    read: (fields) => policyOf(fields.table('configs', readText)),
+    write: ({ configs }) => ({ configs }),
+  })
+
+  /** Called when a client has given settings to a topic. */
+  onSet: () => void = () => undefined
+
+  of(topic: string): TopicPolicy {
+    return this.table.get(topic) ?? DEFAULT_POLICY
+  }
+
+  /** Replaces all settings of a topic. Their values must be valid. */
+  set(topic: string, configs: ReadonlyMap<string, string>): void {
+    if (configs.size === 0) this.delete(topic)
+    else this.table.set(topic, policyOf(configs))
+    if (configs.size > 0) this.onSet()
+  }
+
+  delete(topic: string): void {
+    this.table.delete(topic)
+  }
+}

@@ -1,0 +1,43 @@
+import { type AnyHandler, defineHandler } from './call.ts'
+import { type AnyApi, API_VERSIONS_KEY, defineApi } from './codec/api.ts'
+import { ErrorCode } from './codec/error-code.ts'
+import { array, int16, int32, since, string, struct } from './codec/schema.ts'
+
+/** Kafka's rule for the name and the version of a client's library. */
+const SOFTWARE_TEXT = /^[a-zA-Z\d][a-zA-Z\d.-]{0,99}$/
+
+export const ApiVersions = defineApi({
+  key: API_VERSIONS_KEY,
+  name: 'ApiVersions',
+  versionMin: 0,
+  versionMax: 4,
+  flexibleSince: 3,
+  request: struct({ softwareName: since(3, string), softwareVersion: since(3, string) }),
+  response: struct({
+    errorCode: int16,
+    apiKeys: array(struct({ key: int16, versionMin: int16, versionMax: int16 })),
+    throttleTimeMs: since(1, int32),
+  }),
+})
+
+/** Lists itself and the other calls. */
+export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
+  const apiKeys = [ApiVersions, ...others]
+    .map(({ key, listedVersionMin, listedVersionMax, versionMin, versionMax }) => ({
+      key,
+      versionMin: listedVersionMin ?? versionMin,
+      versionMax: listedVersionMax ?? versionMax,
+    }))
+    .sort((a, b) => a.key - b.key)
+  return defineHandler({
+    api: ApiVersions,
+    role: 'any',
+    isPublic: true,
+    isUngated: true,
+    handle: ({ softwareName: name, softwareVersion: version }, { connection }) => {
+      if (SOFTWARE_TEXT.test(name) && SOFTWARE_TEXT.test(version)) connection.software = { name, version }
+      return { errorCode: ErrorCode.NONE, apiKeys }
+    },
+    refuse: (_, { errorCode }) => ({ errorCode, apiKeys }),
+  })
+}

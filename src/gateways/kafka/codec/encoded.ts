@@ -1,0 +1,27 @@
+// A long response is encoded item by item, in slices. Its last step then only copies bytes.
+import { type AnyApi, isFlexible } from './api.ts'
+import type { Draft, Type } from './schema.ts'
+import { WireWriter } from './wire-writer.ts'
+
+export interface Encoded {
+  readonly encoded: Buffer
+  /** See `WireWriter`. */
+  readonly firstError?: number
+}
+
+const writer = new WireWriter()
+
+/** A type whose values may also be the results of `encode`. */
+export function orEncoded<Value>(type: Type<Value>): Type<Value & Partial<Encoded>> {
+  const write = (target: WireWriter, value: Partial<Encoded>, version: number): void => {
+    target.errorCode ||= value.firstError ?? 0
+    if (value.encoded) target.raw(value.encoded)
+    else type.write(target, value, version)
+  }
+  return { ...type, write } as Type<Value & Partial<Encoded>>
+}
+
+export function encode<Value>(api: AnyApi, version: number, type: Type<Value>, value: Draft<Value>): Encoded {
+  type.write(writer.begin(isFlexible(api, version)), value, version)
+  return { firstError: writer.errorCode, encoded: writer.take() }
+}

@@ -1,0 +1,24 @@
+import type { Feature } from './call.ts'
+import { fetchFeature } from './fetch/fetch-feature.ts'
+import { GroupCoordinator } from './groups/group-coordinator.ts'
+import { groupFeature } from './groups/group-feature.ts'
+import type { GatewayParts } from './kafka-parts.ts'
+import { produceFeature } from './produce/produce-feature.ts'
+import { SaslFeature } from './sasl/sasl-feature.ts'
+import { topicFeature } from './topics/topic-feature.ts'
+import { StuckProducers } from './transactions/stuck-producers.ts'
+import { transactionFeature } from './transactions/transaction-feature.ts'
+
+/** Creates the parts of a gateway. ApiVersions offers exactly the calls that they handle. */
+export function featuresOf(parts: GatewayParts): Feature[] {
+  const coordinator = new GroupCoordinator(parts)
+  const stuck = new StuckProducers(parts)
+  return [
+    topicFeature(parts, stuck),
+    produceFeature(parts),
+    groupFeature(parts, coordinator),
+    transactionFeature(parts, coordinator, stuck),
+    fetchFeature(parts, coordinator),
+    new SaslFeature(parts),
+  ]
+}

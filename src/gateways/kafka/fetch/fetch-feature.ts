@@ -1,0 +1,64 @@
+import { QueueWatches } from '../../../broker/pull/queue-watches.ts'
+import { BufferPool } from '../../../transport/buffer-pool.ts'
+import { defineHandler, type Feature } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GroupCoordinator } from '../groups/group-coordinator.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { BatchWriter } from './batch-writer.ts'
+import { Fetch } from './fetch-api.ts'
+import { FetchingGroups } from './fetching-groups.ts'
+import { OffsetLister } from './list-offsets.ts'
+import { type FetchParts, RunningFetch } from './running-fetch.ts'
+
+/** Fetch and ListOffsets. */
+export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator): Feature {
+  const { arrivals, host, topics } = given.broker
+  const addWork = (callback: () => void): void => given.turn.addWork(callback)
+  const parts: FetchParts = {
+    ...given,
+    watches: new QueueWatches({ clock: host.clock, arrivals, topics, addWork }),
+    writer: new BatchWriter(given.broker.settings),
+    groups: new FetchingGroups(given.broker, coordinator),
+    pool: new BufferPool(),
+    random: host.random.fork('kafka-fetch'),
+  }
+  const lister = new OffsetLister(given)
+  /** A connection has one request at a time. */
+  const running = new Map<KafkaConnection, RunningFetch>()
+  let isStopped = false
+  const fetchHandler = defineHandler({
+    api: Fetch,
+    role: 'leader',
+    // it has only records that the group has confirmed
+    isUngated: true,
+    handle: (request, call) => {
+      // each response has the session id 0, with which clients go on to send all their partitions
+      if (request.sessionEpoch > 0) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
+      const fetch = new RunningFetch(parts, request, call)
+      running.set(call.connection, fetch)
+      if (isStopped) fetch.cancel()
+      void fetch.run().then(() => running.get(call.connection) === fetch && running.delete(call.connection))
+      return undefined
+    },
+    refuse: ({ topics }, { errorCode }) => ({
+      topics: topics.map(({ partitions, topic }) => ({
+        topic,
+        partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
+      })),
+    }),
+  })
+  return {
+    handlers: [fetchHandler, lister.handler],
+    connectionClosed: (connection) => {
+      running.get(connection)?.cancel()
+      running.delete(connection)
+    },
+    stop: () => {
+      isStopped = true
+      for (const fetch of running.values()) fetch.cancel()
+      parts.watches.stop()
+      lister.stop()
+    },
+  }
+}

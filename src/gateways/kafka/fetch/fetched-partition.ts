@@ -1,0 +1,104 @@
+import type { Broker } from '../../../broker/broker.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
+import type { ConsumeQueue } from '../../../broker/pull/range-reader.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
+import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'
+import type { PartitionResponse } from './fetch-api.ts'
+import { READ_COMMITTED, readableEndOf } from './readable.ts'
+
+type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
+
+/** A topic of a fetch. */
+export interface FetchedTopic {
+  readonly topic: Topic
+  readonly hasAppendTime: boolean
+  /** Of the client's group, if that is known. */
+  readonly offsets: GroupTopicState | undefined
+}
+
+/** What a fetch wants of one partition, and what it has so far. */
+export class FetchedPartition implements BatchTarget {
+  readonly of: FetchedTopic
+  readonly queue: ConsumeQueue
+  readonly from: number
+  readonly bytesMax: number
+  readonly pieces: Buffer[] = []
+  bytes = 0
+  /** Offset after the last record in `pieces`. */
+  writtenEnd: number
+  /** Offset of the next read. It is beyond `writtenEnd` if the offsets between them have no record. */
+  next: number
+  /** Whether its next record must wait for another response. */
+  isFull = false
+  errorCode: number = ErrorCode.NONE
+  /** Offset of the first transactional record in `pieces`, by producer id. */
+  #firstOffsets: Map<number, number> | undefined
+
+  constructor(
+    of: FetchedTopic,
+    queue: ConsumeQueue,
+    wanted: { fetchOffset: number; partitionMaxBytes: number },
+  ) {
+    this.of = of
+    this.queue = queue
+    this.from = wanted.fetchOffset
+    this.writtenEnd = wanted.fetchOffset
+    this.next = wanted.fetchOffset
+    this.bytesMax = wanted.partitionMaxBytes
+  }
+
+  get hasAppendTime(): boolean {
+    return this.of.hasAppendTime
+  }
+
+  /** A gap may have been an abort marker. Without it, clients would drop the producer's later records. */
+  canContinueAt(offset: number): boolean {
+    return offset === this.writtenEnd || this.#firstOffsets === undefined
+  }
+
+  noteTransactional(producerId: number, offset: number): void {
+    this.#firstOffsets ??= new Map()
+    if (!this.#firstOffsets.has(producerId)) this.#firstOffsets.set(producerId, offset)
+  }
+
+  /** Sets `errorCode` if the partition or the offset is gone. Records that it has already are still sent. */
+  check({ ranges }: Broker): void {
+    const { next, queue } = this
+    if (this.of.topic.isDeleted) this.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    // up to `nextOffset` it is not out of range: a new leader may not have confirmed these records yet
+    else if (next >= ranges.startOf(queue) && next <= queue.nextOffset) return
+    else if (this.bytes > 0) this.isFull = true
+    else this.errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
+  }
+
+  response(broker: Broker, isolationLevel: number): Draft<PartitionResponse> {
+    const { errorCode, from, next, pieces, queue } = this
+    const partition = queue.queueId
+    if (errorCode !== ErrorCode.NONE) return { partition, errorCode }
+    const isCommitted = isolationLevel === READ_COMMITTED
+    return {
+      partition,
+      highWatermark: queue.maxOffset,
+      lastStableOffset: readableEndOf(broker, queue, READ_COMMITTED),
+      logStartOffset: broker.ranges.startOf(queue),
+      abortedTransactions: isCommitted ? this.#aborted(broker) : null,
+      // otherwise the client would ask for the offsets without records again and again
+      records: next > Math.max(from, this.writtenEnd) ? [...pieces, emptyBatchBefore(next)] : pieces,
+    }
+  }
+
+  #aborted({ producers }: Broker): Aborted[] {
+    const firstOffsets = this.#firstOffsets
+    if (!firstOffsets) return []
+    const firstOf = (producerId: number): number => firstOffsets.get(producerId) ?? Number.POSITIVE_INFINITY
+    // kafkajs takes one entry from the list for each record, so they must be in the order of these records
+    const placeOf = ({ firstOffset, producerId }: Aborted): number =>
+      Math.max(firstOffset, firstOf(producerId))
+    const all = producers.abortedIn(this.queue, this.from, this.writtenEnd)
+    // the marker of an earlier one is deleted or damaged, so clients would take the next transaction for a part of it
+    const present = all.filter(({ markerOffset, producerId }) => markerOffset >= firstOf(producerId))
+    return present.sort((a, b) => placeOf(a) - placeOf(b))
+  }
+}

@@ -1,0 +1,187 @@
+import type { Buffers } from '../../../base/buffers.ts'
+import type { Random } from '../../../base/host.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { SMALL_ITEM_BYTES } from '../../../transport/memory-budget.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { codecsFor } from '../records/record-content.ts'
+import { BatchMemory } from './batch-memory.ts'
+import type { BatchWriter } from './batch-writer.ts'
+import type { FetchRequest } from './fetch-api.ts'
+import type { FetchedPartition, FetchedTopic } from './fetched-partition.ts'
+import { readableEndOf, unreadableCode } from './readable.ts'
+
+/** A response ends at this size, whatever the client allows. Its last record may exceed it. */
+export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
+
+/** A smaller read would cost more than its records. */
+const READ_BYTES_MIN = 16 * 1024
+
+/** While there are quotas, a read has at most as many messages as a pull of RocketMQ's clients. */
+const QUOTA_COUNT_MAX = 32
+
+/** What all fetches of a gateway share. */
+export interface GatheringParts extends GatewayParts {
+  readonly writer: BatchWriter
+  readonly pool: Buffers
+  readonly random: Random
+}
+
+/** Reads the partitions of one fetch into batches, within the limits of the client, the memory and the quotas. */
+export class Gathering {
+  /** Size of all batches. */
+  bytes = 0
+  /** Whether waiting would not add anything that the client wants: a limit is reached, or a partition has an error. */
+  isComplete = false
+  readonly #parts: GatheringParts
+  readonly #connection: KafkaConnection
+  readonly #request: FetchRequest
+  readonly #memory: BatchMemory
+  readonly #slices: WorkSlices
+  /** Size of the messages that were read, but did not fit. */
+  #wastedBytes = 0
+
+  constructor(parts: GatheringParts, connection: KafkaConnection, request: FetchRequest) {
+    this.#parts = parts
+    this.#connection = connection
+    this.#request = request
+    this.#memory = new BatchMemory(parts.pool, connection)
+    this.#slices = new WorkSlices(parts.broker.host.clock, Number.POSITIVE_INFINITY)
+  }
+
+  /** Whether a partition has offsets to read. A quota may hold them back. */
+  hasMore({ errorCode, isFull, next, queue }: FetchedPartition): boolean {
+    if (isFull || errorCode !== ErrorCode.NONE || next >= queue.maxOffset) return false
+    return next < readableEndOf(this.#parts.broker, queue, this.#request.isolationLevel)
+  }
+
+  /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
+  quotaWaitMs({ offsets, topic }: FetchedTopic): number {
+    const { host, quotas } = this.#parts.broker
+    if (!quotas.has('pull')) return 0
+    return quotas.waitMs('pull', { topic: topic.name, group: offsets?.group }, host.clock.monoMs())
+  }
+
+  /**
+   * Reads what these partitions have now. Clients change the order of their partitions, so that each gets a
+   * part of a response that reaches their limit. They do not know the limits of the broker. If those are lower,
+   * the partitions take turns here, and a random one begins.
+   */
+  async read(partitions: readonly FetchedPartition[]): Promise<void> {
+    const isTakingTurns = this.#request.maxBytes > this.#bytesMax
+    let open = isTakingTurns ? this.#rotated(partitions) : partitions
+    if (this.#connection.room?.isTight && open[0]) await this.#room(open[0])
+    while (open.length > 0) {
+      const shareBytes = (this.#bytesMax - this.bytes) / (isTakingTurns ? open.length : 1)
+      for (const partition of open) {
+        if (this.#isAtLimit()) return
+        await this.#readPart(partition, shareBytes)
+        while (!isTakingTurns && this.#mayRead(partition) && !this.#isAtLimit())
+          await this.#readPart(partition, shareBytes)
+      }
+      open = open.filter((partition) => this.#mayRead(partition))
+    }
+  }
+
+  /** Called when the response is encoded. */
+  release(): void {
+    this.#memory.release()
+  }
+
+  get #bytesMax(): number {
+    return this.#connection.room?.isTight ? SMALL_ITEM_BYTES : RESPONSE_BYTES_MAX
+  }
+
+  #mayRead(partition: FetchedPartition): boolean {
+    return this.hasMore(partition) && this.quotaWaitMs(partition.of) === 0
+  }
+
+  #isAtLimit(): boolean {
+    const { bytes } = this
+    const isReached =
+      bytes > 0 && (bytes >= this.#request.maxBytes || bytes + this.#wastedBytes >= this.#bytesMax)
+    if (!isReached && !this.#connection.isClosed) return false
+    this.isComplete = true
+    return true
+  }
+
+  #rotated(partitions: readonly FetchedPartition[]): readonly FetchedPartition[] {
+    if (partitions.length < 2) return partitions
+    const first = this.#parts.random.u32() % partitions.length
+    return [...partitions.slice(first), ...partitions.slice(0, first)]
+  }
+
+  /** Waits until the connection may have memory for the next record. A closed one never may. */
+  #room({ next, queue }: FetchedPartition): Promise<void> | undefined {
+    if (this.bytes > 0) return undefined
+    const bytes = queue.entrySync(next)?.bytes ?? 0
+    return new Promise((resolve) => {
+      if (!this.#connection.room?.defers(bytes, resolve)) resolve()
+    })
+  }
+
+  /** Reads once, or loads what the next read needs. */
+  async #readPart(partition: FetchedPartition, shareBytes: number): Promise<void> {
+    const { broker } = this.#parts
+    const { of, queue } = partition
+    if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
+    try {
+      for (partition.check(broker); this.#mayRead(partition); partition.check(broker)) {
+        const loading = this.#readNow(partition, shareBytes)
+        if (!loading) break
+        const beganMs = broker.host.clock.monoMs()
+        await loading
+        const loadMs = Math.round(broker.host.clock.monoMs() - beganMs)
+        broker.counters.loadMsMax = Math.max(broker.counters.loadMsMax, loadMs)
+      }
+    } catch (error) {
+      const errorCode = unreadableCode(this.#parts, of.topic, queue.queueId, error)
+      if (partition.bytes > 0) partition.isFull = true
+      else partition.errorCode = errorCode
+    }
+    if (partition.isFull || partition.errorCode !== ErrorCode.NONE) this.isComplete = true
+  }
+
+  /** @returns a promise if the records are not in memory */
+  #readNow(partition: FetchedPartition, shareBytes: number): Promise<void> | undefined {
+    const { broker, writer } = this.#parts
+    const { quotas, ranges } = broker
+    const { isolationLevel, maxBytes } = this.#request
+    const { bytes: bytesBefore, queue } = partition
+    const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
+    const loading = ranges.read(queue, {
+      from: partition.next,
+      end: readableEndOf(broker, queue, isolationLevel),
+      bytesMax: Math.max(Math.min(allowedBytes, shareBytes), READ_BYTES_MIN),
+      countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
+    })
+    if (loading) {
+      partition.next = ranges.next
+      return loading
+    }
+    const codecs = codecsFor(ranges)
+    if (codecs) return codecs
+    writer.write(ranges, partition, this.#memory, {
+      bytesMax: Math.min(allowedBytes, this.#bytesMax - this.bytes),
+      // a consumer must get past a record that is larger than its limits
+      firstBytesMax: this.bytes === 0 ? Number.POSITIVE_INFINITY : allowedBytes,
+    })
+    this.bytes += partition.bytes - bytesBefore
+    this.#wastedBytes += ranges.bytes - writer.takenBytes
+    this.#count(partition)
+    partition.isFull = writer.takenBytes < ranges.bytes
+    partition.next = partition.isFull ? partition.writtenEnd : ranges.next
+    return undefined
+  }
+
+  #count({ from, of: { offsets, topic }, queue }: FetchedPartition): void {
+    const { counters, stats } = this.#parts.broker
+    const { count, takenBytes } = this.#parts.writer
+    if (count === 0) return
+    counters.fetched += count
+    offsets?.notePull(queue.queueId, from)
+    if (offsets) stats.fetched(topic, offsets, queue.queueId, count, takenBytes)
+    else stats.fetchedWithoutGroup(topic, count, takenBytes)
+  }
+}

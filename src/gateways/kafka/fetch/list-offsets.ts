@@ -1,0 +1,106 @@
+import { MqError } from '../../../base/errors.ts'
+import { WorkSlices } from '../../../base/work-slices.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { ConsumeQueue } from '../../../broker/pull/range-reader.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import type { RequestOf, ResponseOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { hasPartition } from '../partitions.ts'
+import { ListOffsets, Wanted } from './list-offsets-api.ts'
+import { permittedTopic, READ_COMMITTED, readableEndOf, unreadableCode } from './readable.ts'
+import { TimeIndex, type TimeSearch } from './time-index.ts'
+
+type Request = RequestOf<typeof ListOffsets>
+type Response = ResponseOf<typeof ListOffsets>
+type WantedPartition = Request['topics'][number]['partitions'][number]
+type Listed = Draft<Response['topics'][number]['partitions'][number]>
+
+/** ListOffsets: the start and the end of partitions, and offsets by the time of records. */
+export class OffsetLister {
+  readonly handler: AnyHandler = defineHandler({
+    api: ListOffsets,
+    role: 'leader',
+    handle: (request, call) => this.#list(request, call),
+    refuse: ({ topics }, { errorCode }) => ({
+      topics: topics.map(({ partitions, topic }) => ({
+        topic,
+        partitions: partitions.map(({ partition }) => ({ partition, errorCode })),
+      })),
+    }),
+  })
+  readonly #parts: GatewayParts
+  /** Of the queues that were searched. A deleted queue takes its index with it. */
+  readonly #indexes = new WeakMap<ConsumeQueue, TimeIndex>()
+  #isStopped = false
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+  }
+
+  /** Ends the searches. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #list({ isolationLevel, topics }: Request, caller: Caller): Promise<Draft<Response>> {
+    const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
+    const search = { slices, isWanted: () => !this.#isStopped && !caller.connection.isClosed }
+    const listed: { topic: string; partitions: Listed[] }[] = []
+    for (const { partitions: wanted, topic: name } of topics) {
+      const topic = permittedTopic(this.#parts, caller, name, ['Sub', 'Get'])
+      const partitions: Listed[] = []
+      for (const each of wanted) {
+        const found =
+          typeof topic === 'number'
+            ? { errorCode: topic }
+            : await this.#find(topic, each, isolationLevel, search)
+        if (!search.isWanted()) throw new MqError('shuttingDown', 'the search was given up')
+        partitions.push({ partition: each.partition, ...found })
+        if (slices.isDue()) await slices.pause()
+      }
+      listed.push({ topic: name, partitions })
+      if (slices.isDue()) await slices.pause()
+    }
+    return { topics: listed }
+  }
+
+  async #find(
+    topic: Topic,
+    { partition, timestamp }: WantedPartition,
+    isolationLevel: number,
+    search: TimeSearch,
+  ): Promise<Listed> {
+    const { broker } = this.#parts
+    const unknown = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
+    if (topic.isDeleted || !hasPartition(topic, partition)) return unknown
+    // Kafka's answer to a kind of offset that this version does not have
+    if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+    try {
+      const queue = broker.ranges.queueOf(topic, partition)
+      if (timestamp === Wanted.EARLIEST) return { offset: broker.ranges.startOf(queue) }
+      // after a start the last stable offset is too low for a while
+      if (isolationLevel === READ_COMMITTED) await broker.producers.whenKnown(queue)
+      const end = readableEndOf(broker, queue, isolationLevel)
+      if (timestamp === Wanted.LATEST) return { offset: end }
+      const index = this.#indexOf(topic, queue)
+      const found = await (timestamp === Wanted.MAX_TIMESTAMP
+        ? index.latest(end, search)
+        : index.firstSince(timestamp, end, search))
+      return topic.isDeleted ? unknown : { ...found }
+    } catch (error) {
+      return { errorCode: unreadableCode(this.#parts, topic, partition, error) }
+    }
+  }
+
+  #indexOf(topic: Topic, queue: ConsumeQueue): TimeIndex {
+    const { policies, ranges } = this.#parts.broker
+    const { hasAppendTime } = policies.of(topic.name)
+    const known = this.#indexes.get(queue)
+    if (known?.hasAppendTime === hasAppendTime) return known
+    const index = new TimeIndex(ranges, queue, hasAppendTime)
+    this.#indexes.set(queue, index)
+    return index
+  }
+}

@@ -1,0 +1,36 @@
+import type { Action } from '../../../auth/policy.ts'
+import { messageOf } from '../../../base/errors.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { ConsumeQueue } from '../../../broker/pull/range-reader.ts'
+import type { Caller } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { findTopic, isTopic } from '../partitions.ts'
+
+/** The isolation level of consumers that get neither open nor aborted transactions. */
+export const READ_COMMITTED = 1
+
+/** Returns a topic for which the user has one of these permissions, or the code of an error. */
+export function permittedTopic(
+  parts: GatewayParts,
+  caller: Caller,
+  name: string,
+  anyOf: readonly Action[],
+): Topic | number {
+  if (!caller.mayUseTopic(name, anyOf)) return ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  const found = findTopic(parts, name)
+  return isTopic(found) ? found : found.errorCode
+}
+
+/** Returns the offset before which a consumer may read: the high watermark, or the last stable offset. */
+export function readableEndOf(broker: Broker, queue: ConsumeQueue, isolationLevel: number): number {
+  return isolationLevel === READ_COMMITTED ? broker.producers.stableEnd(queue) : queue.maxOffset
+}
+
+/** Returns the code for a queue whose files cannot be read. Clients try again. */
+export function unreadableCode({ log }: GatewayParts, topic: Topic, queueId: number, error: unknown): number {
+  if (topic.isDeleted) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  log.error({ topic: topic.name, queueId, error: messageOf(error) }, 'messages could not be read')
+  return ErrorCode.KAFKA_STORAGE_ERROR
+}

@@ -1,0 +1,188 @@
+import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
+import type { ConsumeQueue, RangeReader } from '../../../broker/pull/range-reader.ts'
+import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
+import { PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { timeOf } from './batch-writer.ts'
+
+/** A block is complete when its messages have this size. A search reads about so much. */
+const BLOCK_BYTES = 2 * 1024 * 1024
+
+/** A record that a search has found. */
+export interface TimedOffset {
+  readonly offset: number
+  readonly timestamp: number
+}
+
+/** The request that searches. */
+export interface TimeSearch {
+  readonly slices: WorkSlices
+  /** If not, the search ends soon, with any result. */
+  isWanted(): boolean
+}
+
+/** Consecutive offsets of a queue. */
+interface Block {
+  readonly from: number
+  end: number
+  bytes: number
+  /** No record in it has a later time. Its latest record may have been deleted since. */
+  latestMs: number
+}
+
+/**
+ * Finds records of a queue by their times. Producers set these, so they can be in any order. The index has the
+ * latest time of each block of the queue. A search adds the blocks that it needs, and that stays done if the
+ * client gives up. It is only in memory.
+ */
+export class TimeIndex {
+  readonly hasAppendTime: boolean
+  readonly #ranges: RangeReader
+  readonly #queue: ConsumeQueue
+  #blocks: Block[] = []
+  /** Offsets before this one are in the blocks, or deleted. */
+  #end = 0
+
+  constructor(ranges: RangeReader, queue: ConsumeQueue, hasAppendTime: boolean) {
+    this.#ranges = ranges
+    this.#queue = queue
+    this.hasAppendTime = hasAppendTime
+  }
+
+  /**
+   * Returns the first record before `end` with this time or a later one.
+   * @throws the disk's error
+   */
+  async firstSince(timeMs: number, end: number, search: TimeSearch): Promise<TimedOffset | undefined> {
+    this.#dropDeleted()
+    for (let from = 0; from < end && this.#goesOn(search); ) {
+      const block = this.#blocks.find((each) => each.end > from && each.latestMs >= timeMs)
+      if (!block) {
+        from = Math.max(from, this.#end)
+        await this.#extend(end, timeMs, search)
+        continue
+      }
+      const range = { from: Math.max(from, block.from), end: Math.min(end, block.end) }
+      const found = await this.#latestIn(range, timeMs, search)
+      if (found && found.timestamp >= timeMs) return found
+      from = range.end
+    }
+    return undefined
+  }
+
+  /**
+   * Returns the first of the records before `end` that have the latest time.
+   * @throws the disk's error
+   */
+  async latest(end: number, search: TimeSearch): Promise<TimedOffset | undefined> {
+    this.#dropDeleted()
+    await this.#extend(end, Number.POSITIVE_INFINITY, search)
+    let best: TimedOffset | undefined
+    // the first block decides, unless its latest record is deleted, or is not before the end
+    for (const block of this.#blocks.filter(({ from }) => from < end).sort(byLatest)) {
+      if (!isBetter({ offset: block.from, timestamp: block.latestMs }, best) || !this.#goesOn(search)) break
+      const found = await this.#latestIn(
+        { from: block.from, end: Math.min(end, block.end) },
+        block.latestMs,
+        search,
+      )
+      if (found && isBetter(found, best)) best = found
+    }
+    return best
+  }
+
+  #dropDeleted(): void {
+    const start = this.#ranges.startOf(this.#queue)
+    const [first] = this.#blocks
+    if (first && first.end <= start) this.#blocks = this.#blocks.filter(({ end }) => end > start)
+  }
+
+  #goesOn(search: TimeSearch): boolean {
+    return search.isWanted() && !this.#queue.isDeleted
+  }
+
+  /** Adds offsets up to `end`, or until a record has this time. Concurrent searches share the work. */
+  async #extend(end: number, enoughMs: number, search: TimeSearch): Promise<void> {
+    while (this.#goesOn(search)) {
+      this.#end = Math.max(this.#end, this.#ranges.startOf(this.#queue))
+      if (this.#end >= end) return
+      const loading = this.#read(this.#end, end)
+      const block = this.#addRead()
+      await loading
+      if (search.slices.isDue(STEPS_PER_READING)) await search.slices.pause()
+      if (block.latestMs >= enoughMs) return
+    }
+  }
+
+  /** Adds the last read to the last block, or to a new one. */
+  #addRead(): Block {
+    const { bytes, next } = this.#ranges
+    let block = this.#blocks.at(-1)
+    if (!block || block.bytes >= BLOCK_BYTES) {
+      block = { from: this.#end, end: this.#end, bytes: 0, latestMs: Number.NEGATIVE_INFINITY }
+      this.#blocks.push(block)
+    }
+    block.latestMs = this.#latestRead(block.latestMs, Number.POSITIVE_INFINITY)?.timestamp ?? block.latestMs
+    block.bytes += bytes
+    block.end = next
+    this.#end = next
+    return block
+  }
+
+  /** Returns the first record of a range that has the time `enoughMs` or a later one, or else its latest. */
+  async #latestIn(
+    range: { readonly from: number; readonly end: number },
+    enoughMs: number,
+    search: TimeSearch,
+  ): Promise<TimedOffset | undefined> {
+    let latest: TimedOffset | undefined
+    for (let next = range.from; this.#goesOn(search); ) {
+      next = Math.max(next, this.#ranges.startOf(this.#queue))
+      if (next >= range.end || (latest && latest.timestamp >= enoughMs)) break
+      const loading = this.#read(next, range.end)
+      next = this.#ranges.next
+      latest = this.#latestRead(latest?.timestamp ?? Number.NEGATIVE_INFINITY, enoughMs) ?? latest
+      await loading
+      if (search.slices.isDue(STEPS_PER_READING)) await search.slices.pause()
+    }
+    return latest
+  }
+
+  #read(from: number, end: number): Promise<void> | undefined {
+    return this.#ranges.read(this.#queue, { from, end, bytesMax: BLOCK_BYTES })
+  }
+
+  /** Like `#latestIn`, for the records of the last read that are later than `afterMs`. */
+  #latestRead(afterMs: number, enoughMs: number): TimedOffset | undefined {
+    const { buffer, bytes } = this.#ranges
+    let [offset, timestamp] = [-1, afterMs]
+    for (let at = 0; at < bytes && timestamp < enoughMs; at += scan.bytes) {
+      scan.readChecked(buffer, at)
+      const timeMs = timeOf(scan, this.hasAppendTime)
+      // the marker of a transaction has the broker's time, and no consumer sees it
+      if (timeMs <= timestamp || isMarker(scan)) continue
+      offset = scan.queueOffset
+      timestamp = timeMs
+    }
+    return offset < 0 ? undefined : { offset, timestamp }
+  }
+}
+
+const scan = new RecordScan()
+const properties = new PropertyScan()
+const mark = new ProducerMark()
+
+function isMarker({ bodyAt, bodyEnd, buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+  if (bodyEnd > bodyAt) return false
+  properties.read(buffer, propertiesAt, propertiesEnd)
+  return mark.read(properties) && mark.isMarker
+}
+
+function isBetter(one: TimedOffset, other: TimedOffset | undefined): boolean {
+  if (!other) return true
+  return one.timestamp > other.timestamp || (one.timestamp === other.timestamp && one.offset < other.offset)
+}
+
+function byLatest(one: Block, other: Block): number {
+  return one.latestMs === other.latestMs ? one.from - other.from : other.latestMs - one.latestMs
+}

@@ -1,0 +1,430 @@
+import {
+  type Claim,
+  type Declared,
+  type GroupError,
+  type Identity,
+  type JoinRequest,
+  type JoinResult,
+  NO_BYTES,
+  refusedJoin,
+  refusedSync,
+  type SyncRequest,
+  type SyncResult,
+} from './group-requests.ts'
+import { haveSameProtocols, haveSameTopics, MEMBER_BYTES, Member, MemberSet } from './member-set.ts'
+
+/** Under the names that Kafka's tools show. */
+export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable'
+
+/** Why a member is gone. `replaced`: another process has joined with its instance id. */
+export type Departure = 'left' | 'replaced' | 'session timeout' | 'rebalance timeout'
+
+/** A stable or empty group: all that is needed to continue it elsewhere. */
+export interface SettledGroup {
+  readonly generation: number
+  readonly protocolType: string
+  readonly protocol: string | null
+  readonly leaderId: string
+  readonly members: readonly Pick<Member, 'id' | 'declared' | 'assignment'>[]
+}
+
+export interface GroupOwner {
+  /** How long an empty group waits for more members after each new one. */
+  readonly initialDelayMs: number
+  newMemberId(prefix: string): string
+  /** Called when a member is new, or has declared itself again. */
+  joined(member: Member): void
+  left(member: Member, why: Departure): void
+  /** Must store the group. Called before any member learns of the change. */
+  settled(group: SettledGroup): void
+}
+
+const NEVER = Number.POSITIVE_INFINITY
+
+/**
+ * One group in Kafka's classic protocol. A rebalance has two phases. In `PreparingRebalance` all members join
+ * again, and are answered together with the next generation. In `CompletingRebalance` their leader assigns the
+ * partitions. Cooperative rebalancing is two such rounds, which the clients begin.
+ *
+ * It has no clock: callers pass the time, and call `tick` at `deadlineMs`. Each request is answered exactly once.
+ */
+export class ClassicGroup {
+  readonly members = new MemberSet()
+  readonly #owner: GroupOwner
+  #state: GroupState = 'Empty'
+  #generation = 0
+  #protocolType = ''
+  #protocol: string | null = null
+  #leaderId = ''
+  /** Ids that were given to clients which have not joined with them yet, and when they expire. */
+  readonly #promised = new Map<string, number>()
+  /** When members that have not joined, or have not asked for their assignment, are removed. */
+  #phaseEndMs = NEVER
+  /** Until then, the first rebalance waits for more members. */
+  #delayEndMs: number | undefined
+  #assignedBytes = 0
+  /** What the owner has stored. */
+  #settled: SettledGroup | undefined
+
+  /** @param stored members get a whole session from now on */
+  constructor(owner: GroupOwner, nowMs: number, stored?: SettledGroup) {
+    this.#owner = owner
+    this.#settled = stored
+    if (!stored) return
+    this.#generation = stored.generation
+    this.#protocolType = stored.protocolType
+    this.#protocol = stored.protocol
+    this.#leaderId = stored.leaderId
+    for (const { assignment, declared, id } of stored.members) {
+      const member = new Member(id, declared, nowMs)
+      member.assignment = assignment
+      this.#assignedBytes += assignment.length
+      this.members.add(member)
+      this.#state = 'Stable'
+    }
+  }
+
+  get state(): GroupState {
+    return this.#state
+  }
+
+  get generation(): number {
+    return this.#generation
+  }
+
+  get protocolType(): string {
+    return this.#protocolType
+  }
+
+  get protocol(): string | null {
+    return this.#protocol
+  }
+
+  /** Number of members, with those that have only got their id. */
+  get size(): number {
+    return this.members.size + this.#promised.size
+  }
+
+  /** An estimate of its memory. */
+  get bytes(): number {
+    return this.members.bytes + this.#promised.size * MEMBER_BYTES + this.#assignedBytes
+  }
+
+  /** When `tick` is due at the earliest. Heartbeats and commits only make it later. */
+  get deadlineMs(): number {
+    let deadlineMs = Math.min(this.#phaseEndMs, this.#delayEndMs ?? NEVER)
+    for (const { expiresMs } of this.members.all) deadlineMs = Math.min(deadlineMs, expiresMs)
+    for (const expiresMs of this.#promised.values()) deadlineMs = Math.min(deadlineMs, expiresMs)
+    return deadlineMs
+  }
+
+  /** Whether a request would make the group larger. */
+  isNew(identity: Identity): boolean {
+    return !this.members.find(identity) && !this.#promised.has(identity.memberId)
+  }
+
+  join(request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
+    const { instanceId, memberId } = request
+    const known = this.members.find(request)
+    const error = this.#joinError(request, known)
+    if (error !== 'NONE') answer(refusedJoin(error, memberId))
+    else if (known && memberId === '') this.#replace(known, request, nowMs, answer)
+    else if (known) this.#rejoin(known, request, nowMs, answer)
+    else if (memberId === '' && instanceId === null && request.asksForId) {
+      const id = this.#owner.newMemberId(request.clientId)
+      this.#promised.set(id, nowMs + request.sessionTimeoutMs)
+      answer(refusedJoin('MEMBER_ID_REQUIRED', id))
+    } else this.#add(request, nowMs, answer)
+  }
+
+  sync(request: SyncRequest, nowMs: number, answer: (result: SyncResult) => void): void {
+    const member = this.#current(request)
+    if (typeof member === 'string') answer(refusedSync(member))
+    else if (
+      (request.protocolType ?? this.#protocolType) !== this.#protocolType ||
+      (request.protocol ?? this.#protocol) !== this.#protocol
+    )
+      answer(refusedSync('INCONSISTENT_GROUP_PROTOCOL'))
+    else if (this.#state === 'PreparingRebalance') answer(refusedSync('REBALANCE_IN_PROGRESS'))
+    else {
+      member.answerSync(refusedSync('REBALANCE_IN_PROGRESS'), nowMs)
+      member.syncing = answer
+      member.owesSync = false
+      if (this.#state === 'Stable') member.answerSync(this.#syncResult(member), nowMs)
+      else if (member.id === this.#leaderId) this.#assign(request.assignments, nowMs)
+    }
+  }
+
+  heartbeat(claim: Claim, nowMs: number): GroupError {
+    const member = this.#current(claim)
+    if (typeof member === 'string') return member
+    member.heardMs = nowMs
+    return this.#state === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE'
+  }
+
+  /** An admin removes a static member by its instance id alone. */
+  leave(identity: Identity, nowMs: number): GroupError {
+    if (this.#promised.delete(identity.memberId)) {
+      this.#completeJoinIfReady(nowMs)
+      return 'NONE'
+    }
+    const isByAdmin = identity.memberId === ''
+    const member = isByAdmin
+      ? (this.members.find(identity) ?? 'UNKNOWN_MEMBER_ID')
+      : this.members.identify(identity)
+    if (typeof member === 'string') return member
+    this.#remove(member, 'left', nowMs)
+    this.#rebalance(nowMs)
+    return 'NONE'
+  }
+
+  /**
+   * Whether a client may commit offsets. One that is no member may only while the group is empty. Older
+   * producers do not name the member whose offsets a transaction has, so they always may.
+   */
+  checkCommit(claim: Claim, nowMs: number, isTransactional: boolean): GroupError {
+    if (claim.generation < 0 && this.#state === 'Empty') return 'NONE'
+    if (claim.generation < 0 && claim.memberId === '' && claim.instanceId === null)
+      return isTransactional ? 'NONE' : 'UNKNOWN_MEMBER_ID'
+    const member = this.#current(claim)
+    if (typeof member === 'string') return member
+    if (isTransactional) return 'NONE'
+    // it has the new generation, but does not know its partitions yet
+    if (this.#state === 'CompletingRebalance') return 'REBALANCE_IN_PROGRESS'
+    member.heardMs = nowMs
+    return 'NONE'
+  }
+
+  /** Ends what has timed out. */
+  tick(nowMs: number): void {
+    for (const [id, expiresMs] of this.#promised) if (expiresMs <= nowMs) this.#promised.delete(id)
+    if ((this.#delayEndMs ?? NEVER) <= nowMs) this.#delayEndMs = undefined
+    const countBefore = this.members.size
+    this.#removeAll(({ expiresMs }) => expiresMs <= nowMs, 'session timeout', nowMs)
+    if (this.#phaseEndMs <= nowMs) {
+      if (this.#state === 'PreparingRebalance') {
+        this.#completeJoin(nowMs)
+        return
+      }
+      this.#phaseEndMs = NEVER
+      this.#removeAll(({ owesSync }) => owesSync, 'rebalance timeout', nowMs)
+    }
+    if (this.members.size < countBefore) this.#rebalance(nowMs)
+    else this.#completeJoinIfReady(nowMs)
+  }
+
+  /** Answers all waiting requests, before the group is given up. */
+  refuseWaiting(error: GroupError, nowMs: number): void {
+    for (const member of this.members.all) member.refuseWaiting(error, nowMs)
+  }
+
+  #joinError(request: JoinRequest, known: Member | undefined): GroupError {
+    const { memberId, protocols, protocolType } = request
+    const isOtherType = this.members.size > 0 && protocolType !== this.#protocolType
+    if (protocolType === '' || isOtherType || !this.members.accepts(protocols, known))
+      return 'INCONSISTENT_GROUP_PROTOCOL'
+    if (memberId === '' || (request.instanceId === null && this.#promised.has(memberId))) return 'NONE'
+    const member = this.members.identify(request)
+    return typeof member === 'string' ? member : 'NONE'
+  }
+
+  /** Returns the sender of a request if it is a member of this generation. */
+  #current(claim: Claim): Member | GroupError {
+    const member = this.members.identify(claim)
+    return typeof member === 'string' || claim.generation === this.#generation ? member : 'ILLEGAL_GENERATION'
+  }
+
+  #add(request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
+    const { initialDelayMs } = this.#owner
+    const id = request.memberId || this.#owner.newMemberId(request.instanceId ?? request.clientId)
+    const member = new Member(id, declaredBy(request), nowMs)
+    member.joining = answer
+    this.#promised.delete(id)
+    this.#protocolType = request.protocolType
+    this.members.add(member)
+    this.#owner.joined(member)
+    if (initialDelayMs > 0 && (this.#state === 'Empty' || this.#delayEndMs !== undefined))
+      this.#delayEndMs = nowMs + initialDelayMs
+    this.#rebalance(nowMs)
+  }
+
+  #rejoin(member: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
+    // the leader of a stable group joins again when topics have changed
+    const hasLostAnswer =
+      haveSameProtocols(member.declared, request) &&
+      (this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member.id !== this.#leaderId))
+    member.answerJoin(refusedJoin('REBALANCE_IN_PROGRESS', member.id), nowMs)
+    member.joining = answer
+    if (hasLostAnswer) {
+      member.answerJoin(this.#joinResult(member), nowMs)
+      return
+    }
+    this.members.update(member, declaredBy(request))
+    this.#owner.joined(member)
+    this.#rebalance(nowMs)
+  }
+
+  /** A static member has restarted (KIP-345). It gets a new id, which fences its former process. */
+  #replace(former: Member, request: JoinRequest, nowMs: number, answer: (result: JoinResult) => void): void {
+    const member = new Member(this.#owner.newMemberId(request.instanceId ?? ''), declaredBy(request), nowMs)
+    const leaderBefore = this.#leaderId
+    member.assignment = former.assignment
+    member.owesSync = former.owesSync
+    member.joining = answer
+    this.#remove(former, 'replaced', nowMs)
+    this.members.add(member)
+    if (leaderBefore === former.id) this.#leaderId = member.id
+    this.#owner.joined(member)
+    const keepsAssignment =
+      this.#state === 'Stable' &&
+      this.members.chooseProtocol(this.#protocol) === this.#protocol &&
+      haveSameTopics(former.declared, request)
+    if (!keepsAssignment) {
+      this.#rebalance(nowMs)
+      return
+    }
+    this.#settle()
+    const result = this.#joinResult(member)
+    // an older client must not learn that it leads, or it would assign partitions that nobody gets
+    member.answerJoin(
+      request.canSkipAssignment
+        ? { ...result, skipsAssignment: member.id === this.#leaderId }
+        : { ...result, leaderId: leaderBefore, members: [] },
+      nowMs,
+    )
+  }
+
+  #remove(member: Member, why: Departure, nowMs: number): void {
+    this.members.delete(member)
+    member.refuseWaiting(why === 'replaced' ? 'FENCED_INSTANCE_ID' : 'UNKNOWN_MEMBER_ID', nowMs)
+    this.#owner.left(member, why)
+  }
+
+  #removeAll(isGone: (member: Member) => boolean, why: Departure, nowMs: number): void {
+    for (const member of this.members.all) if (isGone(member)) this.#remove(member, why, nowMs)
+  }
+
+  /** Begins a rebalance, or continues the present one. */
+  #rebalance(nowMs: number): void {
+    if (this.#state !== 'PreparingRebalance') {
+      this.#state = 'PreparingRebalance'
+      this.#beginPhase(nowMs)
+      for (const member of this.members.all) member.answerSync(refusedSync('REBALANCE_IN_PROGRESS'), nowMs)
+    } else if (this.#phaseEndMs === NEVER) this.#beginPhase(nowMs)
+    this.#completeJoinIfReady(nowMs)
+  }
+
+  #beginPhase(nowMs: number): void {
+    this.#phaseEndMs = nowMs
+    for (const { declared } of this.members.all)
+      this.#phaseEndMs = Math.max(this.#phaseEndMs, nowMs + declared.rebalanceTimeoutMs)
+  }
+
+  #completeJoinIfReady(nowMs: number): void {
+    if (this.#state !== 'PreparingRebalance') return
+    const expectsMore = this.#delayEndMs !== undefined || this.#promised.size > 0
+    if (this.members.size === 0 || (!expectsMore && this.members.all.every(({ joining }) => joining)))
+      this.#completeJoin(nowMs)
+  }
+
+  #completeJoin(nowMs: number): void {
+    this.#delayEndMs = undefined
+    // a static member keeps its place until its session ends
+    this.#removeAll(
+      ({ declared, joining }) => !joining && declared.instanceId === null,
+      'rebalance timeout',
+      nowMs,
+    )
+    const { all } = this.members
+    const joined = all.filter(({ joining }) => joining)
+    const leader = joined.find(({ id }) => id === this.#leaderId) ?? joined[0]
+    if (!leader && all.length > 0) {
+      // the first of them to come back begins the wait for the others
+      this.#phaseEndMs = NEVER
+      return
+    }
+    this.#generation = (this.#generation % 0x7fff_ffff) + 1
+    this.#leaderId = leader?.id ?? ''
+    this.#protocol = this.members.chooseProtocol(this.#protocol)
+    this.#assignedBytes = 0
+    if (!leader) {
+      this.#state = 'Empty'
+      this.#phaseEndMs = NEVER
+      this.#settle()
+      return
+    }
+    this.#state = 'CompletingRebalance'
+    this.#beginPhase(nowMs)
+    for (const member of all) {
+      member.assignment = NO_BYTES
+      member.owesSync = member.joining !== undefined
+    }
+    this.#settleNewIds()
+    for (const member of joined) member.answerJoin(this.#joinResult(member), nowMs)
+  }
+
+  #assign(assignments: ReadonlyMap<string, Buffer>, nowMs: number): void {
+    const { all } = this.members
+    for (const member of all) {
+      member.assignment = assignments.get(member.id) ?? NO_BYTES
+      this.#assignedBytes += member.assignment.length
+    }
+    this.#state = 'Stable'
+    this.#settle()
+    for (const member of all) member.answerSync(this.#syncResult(member), nowMs)
+  }
+
+  #settle(): void {
+    const { generation, protocol, protocolType } = this
+    const members = this.members.all.map(({ assignment, declared, id }) => ({ id, declared, assignment }))
+    this.#settled = { generation, protocolType, protocol, leaderId: this.#leaderId, members }
+    this.#owner.settled(this.#settled)
+  }
+
+  /**
+   * Puts the ids that static members are about to get into the stored generation. Otherwise the next coordinator
+   * would fence them if this rebalance does not end, and that stops their programs.
+   */
+  #settleNewIds(): void {
+    const before = this.#settled
+    if (!before) return
+    const members = before.members.map((stored) => {
+      const now = this.members.find({ memberId: stored.id, instanceId: stored.declared.instanceId })
+      return now && now.id !== stored.id ? { ...stored, id: now.id } : stored
+    })
+    if (members.every((member, at) => member === before.members[at])) return
+    const leaderId = members[before.members.findIndex(({ id }) => id === before.leaderId)]?.id ?? ''
+    this.#settled = { ...before, leaderId, members }
+    this.#owner.settled(this.#settled)
+  }
+
+  #joinResult({ id }: Member): JoinResult {
+    const { generation, protocol, protocolType } = this
+    const members = (id === this.#leaderId ? this.members.all : []).map((member) => ({
+      memberId: member.id,
+      instanceId: member.declared.instanceId,
+      metadata: member.metadataFor(protocol),
+    }))
+    const [leaderId, skipsAssignment] = [this.#leaderId, false]
+    return {
+      error: 'NONE',
+      generation,
+      protocolType,
+      protocol,
+      leaderId,
+      memberId: id,
+      skipsAssignment,
+      members,
+    }
+  }
+
+  #syncResult({ assignment }: Member): SyncResult {
+    return { error: 'NONE', protocolType: this.#protocolType, protocol: this.#protocol, assignment }
+  }
+}
+
+function declaredBy(request: JoinRequest): Declared {
+  const { address, clientId, instanceId, protocols, rebalanceTimeoutMs, sessionTimeoutMs, software, topics } =
+    request
+  return { instanceId, clientId, address, software, sessionTimeoutMs, rebalanceTimeoutMs, protocols, topics }
+}

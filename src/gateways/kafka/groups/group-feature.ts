@@ -1,0 +1,23 @@
+import type { Feature } from '../call.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { groupAdminHandlers } from './group-admin.ts'
+import type { GroupCoordinator } from './group-coordinator.ts'
+import { memberHandlers } from './member-calls.ts'
+import { offsetCommitHandler, offsetDeleteHandler } from './offset-commit.ts'
+import { offsetFetchHandler } from './offset-fetch.ts'
+
+/** Groups, their members and their offsets. */
+export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator): Feature {
+  return {
+    handlers: [
+      ...memberHandlers(coordinator),
+      offsetCommitHandler(parts, coordinator),
+      offsetDeleteHandler(parts, coordinator),
+      offsetFetchHandler(parts, (group, topic, queueId) =>
+        parts.broker.producerTransactions.hasPendingOffset(group, topic, queueId),
+      ),
+      ...groupAdminHandlers(parts, coordinator),
+    ],
+    stop: () => coordinator.stop(),
+  }
+}

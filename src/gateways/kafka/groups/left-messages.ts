@@ -1,0 +1,27 @@
+import type { Broker } from '../../../broker/broker.ts'
+import { firstUnread } from '../../../broker/offsets/unread.ts'
+import { popRetryTopicsOf } from '../../../broker/pop/check-points/redelivery-copy.ts'
+import { retryTopicOf } from '../../../protocol/model/names.ts'
+
+/**
+ * Counts the messages that RocketMQ's consumers of a group have popped and not acknowledged, and those in its
+ * retry topics. The offsets of the group have passed them, so Kafka's consumers do not get them.
+ * @throws MqError storeUnreadable
+ */
+export function countLeftMessages(broker: Broker, group: string): number {
+  const { offsets, pops, settings, store, topics } = broker
+  const consumed = offsets.topicsOf(group)
+  const ofPops = consumed.flatMap((name) => popRetryTopicsOf(group, name, settings.pop))
+  let count = 0
+  for (const name of new Set([...consumed, ...ofPops, retryTopicOf(group)])) {
+    const topic = topics.get(name)
+    if (!topic) continue
+    const state = offsets.find(group, name)
+    for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
+      if (state) count += pops.heldCount(state, queueId)
+      const retries = topic.isRetry && store.queues.existing(name, queueId)
+      if (retries) count += retries.maxOffset - firstUnread(broker, state, retries)
+    }
+  }
+  return count
+}

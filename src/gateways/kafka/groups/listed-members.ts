@@ -1,0 +1,118 @@
+import { runToEnd } from '../../../base/steps.ts'
+import type { ClientChannel } from '../../../broker/clients/client-channel.ts'
+import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
+import { clientOf } from '../../../broker/clients/foreign-client.ts'
+import { tagSubscription } from '../../../protocol/model/subscription-data.ts'
+import { parseTagExpression, SUBSCRIBE_ALL } from '../../../protocol/model/tag-expression.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { storedTopicOf } from '../names.ts'
+import { hasPartition } from '../partitions.ts'
+import { type Assigned, assignedPartitions } from './consumer-protocol.ts'
+import type { Member } from './member-set.ts'
+
+const ignore = (): void => undefined
+
+/** The broker cannot call a Kafka client. */
+const CHANNEL: ClientChannel = {
+  protocol: 'kafka',
+  groupChanged: ignore,
+  checkTransaction: ignore,
+  close: ignore,
+}
+
+/** By the names that client libraries give themselves. */
+const LANGUAGES: readonly (readonly [RegExp, string])[] = [
+  [/javascript|node|platformatic/, 'NODE_JS'],
+  [/java/, 'JAVA'],
+  [/python|aiokafka/, 'PYTHON'],
+  [/dotnet/, 'DOTNET'],
+  [/go$|sarama/, 'GO'],
+  [/rust/, 'RUST'],
+  [/librdkafka/, 'CPP'],
+]
+
+const MANNER = {
+  consumeType: 'CONSUME_ACTIVELY',
+  messageModel: 'CLUSTERING',
+  // Kafka's default. Members do not say what they use
+  consumeFromWhere: 'CONSUME_FROM_LAST_OFFSET',
+} as const
+
+/** Keeps the members of one group in the broker's list of clients, from which all tools and metrics take them. */
+export class ListedMembers {
+  readonly #parts: GatewayParts
+  readonly #name: string
+  #listed: ConsumerGroup | undefined
+  /** A member outlives its connections, so it gets a connection id of its own. */
+  readonly #ids = new Map<Member, number>()
+
+  constructor(parts: GatewayParts, name: string) {
+    this.#parts = parts
+    this.#name = name
+  }
+
+  put(member: Member): void {
+    const { broker, budget } = this.#parts
+    const { address, software, topics } = member.declared
+    const connectionId = this.#ids.get(member) ?? budget.nextId()
+    this.#ids.set(member, connectionId)
+    this.#listed ??= broker.clients.manage({
+      ...MANNER,
+      groupName: this.#name,
+      unitMode: false,
+      subscriptionDataSet: [],
+    })
+    const language = LANGUAGES.find(([name]) => name.test(software.name))?.[1] ?? 'OTHER'
+    const peer = { id: connectionId, address }
+    const client = clientOf({
+      peer,
+      language,
+      versionText: software.version,
+      clientId: member.id,
+      channel: CHANNEL,
+    })
+    this.#listed.heartbeat(
+      // tools would show the number as the version of a client that names none
+      { ...client, version: 0 },
+      { ...MANNER, filters: new Map(topics.map((topic) => [topic, SUBSCRIBE_ALL])) },
+      broker.host.clock.nowMs(),
+    )
+  }
+
+  heard(member: Member): void {
+    this.#listed?.renew(this.#ids.get(member) ?? -1, this.#parts.broker.host.clock.nowMs())
+  }
+
+  remove(member: Member): void {
+    this.#listed?.remove(this.#ids.get(member) ?? -1)
+    this.#ids.delete(member)
+  }
+
+  /** Called when the group is stable. Shows what it subscribes to, and which member reads which queue. */
+  assigned(protocolType: string): void {
+    const names = new Set([...this.#ids.keys()].flatMap(({ declared }) => declared.topics))
+    const all = parseTagExpression(SUBSCRIBE_ALL)
+    const subscribing = this.#listed?.subscribing([...names].map((name) => tagSubscription(name, all, 0n)))
+    if (subscribing) runToEnd(subscribing)
+    for (const name of names) this.#parts.broker.offsets.find(this.#name, name)?.activity.forgetPullers()
+    for (const [{ assignment }, id] of this.#ids)
+      this.#noteQueues(id, assignedPartitions(protocolType, assignment))
+  }
+
+  /** Called when the group has no members. */
+  clear(): void {
+    if (this.#listed) this.#parts.broker.clients.release(this.#listed)
+    this.#listed = undefined
+  }
+
+  #noteQueues(connectionId: number, assigned: Assigned): void {
+    const { offsets, topics } = this.#parts.broker
+    for (const { partitions, topic: name } of assigned) {
+      const topic = topics.get(storedTopicOf(name) ?? '')
+      if (!topic) continue
+      const { activity } = offsets.of(this.#name, topic.name)
+      for (const partition of partitions)
+        if (hasPartition(topic, partition)) activity.pulled(partition, connectionId, 0)
+    }
+  }
+}

@@ -1,0 +1,162 @@
+import type { Principal } from '../../auth/authority.ts'
+import { keptBytes } from '../../base/own-memory.ts'
+import { PeerConnection } from '../../transport/peer-connection.ts'
+import type { PeerLink } from '../../transport/peer-link.ts'
+import { RequestSplitter } from './codec/request-splitter.ts'
+import type { WireWriter } from './codec/wire-writer.ts'
+
+/** Reading pauses when so many requests, or bytes of them, wait for an earlier one. */
+const POSTPONED_COUNT_MAX = 64
+const POSTPONED_BYTES_MAX = 1024 * 1024
+
+/** Handles the requests of all connections. Both methods get a request without its size. */
+export interface RequestSink {
+  /** Whether it may be handled while earlier requests of this kind have no response. */
+  isPipelined(buffer: Buffer, at: number): boolean
+  /** @throws MqError if the connection must be closed */
+  dispatch(connection: KafkaConnection, buffer: Buffer, at: number, end: number): void
+}
+
+/** The place of a response in the order of its connection. */
+export class Place {
+  isReady = false
+  /** The response, if it could not be sent at once. */
+  bytes: Buffer | undefined
+}
+
+/** A connection of a Kafka client. Responses leave in the order of their requests. */
+export class KafkaConnection extends PeerConnection {
+  /** Set by SASL. */
+  principal: Principal | undefined
+  /** The client's library and its version, if it has named them in ApiVersions. */
+  software = { name: '', version: '' }
+  readonly requests: RequestSplitter
+  readonly #link: PeerLink
+  readonly #sink: RequestSink
+  /** Of the requests that were handled, and whose responses are not sent. */
+  readonly #places: Place[] = []
+  #arePipelined = false
+  /** Copies of the requests that wait for these. */
+  readonly #postponed: Buffer[] = []
+  #postponedBytes = 0
+  #resume: (() => void) | undefined
+
+  /** @param onOpened called before anything is read */
+  constructor(link: PeerLink, sink: RequestSink, onOpened: (connection: KafkaConnection) => void) {
+    super(link)
+    this.#link = link
+    this.#sink = sink
+    this.requests = new RequestSplitter(this.input)
+    onOpened(this)
+    this.start()
+  }
+
+  /** Takes the next place. It must be passed to `send`. */
+  expect(): Place {
+    const place = new Place()
+    this.#places.push(place)
+    this.began()
+    return place
+  }
+
+  /** Copies a response that must not be sent yet. */
+  keep(place: Place, frame: WireWriter): void {
+    place.bytes = frame.take()
+    if (!this.isClosed) this.countMemory(place.bytes.length)
+  }
+
+  /** @param frame omitted if the response was passed to `keep`, or if there is none */
+  send(place: Place, frame?: WireWriter): void {
+    if (this.isClosed) return
+    const { output } = this
+    const places = this.#places
+    place.isReady = true
+    if (frame && place === places[0]) {
+      const { size } = frame
+      output.reserve(size)
+      frame.copyTo(output.buffer, output.at)
+      output.at += size
+    } else if (frame) this.keep(place, frame)
+    while (places[0]?.isReady) {
+      const { bytes } = places.shift() as Place
+      if (bytes) {
+        output.append(bytes)
+        this.countMemory(-bytes.length)
+      }
+      this.ended()
+    }
+    if (output.bytes > 0) this.markDirty()
+    // not at once: the store may be calling, and must not get a message meanwhile
+    if (places.length === 0 && this.#postponed.length > 0) this.#link.turn.addWork(this.#continue)
+  }
+
+  /** A client that waits for a response is not idle. A rebalance can take many minutes. */
+  override endLateRequests(nowMs: number): boolean {
+    if (this.#places.length > 0) this.lastActiveMs = nowMs
+    return false
+  }
+
+  protected override get restBytes(): number {
+    return this.requests.restBytes
+  }
+
+  protected override received(chunk: Buffer): void {
+    this.requests.push(chunk)
+  }
+
+  protected override keepRest(): void {
+    this.requests.hold()
+  }
+
+  protected override dropRest(): void {
+    this.requests.clear()
+  }
+
+  protected override handleNext(): boolean {
+    const first = this.#postponed[0]
+    if (first && this.#admits(first, 0)) {
+      this.#postponed.shift()
+      this.#postponedBytes -= first.length
+      this.countMemory(-first.length)
+      this.#handle(first, 0, first.length)
+      return true
+    }
+    if (!this.requests.next()) return false
+    const { buffer, at, end } = this.requests
+    if (!first && this.#admits(buffer, at)) this.#handle(buffer, at, end)
+    else this.#postpone(keptBytes(buffer.subarray(at, end)))
+    return true
+  }
+
+  #admits(buffer: Buffer, at: number): boolean {
+    return this.#places.length === 0 || (this.#arePipelined && this.#sink.isPipelined(buffer, at))
+  }
+
+  #handle(buffer: Buffer, at: number, end: number): void {
+    const { onBareFrame } = this.requests
+    this.#arePipelined = !onBareFrame && this.#sink.isPipelined(buffer, at)
+    if (onBareFrame) onBareFrame(buffer.subarray(at, end))
+    else this.#sink.dispatch(this, buffer, at, end)
+    this.countRequest(end - at)
+  }
+
+  /** Reading continues for a while, because only that shows when the client has gone. */
+  #postpone(request: Buffer): void {
+    this.#postponed.push(request)
+    this.#postponedBytes += request.length
+    this.countMemory(request.length)
+    if (this.#postponed.length < POSTPONED_COUNT_MAX && this.#postponedBytes < POSTPONED_BYTES_MAX) return
+    void this.exclusive(
+      new Promise<void>((resolve) => {
+        this.#resume = resolve
+      }),
+    )
+  }
+
+  readonly #continue = (): void => {
+    const resume = this.#resume
+    this.#resume = undefined
+    if (resume) resume()
+    else this.handleMore()
+  }
+}

@@ -1,0 +1,76 @@
+import type { Authority } from '../../auth/authority.ts'
+import type { Logger } from '../../base/host.ts'
+import type { Turn } from '../../base/turn.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-call.ts'
+import type { KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
+import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+import type { Caller } from './call.ts'
+import type { AnyApi } from './codec/api.ts'
+
+/** Settings of the gateway. They are read at each use. */
+export interface KafkaSettings {
+  /** Partitions of a topic that is created without a number. */
+  readonly kafkaNumPartitions: number
+  /** Longest timeout that a producer may give its transactions. */
+  readonly kafkaTransactionTimeoutMsMax: number
+  /** How long an empty group waits for more members after each new one. */
+  readonly kafkaInitialRebalanceDelayMs: number
+}
+
+/** The brokers of one name, which are a cluster to Kafka clients. All fields are read at each use. */
+export interface KafkaCluster extends KafkaNodes {
+  /** Whether this broker is the master or leader, and has begun to work as that. It is constant for a gateway. */
+  readonly isLeader: boolean
+  /** The brokers of this name that do not respond. `nodes` has them for a while. */
+  readonly downIds?: readonly number[]
+  /**
+   * Whether a broker of another name has queues of a topic.
+   * @param topic its stored name
+   */
+  isElsewhere(topic: string): boolean
+  /** Resolves when `isElsewhere` knows these topics, or after a short time. Clients describe or create a topic first. */
+  lookUp?(topics: Iterable<string>): Promise<void>
+  /**
+   * Passes a call to `KafkaGateway.handleForwarded` of the leader.
+   * @returns undefined if no leader is known, also after a short wait
+   * @throws MqError
+   */
+  forward?(call: ForwardedKafkaCall): Promise<Buffer | undefined>
+}
+
+/** Learns of all calls. */
+export interface CallWatcher {
+  began(api: AnyApi, clientId: string): void
+  /** Called with the first error of a response. */
+  failed(api: AnyApi, errorCode: number): void
+  /** Called when a client names a topic that is static, or has queues on another broker. */
+  topicRefused(stored: string): void
+}
+
+/** Learns the outcome of each call, also if its client has gone. */
+export interface CallAuditor {
+  responded(api: AnyApi, request: unknown, response: unknown, caller: Caller): void
+}
+
+/** Dependencies of the gateway. */
+export interface KafkaParts {
+  readonly turn: Turn
+  /** Shared by all listeners of the process. */
+  readonly budget: ConnectionBudget
+  readonly settings: KafkaSettings
+  readonly cluster: KafkaCluster
+  /** Undefined if clients need no user. */
+  readonly authority: Authority | undefined
+  /** Set in a Raft group. At its leader, it calls back when the group has committed all that it has done so far. */
+  readonly gate?: ((callback: () => void) => void) | undefined
+  readonly watcher?: CallWatcher
+  readonly auditor?: CallAuditor
+}
+
+/** What the parts of the gateway get. */
+export interface GatewayParts extends KafkaParts {
+  readonly broker: Broker
+  /** Repeated lines are left out, so each refusal may be logged. */
+  readonly log: Logger
+}

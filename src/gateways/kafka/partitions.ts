@@ -1,0 +1,73 @@
+import type { Topic } from '../../broker/metadata/topic-table.ts'
+import { isRetryTopic, isSystemTopic } from '../../protocol/model/names.ts'
+import { ErrorCode } from './codec/error-code.ts'
+import type { GatewayParts } from './kafka-parts.ts'
+import { storedTopicOf, topicNameProblem } from './names.ts'
+import type { ErrorFields } from './refusal.ts'
+
+/** Kafka's internal topics. Tools would take an ordinary topic of such a name for the real one. */
+const INTERNAL_TOPICS: ReadonlySet<string> = new Set([
+  '__consumer_offsets',
+  '__transaction_state',
+  '__share_group_state',
+  '__cluster_metadata',
+])
+
+/** Partition n of a topic is its queue n on this broker. */
+export function partitionCountOf({ config, readQueueNums }: Topic): number {
+  return Math.max(readQueueNums, config.writeQueueNums)
+}
+
+export function hasPartition(topic: Topic, partition: number): boolean {
+  return partition >= 0 && partition < partitionCountOf(topic)
+}
+
+/** Whether Kafka clients see a topic at all. */
+export function isVisible({ isRetry, isSystem, name }: Topic): boolean {
+  return !isSystem && !isRetry && !INTERNAL_TOPICS.has(name)
+}
+
+/** Tells the two results of `findTopic` apart. */
+export function isTopic(found: Topic | ErrorFields): found is Topic {
+  return !('errorCode' in found)
+}
+
+/**
+ * Returns the topic that Kafka clients know by a name, or why they cannot use it. Check the user's permission
+ * first, because the result shows whether the topic exists.
+ */
+export function findTopic(
+  parts: Pick<GatewayParts, 'broker' | 'cluster' | 'log' | 'watcher'>,
+  name: string,
+): Topic | ErrorFields {
+  const { broker, cluster, log } = parts
+  const stored = storedTopicOf(name)
+  if (stored === undefined) return invalid(topicNameProblem(name) ?? '')
+  const topic = broker.topics.get(stored)
+  if (topic ? !isVisible(topic) : isReserved(stored)) return invalid(reservation(name))
+  if (broker.mappings.get(stored) || cluster.isElsewhere(stored)) {
+    const why = broker.mappings.get(stored) ? 'is static' : 'has queues on other brokers'
+    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Create it on ${broker.settings.brokerName} alone`
+    log.warn({ topic: stored, reason: problem }, 'refused a topic to a Kafka client')
+    parts.watcher?.topicRefused(stored)
+    return invalid(problem)
+  }
+  return (
+    topic ?? { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
+  )
+}
+
+function isReserved(stored: string): boolean {
+  return isSystemTopic(stored) || isRetryTopic(stored) || INTERNAL_TOPICS.has(stored)
+}
+
+function reservation(name: string): string {
+  const owner = INTERNAL_TOPICS.has(name)
+    ? 'an internal topic of Kafka, which TernMQ does not have'
+    : 'the broker'
+  return `the name ${name} is reserved for ${owner}`
+}
+
+function invalid(errorMessage: string): ErrorFields {
+  return { errorCode: ErrorCode.INVALID_TOPIC_EXCEPTION, errorMessage }
+}

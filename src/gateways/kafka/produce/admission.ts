@@ -1,0 +1,49 @@
+import { MqError } from '../../../base/errors.ts'
+import { isWritable } from '../../../protocol/model/permission.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { readBatch } from '../records/record-batch.ts'
+import { Refusal } from '../refusal.ts'
+import type { AdmittedBatch, SentBatch } from './sent-batch.ts'
+
+const PUB = ['Pub'] as const
+
+/** Consumers that use older versions do not know zstd. */
+const ZSTD_VERSION_MIN = 7
+
+/**
+ * Checks a batch and its destination, but not its records.
+ * @throws Refusal, MqError noPermission
+ */
+export function admitted(parts: GatewayParts, sent: SentBatch): AdmittedBatch {
+  const { policies, settings } = parts.broker
+  const { bytes, index, owner, topicName } = sent
+  if (!owner.call.mayUseTopic(topicName, PUB))
+    throw new MqError('noPermission', `the user has no permission to send to topic ${topicName}`)
+  const topic = findTopic(parts, topicName)
+  if (!isTopic(topic)) throw new Refusal(topic.errorCode, topic.errorMessage)
+  if (!hasPartition(topic, index))
+    throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `topic ${topicName} has no partition ${index}`)
+  if (!isWritable(topic.config.perm & settings.brokerPermission))
+    throw new MqError(
+      'noPermission',
+      `topic ${topicName} is not writable: see its perm, and brokerPermission`,
+    )
+  const policy = policies.of(topic.name)
+  const bytesMax = Math.min(policy.batchBytesMax ?? settings.maxMessageSize, settings.maxMessageSize)
+  if (bytes.length > bytesMax) {
+    const limit = bytesMax === settings.maxMessageSize ? 'maxMessageSize' : 'max.message.bytes'
+    throw new Refusal(
+      ErrorCode.MESSAGE_TOO_LARGE,
+      `the batch has ${bytes.length} bytes, more than ${limit} ${bytesMax}`,
+    )
+  }
+  const header = readBatch(bytes)
+  if (header.compression === 'zstd' && owner.call.version < ZSTD_VERSION_MIN)
+    throw new Refusal(
+      ErrorCode.UNSUPPORTED_COMPRESSION_TYPE,
+      `zstd requires version ${ZSTD_VERSION_MIN} of Produce. Update the client`,
+    )
+  return { sent, header, topic, policy }
+}

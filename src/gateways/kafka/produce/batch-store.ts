@@ -1,0 +1,132 @@
+import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { inflated, inflatedLater, isReadyFor } from '../records/batch-compression.ts'
+import { BatchAt } from '../records/batch-layout.ts'
+import { Refusal } from '../refusal.ts'
+import { BatchAppender } from './batch-appender.ts'
+import type { AdmittedBatch } from './sent-batch.ts'
+
+/** A batch with more records, or more bytes of them, is large. */
+const SMALL_COUNT_MAX = 1024
+const SMALL_BYTES_MAX = 1024 * 1024
+
+/** All records of a batch enter their queue in one turn. No batch of 1 MiB has more, unless it is compressed. */
+const COUNT_MAX = 131_072
+
+/** Limit of the records of a batch without their compression, unless `maxMessageSize` is higher. */
+const INFLATED_BYTES_MAX = 16 * 1024 * 1024
+
+/** Steps of a large batch between two readings of the clock, and in one slice. */
+const STEPS_AT_ONCE = 128
+const READINGS_PER_SLICE = 64
+
+const ALL = Number.POSITIVE_INFINITY
+
+/**
+ * Stores a batch completely or not at all, after all its records are checked. A small one goes straight into the
+ * log. A large one is prepared in slices while other clients are served, and only one at a time, to limit the memory.
+ */
+export class BatchStore {
+  readonly #parts: GatewayParts
+  readonly #slices: WorkSlices
+  readonly #small: BatchAppender
+  #large: BatchAppender | undefined
+  /** Resolves when all large batches so far have ended. */
+  #ended: Promise<unknown> = Promise.resolve()
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+    this.#slices = new WorkSlices(parts.broker.host.clock, READINGS_PER_SLICE * STEPS_PER_READING)
+    this.#small = new BatchAppender(parts)
+  }
+
+  /**
+   * Appends a batch if that is quick. The store then gives it its result.
+   * @returns the size of its records; undefined if it needs `storeLarge`
+   * @throws Refusal, MqError
+   */
+  storeSmall(batch: AdmittedBatch): number | undefined {
+    const records = batch.header.count > SMALL_COUNT_MAX ? undefined : smallRecordsOf(batch)
+    if (!records) return undefined
+    const appender = this.#small
+    try {
+      appender.begin(batch, records)
+      if (!appender.isKnown) return undefined
+      appender.check(ALL)
+      if (appender.judge()) {
+        appender.open(false)
+        appender.write(ALL)
+        appender.commit()
+      }
+      return records.length
+    } finally {
+      appender.release()
+    }
+  }
+
+  /** Like `storeSmall`, for any batch. Its bytes must not change meanwhile. */
+  async storeLarge(batch: AdmittedBatch): Promise<number> {
+    const { count } = batch.header
+    if (count > COUNT_MAX)
+      throw new Refusal(
+        ErrorCode.MESSAGE_TOO_LARGE,
+        `the batch has ${count} records, more than ${COUNT_MAX}: send it in parts`,
+      )
+    // not in the line of large batches, which would wait with it
+    await this.#whenKnown(batch)
+    const stored = this.#ended.then(() => this.#store(batch))
+    this.#ended = Promise.allSettled([stored])
+    return stored
+  }
+
+  #whenKnown({ header, sent, topic }: AdmittedBatch): Promise<void> | undefined {
+    const { producers, store } = this.#parts.broker
+    const queue = header.producerId < 0 ? undefined : store.queues.existing(topic.name, sent.index)
+    return queue && !producers.isKnown(queue) ? producers.whenKnown(queue) : undefined
+  }
+
+  async #store(batch: AdmittedBatch): Promise<number> {
+    const bytesMax = Math.max(INFLATED_BYTES_MAX, this.#parts.broker.settings.maxMessageSize)
+    await this.#slices.pause()
+    const records = await inflatedLater(batch.header.compression, sentRecordsOf(batch), bytesMax)
+    this.#large ??= new BatchAppender(this.#parts)
+    const appender = this.#large
+    try {
+      appender.begin(batch, records)
+      while (!appender.check(STEPS_AT_ONCE))
+        if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
+      if (!appender.judge()) return records.length
+      appender.open(true)
+      while (!appender.write(STEPS_AT_ONCE))
+        if (this.#slices.isDue(STEPS_PER_READING)) await this.#pause(appender)
+      await this.#slices.pause()
+      appender.resume()
+      appender.commit()
+      return records.length
+    } finally {
+      appender.release()
+    }
+  }
+
+  async #pause(appender: BatchAppender): Promise<void> {
+    await this.#slices.pause()
+    appender.resume()
+  }
+}
+
+function sentRecordsOf({ sent }: AdmittedBatch): Buffer {
+  return sent.bytes.subarray(BatchAt.RECORDS)
+}
+
+/** Undefined if they are too large, or their codec is not loaded yet. */
+function smallRecordsOf(batch: AdmittedBatch): Buffer | undefined {
+  const bytes = sentRecordsOf(batch)
+  if (bytes.length > SMALL_BYTES_MAX || !isReadyFor(batch.header.compression)) return undefined
+  try {
+    return inflated(batch.header.compression, bytes, SMALL_BYTES_MAX)
+  } catch (error) {
+    if (error instanceof Refusal && error.code === ErrorCode.MESSAGE_TOO_LARGE) return undefined
+    throw error
+  }
+}

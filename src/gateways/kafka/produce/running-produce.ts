@@ -1,0 +1,168 @@
+import { MqError } from '../../../base/errors.ts'
+import { keptBytes } from '../../../base/own-memory.ts'
+import type { WorkSlices } from '../../../base/work-slices.ts'
+import type { Call } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
+import { admitted } from './admission.ts'
+import { stepsOf } from './batch-appender.ts'
+import type { BatchStore } from './batch-store.ts'
+import type { FirstBatches } from './first-batches.ts'
+import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
+import type { SendQuota } from './send-quota.ts'
+import { type AdmittedBatch, type BatchOwner, SentBatch } from './sent-batch.ts'
+import type { SequenceGaps } from './sequence-gaps.ts'
+
+/** After so many steps, the other batches of a request continue in later turns. See `stepsOf`. */
+const STEPS_PER_TURN = 2048
+
+/** After a request with so many, its connection checks whether others must get time. */
+const SLOW_STEPS = 128
+
+/** Steps of a batch itself. */
+const BATCH_STEPS = 16
+
+/** What all requests share. */
+export interface ProduceParts extends GatewayParts {
+  readonly batches: BatchStore
+  readonly firstBatches: FirstBatches
+  readonly gaps: SequenceGaps
+  readonly quota: SendQuota
+  readonly slices: WorkSlices
+}
+
+/** A Produce request, until each of its batches has a result. Most are appended before `start` returns. */
+export class RunningProduce implements BatchOwner {
+  readonly call: Call<ProduceResponse>
+  readonly request: ProduceRequest
+  readonly #parts: ProduceParts
+  readonly #batches: SentBatch[] = []
+  readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
+  /** Index of the first batch that is neither appended nor refused. */
+  #next = 0
+  /** That batch, if it is large. */
+  #large: AdmittedBatch | undefined
+  /** Number of batches without a result, and one more until all are appended. */
+  #openCount = 1
+
+  constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>) {
+    this.#parts = parts
+    this.request = request
+    this.call = call
+    this.#topics = request.topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ index, records }) => {
+        const batch = new SentBatch(this, name, index, records)
+        this.#batches.push(batch)
+        return batch
+      }),
+    }))
+    this.#openCount += this.#batches.length
+  }
+
+  start(): void {
+    if (this.#parts.quota.waitMs(this) === 0 && this.#storeSmall()) this.batchEnded()
+    // later requests of the connection must not overtake this one
+    else this.call.connection.exclusive(this.#storeLater()).catch((error) => this.call.fail(error))
+  }
+
+  batchEnded(): void {
+    if (--this.#openCount > 0) return
+    const { call } = this
+    if (this.request.acks !== 0) {
+      call.respond({ topics: this.#topics, throttleTimeMs: this.#parts.quota.waitMs(this) })
+      return
+    }
+    const refused = this.#batches.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
+    if (refused) call.fail(new Refusal(refused.errorCode, refused.errorMessage ?? ''))
+    else call.endSilently()
+  }
+
+  errorOf(sent: SentBatch, error: ErrorFields): ErrorFields {
+    return this.#parts.gaps.errorOf(sent, error)
+  }
+
+  /**
+   * Continues up to a large batch, or until this turn has had its share.
+   * @returns whether no batch is left
+   */
+  #storeSmall(): boolean {
+    const { batches, firstBatches, quota } = this.#parts
+    let steps = 0
+    for (; this.#next < this.#batches.length; this.#next++) {
+      if (steps >= STEPS_PER_TURN) return false
+      const sent = this.#batches[this.#next] as SentBatch
+      try {
+        const batch = admitted(this.#parts, sent)
+        firstBatches.check(batch)
+        const bytes = batches.storeSmall(batch)
+        if (bytes === undefined) {
+          this.#large = batch
+          return false
+        }
+        quota.charge(batch, bytes)
+        steps += BATCH_STEPS + stepsOf(batch.header.count, bytes)
+      } catch (error) {
+        this.#refuse(sent, error)
+        // a few bytes may have been inflated to many
+        steps += SLOW_STEPS + sent.bytes.length
+      }
+      sent.forgetBytes()
+      if (steps >= SLOW_STEPS) this.call.connection.countSlowRequest()
+    }
+    return true
+  }
+
+  async #storeLater(): Promise<void> {
+    const { connection } = this.call
+    const { quota, slices } = this.#parts
+    const bytes = this.#keepBatches()
+    connection.countKept(bytes)
+    try {
+      if (this.#next === 0 && !this.#large) await quota.allowed(this).catch((error) => this.#refuseAll(error))
+      do await (this.#large ? this.#storeLarge(this.#large) : slices.pause())
+      while (!this.#storeSmall())
+    } finally {
+      connection.countKept(-bytes)
+    }
+    this.batchEnded()
+  }
+
+  async #storeLarge(batch: AdmittedBatch): Promise<void> {
+    const { batches, quota } = this.#parts
+    try {
+      quota.charge(batch, await batches.storeLarge(batch))
+    } catch (error) {
+      this.#refuse(batch.sent, error)
+    }
+    batch.sent.forgetBytes()
+    this.#large = undefined
+    this.#next++
+  }
+
+  /** Copies the batches that are left, because the connection reuses its buffers. @returns their size */
+  #keepBatches(): number {
+    let bytes = 0
+    for (const sent of this.#batches.slice(this.#next)) {
+      sent.bytes = keptBytes(sent.bytes)
+      bytes += sent.bytes.length
+    }
+    return bytes
+  }
+
+  #refuseAll(error: unknown): void {
+    for (const sent of this.#batches) this.#refuse(sent, error)
+    this.#next = this.#batches.length
+  }
+
+  #refuse(sent: SentBatch, error: unknown): void {
+    if (!(error instanceof Refusal || error instanceof MqError))
+      this.#parts.log.error(
+        { err: error, topic: sent.topicName },
+        'could not store a batch of a Kafka client',
+      )
+    this.#parts.firstBatches.refused(sent)
+    sent.refuse(errorFieldsOf(error, 'leader'))
+  }
+}

@@ -1,0 +1,71 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { gzipSync } from 'node:zlib'
+import { loadZstd } from '../../../base/host/real/optional-codecs.ts'
+import { requiredCodec } from '../../../protocol/message/message-body.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { inflated, inflatedLater } from './batch-compression.ts'
+import type { BatchCompression } from './batch-layout.ts'
+
+const CONTENT = Buffer.from('Kafka and RocketMQ '.repeat(400))
+
+/** In the framing of snappy-java. */
+function xerialOf(blocks: readonly Buffer[]): Buffer {
+  const framed = blocks.map((block) => {
+    const bytes = Buffer.concat([Buffer.alloc(4), requiredCodec('snappy').compress(block)])
+    bytes.writeInt32BE(bytes.length - 4)
+    return bytes
+  })
+  return Buffer.concat([Buffer.from('82534e41505059000000000100000001', 'hex'), ...framed])
+}
+
+/** A frame that does not state its size, as zstd-jni writes it, with one block of a repeated byte. */
+function zstdRunOf(bytes: number): Buffer {
+  const frame = Buffer.from('28b52ffd005800000061', 'hex')
+  frame.writeUIntLE(bytes * 8 + 3, 6, 3)
+  return frame
+}
+
+async function samples(): Promise<[BatchCompression, Buffer][]> {
+  await loadZstd()
+  return [
+    ['gzip', gzipSync(CONTENT)],
+    ['snappy', xerialOf([CONTENT.subarray(0, 4000), CONTENT.subarray(4000)])],
+    ...(['snappy', 'lz4', 'zstd'] as const).map((name): [BatchCompression, Buffer] => [
+      name,
+      requiredCodec(name).compress(CONTENT),
+    ]),
+  ]
+}
+
+describe('the compression of a batch', () => {
+  it('is removed up to the limit, and not beyond it', async () => {
+    const tooLarge = { code: ErrorCode.MESSAGE_TOO_LARGE }
+    for (const [name, bytes] of await samples()) {
+      assert.deepEqual(inflated(name, bytes, CONTENT.length), CONTENT, name)
+      assert.deepEqual(await inflatedLater(name, bytes, CONTENT.length), CONTENT, name)
+      assert.throws(() => inflated(name, bytes, CONTENT.length - 1), tooLarge, name)
+      await assert.rejects(inflatedLater(name, bytes, CONTENT.length - 1), tooLarge, name)
+    }
+    assert.deepEqual(inflated('zstd', zstdRunOf(5000), 5000), Buffer.alloc(5000, 'a'))
+    assert.throws(() => inflated('zstd', zstdRunOf(5001), 5000), tooLarge)
+    const empties = xerialOf(Array.from({ length: 20 }, () => Buffer.alloc(0)))
+    assert.throws(() => inflated('snappy', empties, 5000), tooLarge)
+  })
+
+  it('never gives the whole content for data that is cut', async () => {
+    for (const [name, bytes] of await samples()) {
+      for (let end = 1; end < bytes.length; end++) {
+        try {
+          assert.ok(inflated(name, bytes.subarray(0, end), 100_000).length < CONTENT.length)
+        } catch (error) {
+          assert.equal(
+            (error as { code: unknown }).code,
+            ErrorCode.INVALID_RECORD,
+            `${name} ${end}: ${error}`,
+          )
+        }
+      }
+    }
+  })
+})

@@ -1,0 +1,83 @@
+import { promisify } from 'node:util'
+import { gunzip, gunzipSync } from 'node:zlib'
+import { MqError, messageOf } from '../../../base/errors.ts'
+import { isBeyondLimit, loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.ts'
+import { requiredCodec } from '../../../protocol/message/message-body.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Refusal } from '../refusal.ts'
+import type { BatchCompression } from './batch-layout.ts'
+
+/**
+ * Java's clients write Snappy in the framing of snappy-java: this magic, two int32 of versions, and blocks with
+ * their lengths as int32. librdkafka writes one block without it.
+ */
+const XERIAL_MAGIC = Buffer.from('\x82SNAPPY\0', 'latin1')
+const XERIAL_HEADER_BYTES = 16
+
+/** snappy-java's blocks have at least 1 KiB of content. Each needs a call of the library. */
+const BLOCK_BYTES_MIN = 1024
+
+/**
+ * Returns the records of a batch without their compression.
+ * @throws Refusal MESSAGE_TOO_LARGE if they have more than `bytesMax`; INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE
+ */
+export function inflated(compression: BatchCompression, bytes: Buffer, bytesMax: number): Buffer {
+  if (compression === 'none') return bytes
+  try {
+    if (compression === 'gzip') return gunzipSync(bytes, { maxOutputLength: bytesMax })
+    if (compression === 'snappy' && isXerial(bytes)) return ofXerial(bytes, bytesMax)
+    return requiredCodec(compression).decompress(bytes, bytesMax)
+  } catch (error) {
+    throw refusalOf(error, compression, bytesMax)
+  }
+}
+
+/** Whether `inflated` has what it needs. If not, `inflatedLater` loads it. */
+export function isReadyFor(compression: BatchCompression): boolean {
+  return compression !== 'zstd' || !mayLoadZstd()
+}
+
+/** Like `inflated`, for a large batch. gzip is several times slower than the others, so it runs off the event loop. */
+export async function inflatedLater(
+  compression: BatchCompression,
+  bytes: Buffer,
+  bytesMax: number,
+): Promise<Buffer> {
+  if (!isReadyFor(compression)) await loadZstd()
+  if (compression !== 'gzip') return inflated(compression, bytes, bytesMax)
+  try {
+    return await promisify(gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: 256 * 1024 })
+  } catch (error) {
+    throw refusalOf(error, compression, bytesMax)
+  }
+}
+
+function isXerial(bytes: Buffer): boolean {
+  return bytes.length >= XERIAL_HEADER_BYTES && XERIAL_MAGIC.compare(bytes, 0, XERIAL_MAGIC.length) === 0
+}
+
+function ofXerial(bytes: Buffer, bytesMax: number): Buffer {
+  const codec = requiredCodec('snappy')
+  const blocks: Buffer[] = []
+  let left = bytesMax
+  for (let at = XERIAL_HEADER_BYTES; at < bytes.length; ) {
+    const end = at + 4 + bytes.readUInt32BE(at)
+    if (end > bytes.length) throw new RangeError('unexpected end of the compressed data')
+    const block = codec.decompress(bytes.subarray(at + 4, end), left)
+    blocks.push(block)
+    left -= Math.max(block.length, BLOCK_BYTES_MIN)
+    at = end
+  }
+  return blocks.length === 1 ? (blocks[0] as Buffer) : Buffer.concat(blocks)
+}
+
+function refusalOf(error: unknown, compression: BatchCompression, bytesMax: number): Refusal {
+  if (error instanceof MqError) return new Refusal(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, error.message)
+  if (isBeyondLimit(error))
+    return new Refusal(
+      ErrorCode.MESSAGE_TOO_LARGE,
+      `the batch has more than ${bytesMax} bytes without its compression: send it in parts`,
+    )
+  // the CRC is right, so the client would send the same again
+  return new Refusal(ErrorCode.INVALID_RECORD, `the batch is not valid ${compression}: ${messageOf(error)}`)
+}

@@ -1,0 +1,52 @@
+import { type Checksum, nativeCrc32c } from '../../../base/host/real/native-crc32c.ts'
+import { ByteView } from '../../../protocol/bytes/byte-view.ts'
+import { fillCrcTable } from '../../../protocol/bytes/crc32.ts'
+
+const CASTAGNOLI = 0x82f63b78
+
+/** Up to this many bytes, a call of native code saves too little to load it. */
+const LOOP_BYTES_MAX = 2048
+
+/** Bytes per iteration of the loop. */
+const STEP = 16
+
+/** As that of `crc32Of`. The loop is not shared with it, because V8 is faster with a constant table. */
+const table = new Int32Array(STEP * 256)
+
+const sourceView = new ByteView()
+
+/** Set by the first long batch. */
+let ofLong: Checksum | undefined
+
+/** CRC-32C, the checksum of Kafka's batches, of the bytes in `[at, end)`, as an unsigned 32-bit integer. */
+export function crc32c(source: Buffer, at = 0, end: number = source.length): number {
+  if (end - at <= LOOP_BYTES_MAX) return byLoop(source, at, end)
+  ofLong ??= nativeCrc32c() ?? ((bytes) => byLoop(bytes, 0, bytes.length))
+  return ofLong(source.subarray(at, end))
+}
+
+function byLoop(source: Buffer, at: number, end: number): number {
+  if (table[1] === 0) fillCrcTable(table, CASTAGNOLI)
+  const view = sourceView.of(source)
+  let crc = -1
+  let index = at
+  for (const last = end - STEP; index <= last; index += STEP) {
+    // the first word last: only it has to wait for the previous iteration
+    crc =
+      folded(view.getInt32(index + 12, true), 0) ^
+      folded(view.getInt32(index + 8, true), 0x400) ^
+      folded(view.getInt32(index + 4, true), 0x800) ^
+      folded(crc ^ view.getInt32(index, true), 0xc00)
+  }
+  for (; index < end; index++) crc = (crc >>> 8) ^ (table[(crc ^ view.getUint8(index)) & 0xff] as number)
+  return ~crc >>> 0
+}
+
+function folded(word: number, row: number): number {
+  return (
+    (table[row + 0x300 + (word & 0xff)] as number) ^
+    (table[row + 0x200 + ((word >>> 8) & 0xff)] as number) ^
+    (table[row + 0x100 + ((word >>> 16) & 0xff)] as number) ^
+    (table[row + (word >>> 24)] as number)
+  )
+}

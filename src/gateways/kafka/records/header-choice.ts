@@ -1,0 +1,99 @@
+import { isUtf8 } from 'node:buffer'
+import { VarintReader } from '../../../protocol/bytes/varint.ts'
+import { isSystemName, nameHashOf } from './header-names.ts'
+import type { RecordWalk } from './record-walk.ts'
+
+/** Only the last so many headers of a record can be properties. A position among them fits into one byte. */
+export const CANDIDATES_MAX = 63
+
+/** Limit of these properties together. */
+const PLAIN_BYTES_MAX = 24 * 1024
+
+const [TAB, CARRIAGE_RETURN, SPACE, DELETE] = [9, 13, 32, 127]
+
+/**
+ * Decides which headers of a record become ordinary properties: those with a name and a value of plain text. Of
+ * headers with the same name only the last can, which is the one that Kafka's clients use.
+ */
+export class HeaderChoice {
+  /** Number of headers that precede the candidates. */
+  skipped = 0
+  /** Number of headers that are properties. */
+  plainCount = 0
+  /** By candidate. */
+  readonly isPlain = new Uint8Array(CANDIDATES_MAX)
+  readonly nameAt = new Int32Array(CANDIDATES_MAX)
+  readonly nameEnd = new Int32Array(CANDIDATES_MAX)
+  readonly valueAt = new Int32Array(CANDIDATES_MAX)
+  readonly valueEnd = new Int32Array(CANDIDATES_MAX)
+  readonly hashes = new Int32Array(CANDIDATES_MAX)
+  readonly #reader = new VarintReader()
+
+  choose(record: RecordWalk): void {
+    const { buffer, headerCount } = record
+    this.skipped = Math.max(headerCount - CANDIDATES_MAX, 0)
+    this.plainCount = 0
+    this.#locate(record)
+    const count = headerCount - this.skipped
+    let bytes = 0
+    for (let index = 0; index < count; index++) {
+      const at = this.nameAt[index] as number
+      const end = this.nameEnd[index] as number
+      const valueAt = this.valueAt[index] as number
+      const valueEnd = this.valueEnd[index] as number
+      const pairBytes = end - at + valueEnd - valueAt + 2
+      const isPlain =
+        bytes + pairBytes <= PLAIN_BYTES_MAX &&
+        isText(buffer, at, end, true) &&
+        isText(buffer, valueAt, valueEnd, true) &&
+        !isSystemName(buffer, at, end, this.hashes[index] as number) &&
+        !this.#isRepeated(buffer, index, count)
+      this.isPlain[index] = isPlain ? 1 : 0
+      if (!isPlain) continue
+      bytes += pairBytes
+      this.plainCount++
+    }
+  }
+
+  #locate({ buffer, end, headerCount, headersAt }: RecordWalk): void {
+    const reader = this.#reader.begin(buffer, headersAt, end)
+    for (let index = -this.skipped; index < headerCount - this.skipped; index++) {
+      const nameBytes = reader.field(0)
+      const nameEnd = reader.at
+      const valueBytes = Math.max(reader.field(-1), 0)
+      if (index < 0) continue
+      this.nameAt[index] = nameEnd - nameBytes
+      this.nameEnd[index] = nameEnd
+      this.valueAt[index] = reader.at - valueBytes
+      this.valueEnd[index] = reader.at
+      this.hashes[index] = nameHashOf(buffer, nameEnd - nameBytes, nameEnd)
+    }
+  }
+
+  /** Whether a later header has the same name. */
+  #isRepeated(buffer: Buffer, index: number, count: number): boolean {
+    const { nameAt, nameEnd } = this
+    for (let later = index + 1; later < count; later++) {
+      if (this.hashes[later] !== this.hashes[index]) continue
+      if (buffer.compare(buffer, nameAt[later], nameEnd[later], nameAt[index], nameEnd[index]) === 0)
+        return true
+    }
+    return false
+  }
+}
+
+/**
+ * Whether bytes are UTF-8 without control characters, and not empty. RocketMQ's clients decode all properties
+ * as one text.
+ * @param mayHaveBlanks whether spaces, tabs and line ends are allowed
+ */
+export function isText(buffer: Buffer, at: number, end: number, mayHaveBlanks: boolean): boolean {
+  let bits = 0
+  for (let index = at; index < end; index++) {
+    const byte = buffer[index] as number
+    bits |= byte
+    if (byte > SPACE && byte !== DELETE) continue
+    if (!mayHaveBlanks || (byte !== SPACE && (byte < TAB || byte > CARRIAGE_RETURN))) return false
+  }
+  return end > at && (bits < 0x80 || isUtf8(buffer.subarray(at, end)))
+}

@@ -1,0 +1,38 @@
+import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
+import { COPIED_FROM, COPIED_TIMES } from '../../../protocol/message/message-copy.ts'
+import { PRIORITY_PROPERTY, PropertyName } from '../../../protocol/message/message-properties.ts'
+
+/** All properties of TernMQ itself begin with this. */
+const OWN_PREFIX = 'TERN_'
+
+/** V8 has no object for an integer of so many bits. */
+const HASH_MASK = 0x3fff_ffff
+
+const SYSTEM_NAMES: ReadonlyMap<number, string> = new Map(
+  [...Object.values(PropertyName), PRIORITY_PROPERTY, COPIED_FROM, COPIED_TIMES]
+    .filter((name) => name !== PropertyName.TAGS)
+    .map((name) => [javaHashCode(name) & HASH_MASK, name]),
+)
+
+/** A hash of the name in `[at, end)`. */
+export function nameHashOf(buffer: Buffer, at: number, end: number): number {
+  let hash = 0
+  for (let index = at; index < end; index++) hash = (Math.imul(hash, 31) + (buffer[index] as number)) | 0
+  return hash & HASH_MASK
+}
+
+/**
+ * Whether a name is that of a property which means something to brokers or to RocketMQ's clients. A header never
+ * becomes such a property, and such a property is no header. The tag is an exception.
+ */
+export function isSystemName(buffer: Buffer, at: number, end: number, hash: number): boolean {
+  const name = SYSTEM_NAMES.get(hash)
+  if (name?.length === end - at && beginsWith(buffer, at, name)) return true
+  return end - at >= OWN_PREFIX.length && beginsWith(buffer, at, OWN_PREFIX)
+}
+
+function beginsWith(buffer: Buffer, at: number, text: string): boolean {
+  for (let index = 0; index < text.length; index++)
+    if (buffer[at + index] !== text.charCodeAt(index)) return false
+  return true
+}

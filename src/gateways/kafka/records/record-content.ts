@@ -1,0 +1,198 @@
+import { MqError } from '../../../base/errors.ts'
+import { loadZstd, mayLoadZstd } from '../../../base/host/real/optional-codecs.ts'
+import { int32At } from '../../../protocol/bytes/big-endian.ts'
+import { ByteView, copyBytes } from '../../../protocol/bytes/byte-view.ts'
+import { putVarint, VarintReader, varintBytes } from '../../../protocol/bytes/varint.ts'
+import { decompressBody } from '../../../protocol/message/message-body.ts'
+import { PROPERTIES_MAX, PropertyScan } from '../../../protocol/message/property-scan.ts'
+import { RecordExtras } from '../../../protocol/message/record-extras.ts'
+import type { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { compressionOf, MessageSysFlag } from '../../../protocol/message/sys-flag.ts'
+import { CANDIDATES_MAX } from './header-choice.ts'
+import { isSystemName, nameHashOf } from './header-names.ts'
+import { HEADER_ORDER, isOrderMark } from './header-order.ts'
+
+const NULL = -1
+
+/** Position of sysFlag in a record of the log, which begins with its size. */
+const SYS_FLAG_AT = 36
+
+/** Returns a promise if a codec must be loaded before `RecordContent` can read these messages. */
+export function codecsFor({
+  buffer,
+  bytes,
+}: {
+  readonly buffer: Buffer
+  readonly bytes: number
+}): Promise<void> | undefined {
+  if (!mayLoadZstd()) return undefined
+  for (let at = 0; at < bytes; at += int32At(buffer, at))
+    if (compressionOf(int32At(buffer, at + SYS_FLAG_AT)) === 'zstd') return loadZstd()
+  return undefined
+}
+
+/**
+ * The key, value and headers of a stored message, as a record of Kafka has them. It is the reverse of `StoredForm`,
+ * and also reads the messages of RocketMQ's producers. One instance is reused.
+ *
+ *     keyLength:varint  key  valueLength:varint  value  count:varint  count x header
+ */
+export class RecordContent {
+  /** The properties of the message. */
+  readonly properties = new PropertyScan()
+  readonly #settings: { readonly maxMessageSize: number }
+  readonly #extras = new RecordExtras()
+  readonly #reader = new VarintReader()
+  readonly #target = new ByteView()
+  readonly #source = new ByteView()
+  #body: Buffer = Buffer.alloc(0)
+  #bodyEnd = 0
+  /** Indices of the properties that are headers, and the size of these headers, for one layout. */
+  readonly #plain = new Int32Array(PROPERTIES_MAX)
+  /** Hashes of the names, by the index of their property. */
+  readonly #hashes = new Int32Array(PROPERTIES_MAX)
+  #plainCount = 0
+  #plainBytes = 0
+  #layout = -1
+
+  /** @param settings `maxMessageSize`: a body is not decompressed to more than this */
+  constructor(settings: { readonly maxMessageSize: number }) {
+    this.#settings = settings
+  }
+
+  /**
+   * Reads a message. Its buffer must not change before `put`.
+   * @returns the number of bytes that `put` writes
+   */
+  read(record: RecordScan): number {
+    const { properties } = this
+    const extras = this.#extras
+    properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
+    if (properties.layout !== this.#layout) this.#findHeaders()
+    if (this.#plainCount > 1) this.#restoreOrder()
+    const inflated = (record.sysFlag & MessageSysFlag.COMPRESSED) === 0 ? undefined : this.#inflated(record)
+    this.#body = inflated ?? record.buffer
+    this.#bodyEnd = inflated ? inflated.length : record.bodyEnd
+    extras.read(properties, this.#body, inflated ? 0 : record.bodyAt, this.#bodyEnd)
+    return (
+      (extras.isKeyNull ? 1 : fieldBytes(extras.keyEnd - extras.keyAt)) +
+      fieldBytes(this.#bodyEnd - extras.valueAt) +
+      varintBytes(this.#plainCount + extras.headerCount) +
+      this.#plainBytes +
+      (extras.headerCount > 0 ? this.#extraBytes() : 0)
+    )
+  }
+
+  /** Writes what `read` has found. @returns its end */
+  put(target: Buffer, at: number): number {
+    const extras = this.#extras
+    this.#target.of(target)
+    let to = extras.isKeyNull
+      ? putVarint(target, at, NULL)
+      : this.#putField(at, extras.key, extras.keyAt, extras.keyEnd)
+    to = extras.isValueNull
+      ? putVarint(target, to, NULL)
+      : this.#putField(to, this.#body, extras.valueAt, this.#bodyEnd)
+    to = putVarint(target, to, this.#plainCount + extras.headerCount)
+    const reader = this.#reader.begin(extras.headers, extras.headersAt, extras.headersEnd)
+    let plain = 0
+    for (let left = extras.headerCount; left > 0; left--) {
+      const position = Math.min(reader.varint(), this.#plainCount)
+      while (plain < position) to = this.#putPlain(to, plain++)
+      const headerAt = reader.at
+      reader.field(0)
+      reader.field(NULL)
+      this.#source.of(extras.headers)
+      to = copyBytes(this.#target, to, this.#source, headerAt, reader.at)
+    }
+    while (plain < this.#plainCount) to = this.#putPlain(to, plain++)
+    return to
+  }
+
+  #findHeaders(): void {
+    const { properties } = this
+    const { buffer } = properties
+    this.#layout = properties.layout
+    this.#plainCount = 0
+    this.#plainBytes = 0
+    for (let index = 0; index < properties.count; index++) {
+      const at = properties.pairAt(index)
+      const end = properties.valueAt(index) - 1
+      const hash = nameHashOf(buffer, at, end)
+      if (isSystemName(buffer, at, end, hash)) continue
+      this.#hashes[index] = hash
+      this.#plain[this.#plainCount++] = index
+      this.#plainBytes += fieldBytes(end - at) + fieldBytes(properties.valueEnd(index) - end - 1)
+    }
+  }
+
+  /** Headers that the order does not have come last. */
+  #restoreOrder(): void {
+    const { properties } = this
+    const order = properties.find(HEADER_ORDER)
+    if (order < 0) return
+    const plain = this.#plain
+    const count = this.#plainCount
+    const first = properties.valueAt(order)
+    const end = Math.min(properties.valueEnd(order), first + 2 * CANDIDATES_MAX)
+    for (let at = first, placed = 0; at + 2 <= end; at += 2) {
+      let found = placed
+      while (
+        found < count &&
+        !isOrderMark(properties.buffer, at, this.#hashes[plain[found] as number] as number)
+      )
+        found++
+      if (found === count) continue
+      if (found > placed) {
+        const index = plain[found] as number
+        plain.copyWithin(placed + 1, placed, found)
+        plain[placed] = index
+        // the next message with this layout may have another order
+        this.#layout = -1
+      }
+      placed++
+    }
+  }
+
+  /** Undefined if the body cannot be decompressed. It is delivered as it is, so that the partition stays readable. */
+  #inflated({ bodyAt, bodyEnd, buffer, sysFlag }: RecordScan): Buffer | undefined {
+    try {
+      return decompressBody(buffer.subarray(bodyAt, bodyEnd), sysFlag, this.#settings.maxMessageSize)
+    } catch (error) {
+      if (error instanceof MqError) return undefined
+      throw error
+    }
+  }
+
+  /** Size of the extra headers without their positions. */
+  #extraBytes(): number {
+    const { headerCount, headers, headersAt, headersEnd } = this.#extras
+    const reader = this.#reader.begin(headers, headersAt, headersEnd)
+    let bytes = 0
+    for (let left = headerCount; left > 0; left--) {
+      reader.varint()
+      const headerAt = reader.at
+      reader.field(0)
+      reader.field(NULL)
+      bytes += reader.at - headerAt
+    }
+    return bytes
+  }
+
+  #putPlain(at: number, plain: number): number {
+    const { properties } = this
+    const index = this.#plain[plain] as number
+    const valueAt = properties.valueAt(index)
+    const to = this.#putField(at, properties.buffer, properties.pairAt(index), valueAt - 1)
+    return this.#putField(to, properties.buffer, valueAt, properties.valueEnd(index))
+  }
+
+  #putField(at: number, source: Buffer, from: number, end: number): number {
+    this.#source.of(source)
+    return copyBytes(this.#target, putVarint(this.#target.buffer, at, end - from), this.#source, from, end)
+  }
+}
+
+function fieldBytes(length: number): number {
+  return varintBytes(length) + length
+}

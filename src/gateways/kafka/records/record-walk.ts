@@ -1,0 +1,84 @@
+import { VarintReader } from '../../../protocol/bytes/varint.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Refusal } from '../refusal.ts'
+
+const NULL = -1
+
+/** Reads and checks the records of a batch, one after the other. Their layout is in `batch-layout.ts`. */
+export class RecordWalk {
+  buffer: Buffer = Buffer.alloc(0)
+  /** Of the present record; -1 before the first one. */
+  index = -1
+  /** Size of the record. */
+  bytes = 0
+  timeDelta = 0
+  keyAt = 0
+  /** -1 for null. */
+  keyBytes = NULL
+  valueAt = 0
+  /** -1 for null. */
+  valueBytes = NULL
+  headerCount = 0
+  headersAt = 0
+  /** End of the record. */
+  end = 0
+  readonly #reader = new VarintReader()
+  #recordsEnd = 0
+  #count = 0
+
+  /** @param buffer has `count` records between `at` and `end`, not compressed */
+  begin(buffer: Buffer, at: number, end: number, count: number): this {
+    this.buffer = buffer
+    this.index = -1
+    this.end = at
+    this.#recordsEnd = end
+    this.#count = count
+    return this
+  }
+
+  /**
+   * @returns whether there is another record
+   * @throws Refusal INVALID_RECORD
+   */
+  next(): boolean {
+    const at = this.end
+    if (this.index + 1 === this.#count) {
+      if (at < this.#recordsEnd)
+        throw invalid(`the batch has more than the ${this.#count} records that it states`)
+      return false
+    }
+    const index = ++this.index
+    if (at === this.#recordsEnd) throw invalid(`the batch states ${this.#count} records, but has ${index}`)
+    const reader = this.#reader.begin(this.buffer, at, this.#recordsEnd)
+    const length = reader.field(1)
+    if (reader.isDamaged) throw invalid(`record ${index} has an invalid length`)
+    this.end = reader.at
+    this.bytes = this.end - at
+    // the byte of attributes has no meaning
+    reader.begin(this.buffer, this.end - length + 1, this.end)
+    this.timeDelta = reader.varlong()
+    const offsetDelta = reader.varint()
+    this.#readContent(reader)
+    if (reader.isDamaged || reader.at !== this.end || this.headerCount < 0)
+      throw invalid(`the fields of record ${index} do not match its length`)
+    if (offsetDelta !== index) throw invalid(`record ${index} has the offset delta ${offsetDelta}`)
+    return true
+  }
+
+  #readContent(reader: VarintReader): void {
+    this.keyBytes = reader.field(NULL)
+    this.keyAt = reader.at - Math.max(this.keyBytes, 0)
+    this.valueBytes = reader.field(NULL)
+    this.valueAt = reader.at - Math.max(this.valueBytes, 0)
+    this.headerCount = reader.varint()
+    this.headersAt = reader.at
+    for (let left = this.headerCount; left > 0 && !reader.isDamaged; left--) {
+      reader.field(0)
+      reader.field(NULL)
+    }
+  }
+}
+
+function invalid(problem: string): Refusal {
+  return new Refusal(ErrorCode.INVALID_RECORD, problem)
+}

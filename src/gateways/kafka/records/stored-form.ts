@@ -1,0 +1,147 @@
+import { base64Length, putBase64 } from '../../../protocol/bytes/base64.ts'
+import { ByteView, copyBytes } from '../../../protocol/bytes/byte-view.ts'
+import { putVarint, VarintReader } from '../../../protocol/bytes/varint.ts'
+import { PropertyName } from '../../../protocol/message/message-properties.ts'
+import { PROPERTIES_BYTES_MAX } from '../../../protocol/message/record-draft.ts'
+import { EXTRAS, ExtrasFlag } from '../../../protocol/message/record-extras.ts'
+import { HeaderChoice, isText } from './header-choice.ts'
+import { HEADER_ORDER, putOrderMark } from './header-order.ts'
+import type { RecordWalk } from './record-walk.ts'
+
+const [NAME_END, SEPARATOR, DIGIT_0] = [1, 2, 48]
+
+/** A longer key is not KEYS. */
+const KEYS_BYTES_MAX = 1024
+
+/** Leaves room for the mark of the producer, and for what a retry adds. */
+const OWN_BYTES_MAX = 30 * 1024
+
+/** Names and separators of KEYS, the order and the extras, with their flags and counts. */
+const OVERHEAD_BYTES = 60
+
+/** Upper limit for the size of the body and the properties of a record's message. */
+export function storedBytesMax({ bytes, valueBytes }: RecordWalk): number {
+  // the smallest header has two bytes. With its position it takes four digits of base64
+  return OVERHEAD_BYTES + 2 * bytes - Math.max(valueBytes, 0)
+}
+
+/**
+ * The body and the properties of the message for a record (docs/kafka-records.md). `RecordContent` is the reverse.
+ * One instance is reused.
+ */
+export class StoredForm {
+  /** Has the properties up to `propertiesEnd`, each with its separator. More may be added. */
+  readonly properties: Buffer = Buffer.allocUnsafeSlow(PROPERTIES_BYTES_MAX)
+  propertiesEnd = 0
+  /** Whether the properties may include KEYS or TAGS. */
+  mayHaveKeys = false
+  body: Buffer = this.properties
+  bodyAt = 0
+  bodyEnd = 0
+  readonly #headers = new HeaderChoice()
+  readonly #reader = new VarintReader()
+  readonly #source = new ByteView()
+  readonly #target = new ByteView()
+  readonly #extras = new ByteView()
+  readonly #scratch: Buffer = Buffer.allocUnsafeSlow(OWN_BYTES_MAX)
+
+  constructor() {
+    this.#target.of(this.properties)
+  }
+
+  set(record: RecordWalk): void {
+    const { buffer, headerCount, keyAt, keyBytes, valueAt, valueBytes } = record
+    this.#source.of(buffer)
+    this.body = buffer
+    this.bodyAt = valueAt
+    this.bodyEnd = valueAt + Math.max(valueBytes, 0)
+    this.propertiesEnd = 0
+    const isKeyPlain = keyBytes <= KEYS_BYTES_MAX && isText(buffer, keyAt, keyAt + keyBytes, false)
+    if (isKeyPlain) {
+      this.#putText(PropertyName.KEYS, NAME_END)
+      this.#putBytes(keyAt, keyAt + keyBytes, SEPARATOR)
+    }
+    const plainCount = headerCount > 0 ? this.#putHeaders(record) : 0
+    this.mayHaveKeys = isKeyPlain || plainCount > 0
+    const extraKeyBytes = isKeyPlain ? -1 : keyBytes
+    if (extraKeyBytes >= 0 || plainCount < headerCount || valueBytes < 0)
+      this.#putExtras(record, extraKeyBytes, headerCount - plainCount)
+  }
+
+  /** @returns how many are properties */
+  #putHeaders(record: RecordWalk): number {
+    const headers = this.#headers
+    headers.choose(record)
+    for (let index = 0; index < record.headerCount - headers.skipped; index++) {
+      if (headers.isPlain[index] === 0) continue
+      this.#putBytes(headers.nameAt[index] as number, headers.nameEnd[index] as number, NAME_END)
+      this.#putBytes(headers.valueAt[index] as number, headers.valueEnd[index] as number, SEPARATOR)
+    }
+    if (headers.plainCount > 1) this.#putOrder(record.headerCount - headers.skipped)
+    return headers.plainCount
+  }
+
+  #putOrder(candidateCount: number): void {
+    const { hashes, isPlain } = this.#headers
+    this.#putText(HEADER_ORDER, NAME_END)
+    for (let index = 0; index < candidateCount; index++)
+      if (isPlain[index] === 1)
+        this.propertiesEnd = putOrderMark(this.properties, this.propertiesEnd, hashes[index] as number)
+    this.properties[this.propertiesEnd++] = SEPARATOR
+  }
+
+  /** @param keyBytes -1 if the key is not among the extras */
+  #putExtras(record: RecordWalk, keyBytes: number, headerCount: number): void {
+    const { properties } = this
+    const valueBytes = this.bodyEnd - this.bodyAt
+    const bytesMax = record.bytes - valueBytes + headerCount
+    const extras = bytesMax <= OWN_BYTES_MAX ? this.#scratch : Buffer.allocUnsafe(bytesMax)
+    const bytes = keyBytes < 0 && headerCount === 0 ? 0 : this.#encode(extras, record, keyBytes, headerCount)
+    const isInBody = this.propertiesEnd + base64Length(bytes) > OWN_BYTES_MAX
+    this.#putText(EXTRAS, NAME_END)
+    properties[this.propertiesEnd++] =
+      DIGIT_0 + (record.valueBytes < 0 ? ExtrasFlag.NULL_VALUE : 0) + (isInBody ? ExtrasFlag.IN_BODY : 0)
+    if (isInBody) {
+      this.#putText(String(bytes), SEPARATOR)
+      this.body = Buffer.concat([extras.subarray(0, bytes), this.body.subarray(this.bodyAt, this.bodyEnd)])
+      this.bodyAt = 0
+      this.bodyEnd = this.body.length
+      return
+    }
+    this.propertiesEnd = putBase64(properties, this.propertiesEnd, extras, 0, bytes)
+    properties[this.propertiesEnd++] = SEPARATOR
+  }
+
+  /** @returns the size of the extras */
+  #encode(extras: Buffer, record: RecordWalk, keyBytes: number, headerCount: number): number {
+    const { isPlain, skipped } = this.#headers
+    const target = this.#extras
+    target.of(extras)
+    let to = putVarint(extras, 0, keyBytes)
+    if (keyBytes > 0) to = copyBytes(target, to, this.#source, record.keyAt, record.keyAt + keyBytes)
+    to = putVarint(extras, to, headerCount)
+    const reader = this.#reader.begin(record.buffer, record.headersAt, record.end)
+    for (let index = 0, position = 0; index < record.headerCount; index++) {
+      const { at } = reader
+      reader.field(0)
+      reader.field(-1)
+      if (index >= skipped && isPlain[index - skipped] === 1) position++
+      else to = copyBytes(target, putVarint(extras, to, position), this.#source, at, reader.at)
+    }
+    return to
+  }
+
+  #putText(text: string, endByte: number): void {
+    const { properties } = this
+    let to = this.propertiesEnd
+    for (let index = 0; index < text.length; index++) properties[to++] = text.charCodeAt(index)
+    properties[to] = endByte
+    this.propertiesEnd = to + 1
+  }
+
+  #putBytes(at: number, end: number, endByte: number): void {
+    const to = copyBytes(this.#target, this.propertiesEnd, this.#source, at, end)
+    this.properties[to] = endByte
+    this.propertiesEnd = to + 1
+  }
+}

@@ -1,0 +1,128 @@
+import { topicAccess } from '../../auth/accesses.ts'
+import type { Access, Action } from '../../auth/policy.ts'
+import { MqError } from '../../base/errors.ts'
+import type { AnyHandler, Call } from './call.ts'
+import { type CallHeader, writeResponse } from './codec/api.ts'
+import type { Draft } from './codec/schema.ts'
+import type { WireWriter } from './codec/wire-writer.ts'
+import type { KafkaConnection, Place } from './kafka-connection.ts'
+import type { GatewayParts } from './kafka-parts.ts'
+import { storedTopicOf } from './names.ts'
+import { type ErrorFields, errorFieldsOf, logRefusal, Refusal } from './refusal.ts'
+import { currentUserOf } from './sasl/current-user.ts'
+
+/** What all calls of a gateway share. */
+export interface CallParts extends GatewayParts {
+  readonly writer: WireWriter
+}
+
+/** A request from its arrival to its response. */
+export class RunningCall implements Call<unknown> {
+  readonly connection: KafkaConnection
+  readonly version: number
+  readonly correlationId: number
+  readonly clientId: string
+  readonly #parts: CallParts
+  readonly #handler: AnyHandler
+  readonly #request: unknown
+  /** Undefined after the response. */
+  #place: Place | undefined
+
+  constructor(
+    parts: CallParts,
+    connection: KafkaConnection,
+    handler: AnyHandler,
+    given: CallHeader & { readonly clientId: string; readonly request: unknown },
+  ) {
+    this.#parts = parts
+    this.connection = connection
+    this.#handler = handler
+    this.version = given.version
+    this.correlationId = given.correlationId
+    this.clientId = given.clientId
+    this.#request = given.request
+    this.#place = connection.expect()
+    parts.watcher?.began(handler.api, given.clientId)
+  }
+
+  run(): void {
+    try {
+      const result = this.#handler.handle(this.#request, this)
+      if (result instanceof Promise)
+        result.then((response) => this.respond(response)).catch((error) => this.fail(error))
+      else if (result !== undefined) this.respond(result)
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  mayDo(access: Access, isQuiet = false): boolean {
+    const { authority, log } = this.#parts
+    if (!authority) return true
+    const { principal, remote } = this.connection
+    const user = currentUserOf(authority, this.connection)
+    if (typeof user !== 'string' && user.mayDo(access, remote.host)) return true
+    if (isQuiet) return false
+    const { name, type } = access.resource
+    const needed = `${access.anyOf.length > 1 ? 'one of ' : ''}${access.anyOf.join(', ')}`
+    const reason = `User:${principal?.name} has no permission to access ${type}:${name} from ${remote.host}: it needs ${needed}`
+    logRefusal(log, this.connection, typeof user === 'string' ? user : reason)
+    return false
+  }
+
+  mayUseTopic(name: string, anyOf: readonly Action[], isQuiet = false): boolean {
+    if (!this.#parts.authority) return true
+    const stored = storedTopicOf(name)
+    // an invalid name is refused as that
+    return stored === undefined || this.mayDo(topicAccess(stored, anyOf), isQuiet)
+  }
+
+  respond(response: Draft<unknown>): void {
+    const { connection } = this
+    const { auditor, cluster, gate, watcher, writer } = this.#parts
+    const place = this.#place
+    const { api } = this.#handler
+    if (!place) return
+    if (!connection.isClosed) writeResponse(writer, api, this, response)
+    this.#place = undefined
+    auditor?.responded(api, this.#request, response, this)
+    if (connection.isClosed) return
+    if (writer.errorCode !== 0) watcher?.failed(api, writer.errorCode)
+    if (gate && !this.#handler.isUngated && cluster.isLeader) {
+      connection.keep(place, writer)
+      gate(() => connection.send(place))
+    } else connection.send(place, writer)
+  }
+
+  /** Responds with the frame that the leader has returned for this request. */
+  relay(frame: Buffer): void {
+    const { writer } = this.#parts
+    const place = this.#place
+    this.#place = undefined
+    writer.begin().raw(frame)
+    if (place) this.connection.send(place, writer)
+  }
+
+  fail(error: unknown): void {
+    const { api, role } = this.#handler
+    if (!(error instanceof Refusal || error instanceof MqError))
+      this.#parts.log.error({ err: error, call: api.name }, 'a request of a Kafka client has failed')
+    this.refuse(errorFieldsOf(error, role))
+  }
+
+  refuse(error: ErrorFields): void {
+    if (!this.#place) return
+    const response = this.#handler.refuse(this.#request, error, this)
+    if (response !== undefined) this.respond(response)
+    else {
+      this.endSilently()
+      this.connection.destroy()
+    }
+  }
+
+  endSilently(): void {
+    const place = this.#place
+    this.#place = undefined
+    if (place) this.connection.send(place)
+  }
+}

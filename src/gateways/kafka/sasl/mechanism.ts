@@ -1,0 +1,39 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { Principal } from '../../../auth/authority.ts'
+
+/** The text for a wrong password and for an unknown user. It does not reveal whether the user exists. */
+export const WRONG_CREDENTIALS = 'the user name or the password is wrong'
+
+/** A login that has failed. Its message goes to the client and to the log, so it has no text of the client. */
+export class LoginRefused extends Error {}
+
+/** The answer to a message of the client. */
+export interface LoginStep {
+  readonly reply: Buffer
+  /** Set in the last step, when the client has proved that it is this user. */
+  readonly principal?: Principal
+}
+
+/** The server's side of one login with a SASL mechanism. */
+export interface Login {
+  /**
+   * @param message valid only until this call returns
+   * @throws LoginRefused
+   */
+  step(message: Buffer): LoginStep | Promise<LoginStep>
+}
+
+/** Compares in a time that depends neither on where the secrets differ nor on whether their lengths do. */
+export function isSameSecret(one: Buffer | string, other: Buffer | string): boolean {
+  return timingSafeEqual(digestOf(one), digestOf(other))
+}
+
+/** @throws LoginRefused if a client wants the rights of another user (the authorization id of SASL) */
+export function checkActsAs(actsAs: string, user: string): void {
+  if (actsAs !== '' && actsAs !== user)
+    throw new LoginRefused('a user cannot act as another one: leave the authorization id empty')
+}
+
+function digestOf(secret: Buffer | string): Buffer {
+  return createHash('sha256').update(secret).digest()
+}

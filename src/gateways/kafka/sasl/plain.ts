@@ -1,0 +1,29 @@
+import type { Authority } from '../../../auth/authority.ts'
+import {
+  checkActsAs,
+  isSameSecret,
+  type Login,
+  LoginRefused,
+  type LoginStep,
+  WRONG_CREDENTIALS,
+} from './mechanism.ts'
+
+/** PLAIN (RFC 4616): one message with authorization id, user and password, separated by zero bytes. */
+export class PlainLogin implements Login {
+  readonly #authority: Authority
+
+  constructor(authority: Authority) {
+    this.#authority = authority
+  }
+
+  step(message: Buffer): LoginStep {
+    const [actsAs = '', user, password, ...rest] = message.toString().split('\0')
+    if (!user || !password || rest.length > 0)
+      throw new LoginRefused('the message of PLAIN must have a user name and a password')
+    checkActsAs(actsAs, user)
+    const principal = this.#authority.principal(user)
+    if (!isSameSecret(password, principal?.secret ?? '') || !principal)
+      throw new LoginRefused(WRONG_CREDENTIALS)
+    return { reply: Buffer.alloc(0), principal }
+  }
+}

@@ -1,0 +1,71 @@
+import { createHash, createHmac, pbkdf2 } from 'node:crypto'
+import { promisify } from 'node:util'
+import type { Principal } from '../../../auth/authority.ts'
+import type { Random } from '../../../base/host.ts'
+
+export type ScramHash = 'sha256' | 'sha512'
+
+/** The minimum of RFC 7677, and Kafka's default. Kafka's clients refuse fewer. */
+export const SCRAM_ITERATIONS = 4096
+
+const KEY_BYTES: Readonly<Record<ScramHash, number>> = { sha256: 32, sha512: 64 }
+const SALT_BYTES = 24
+
+/** What a server needs of a password (RFC 5802, section 3). */
+export interface ScramKey {
+  readonly storedKey: Buffer
+  readonly serverKey: Buffer
+}
+
+/**
+ * Derives the keys of SCRAM from the passwords of users. A derivation takes milliseconds, so it runs in the
+ * thread pool. Only one runs at a time, because the log needs the other threads.
+ */
+export class ScramKeys {
+  /** Keys with which a user has logged in. A changed user is a new object. */
+  readonly proven: Readonly<Record<ScramHash, WeakMap<Principal, ScramKey>>> = {
+    sha256: new WeakMap(),
+    sha512: new WeakMap(),
+  }
+  readonly #saltKey: Buffer
+  #last: Promise<unknown> = Promise.resolve()
+
+  constructor(random: Random) {
+    this.#saltKey = random.bytes(32)
+  }
+
+  /** Each name has a salt until the next start, so that it does not show whether the user exists. */
+  saltOf(hash: ScramHash, user: string): Buffer {
+    return hmac(hash, this.#saltKey, user).subarray(0, SALT_BYTES)
+  }
+
+  /**
+   * @param isWanted asked when it is the turn of this derivation
+   * @returns undefined if it was no longer wanted
+   */
+  derive(
+    hash: ScramHash,
+    { password, user }: { readonly user: string; readonly password: string },
+    isWanted: () => boolean,
+  ): Promise<ScramKey | undefined> {
+    const derived = this.#last.then(() =>
+      isWanted() ? keyOf(hash, password, this.saltOf(hash, user)) : undefined,
+    )
+    this.#last = Promise.allSettled([derived]).then(() => undefined)
+    return derived
+  }
+}
+
+export function hmac(hash: ScramHash, key: Buffer, text: string): Buffer {
+  return createHmac(hash, key).update(text).digest()
+}
+
+/** Kafka and its clients use the password as it is, without SASLprep. */
+async function keyOf(hash: ScramHash, password: string, salt: Buffer): Promise<ScramKey> {
+  const salted = await promisify(pbkdf2)(password, salt, SCRAM_ITERATIONS, KEY_BYTES[hash], hash)
+  const clientKey = hmac(hash, salted, 'Client Key')
+  return {
+    storedKey: createHash(hash).update(clientKey).digest(),
+    serverKey: hmac(hash, salted, 'Server Key'),
+  }
+}

@@ -1,0 +1,116 @@
+import assert from 'node:assert/strict'
+import type { TestContext } from 'node:test'
+import type { Listener } from '../../../base/host.ts'
+import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
+import type { Api } from '../codec/api.ts'
+import type { Draft } from '../codec/schema.ts'
+import { KafkaGateway } from '../kafka-gateway.ts'
+import type { KafkaCluster, KafkaParts, KafkaSettings } from '../kafka-parts.ts'
+import { TestKafkaClient } from './test-client.ts'
+
+const ADDRESS = { host: '10.0.0.1', port: 9092 }
+
+/** Virtual milliseconds after which `until` fails. */
+const WAIT_MS_MAX = 20_000
+
+type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
+
+interface Options
+  extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
+    Partial<Pick<KafkaParts, 'authority' | 'gate'>> {
+  readonly memoryBytesMax?: number
+}
+
+/** The Kafka gateway of a test broker with one client, on a simulated network and in virtual time. */
+export class TestKafka {
+  readonly test: BrokerFixture
+  readonly gateway: KafkaGateway
+  readonly budget: ConnectionBudget
+  readonly settings: Changeable<KafkaSettings> = {
+    kafkaNumPartitions: 1,
+    kafkaTransactionTimeoutMsMax: 900_000,
+    kafkaInitialRebalanceDelayMs: 0,
+  }
+  readonly cluster: Changeable<KafkaCluster> = {
+    nodes: [{ id: 0, ...ADDRESS, isInSync: true }],
+    ownId: 0,
+    leaderId: 0,
+    isLeader: true,
+    isElsewhere: () => false,
+  }
+  readonly #clients: TestKafkaClient[] = []
+  #listener: Listener | undefined
+  #closing: Promise<void> | undefined
+
+  private constructor({ authority, gate, memoryBytesMax, ...options }: Options) {
+    this.test = BrokerFixture.open(options)
+    const { broker, clock, turn } = this.test
+    this.budget = new ConnectionBudget(clock, {
+      ...CONNECTION_CAPS,
+      ...(memoryBytesMax && { memoryBytesMax }),
+    })
+    const { budget, cluster, settings } = this
+    this.gateway = new KafkaGateway(broker, { turn, budget, settings, cluster, authority, gate })
+  }
+
+  /** It is closed after the test. For a restart, close it and open another one with its `test.host`. */
+  static async open(t: Pick<TestContext, 'after'>, options: Options = {}): Promise<TestKafka> {
+    const kafka = new TestKafka(options)
+    t.after(() => kafka.close())
+    kafka.#listener = await kafka.settled(
+      kafka.test.host.net.listen(ADDRESS, (connection) => kafka.gateway.accept(connection)),
+    )
+    await kafka.connect()
+    return kafka
+  }
+
+  /** The first client. */
+  get client(): TestKafkaClient {
+    return this.#clients[0] as TestKafkaClient
+  }
+
+  async connect(): Promise<TestKafkaClient> {
+    const client = new TestKafkaClient(await this.settled(this.test.host.net.connect(ADDRESS, 3000)))
+    this.#clients.push(client)
+    return client
+  }
+
+  /** Asks through the first client, and lets time pass until the response. */
+  ask<Request, Response>(
+    api: Api<Request, Response>,
+    request: Draft<Request>,
+    version?: number,
+  ): Promise<Response> {
+    return this.settled(this.client.ask(api, request, version))
+  }
+
+  /** Lets the broker work until the condition holds. */
+  async until(isDone: () => boolean): Promise<void> {
+    for (let ms = 0; !isDone(); ms++) {
+      assert.ok(ms < WAIT_MS_MAX, `still waiting for ${isDone}`)
+      await this.test.clock.advance(1)
+    }
+  }
+
+  async settled<Value>(promise: Promise<Value>): Promise<Value> {
+    let isSettled = false
+    const done = (): void => {
+      isSettled = true
+    }
+    promise.then(done, done)
+    await this.until(() => isSettled)
+    return promise
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  async #close(): Promise<void> {
+    await this.settled(Promise.all([this.#listener?.close(), this.gateway.close()]))
+    for (const client of this.#clients) client.close()
+    await this.settled(this.test.close())
+  }
+}

@@ -1,0 +1,141 @@
+import type { Broker } from '../../../broker/broker.ts'
+import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  bool,
+  type Draft,
+  int8,
+  int16,
+  int32,
+  nullable,
+  string,
+  struct,
+  type ValueOf,
+} from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { type ErrorFields, Refusal } from '../refusal.ts'
+import { ResourceType } from './describe-configs.ts'
+import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { checkedConfig, checkedConfigs, configOf } from './topic-configs.ts'
+
+export const Operation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
+
+const change = struct({ name: string, operation: int8, value: nullable(string) })
+
+const response = struct({
+  throttleTimeMs: int32,
+  resources: array(struct({ errorCode: int16, errorMessage: nullable(string), type: int8, name: string })),
+})
+
+/** Replaces all settings of a topic. */
+export const AlterConfigs = defineApi({
+  key: 33,
+  name: 'AlterConfigs',
+  versionMin: 0,
+  versionMax: 2,
+  flexibleSince: 2,
+  request: struct({
+    resources: array(
+      struct({ type: int8, name: string, configs: array(struct({ name: string, value: nullable(string) })) }),
+    ),
+    validateOnly: bool,
+  }),
+  response,
+})
+
+export const IncrementalAlterConfigs = defineApi({
+  key: 44,
+  name: 'IncrementalAlterConfigs',
+  versionMin: 0,
+  versionMax: 1,
+  flexibleSince: 1,
+  request: struct({
+    resources: array(struct({ type: int8, name: string, configs: array(change) })),
+    validateOnly: bool,
+  }),
+  response,
+})
+
+type Response = Draft<ValueOf<typeof response>>
+type Configs = ReadonlyMap<string, string>
+
+interface Request<Config> {
+  readonly resources: readonly {
+    readonly type: number
+    readonly name: string
+    readonly configs: readonly Config[]
+  }[]
+  readonly validateOnly: boolean
+}
+
+export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
+  const refuse = ({ resources }: Request<unknown>, error: ErrorFields): Response => ({
+    resources: resources.map(({ name, type }) => ({ name, type, ...error })),
+  })
+  return [
+    defineHandler({
+      api: AlterConfigs,
+      role: 'controller',
+      handle: (request, call) =>
+        alter(parts, request, call, (configs) =>
+          checkedConfigs(configs.filter(({ value }) => value !== null)),
+        ),
+      refuse,
+    }),
+    defineHandler({
+      api: IncrementalAlterConfigs,
+      role: 'controller',
+      handle: (request, call) =>
+        alter(parts, request, call, (changes, before) => changed(parts.broker, before, changes)),
+      refuse,
+    }),
+  ]
+}
+
+async function alter<Config>(
+  parts: GatewayParts,
+  { resources, validateOnly }: Request<Config>,
+  caller: Caller,
+  nextOf: (configs: readonly Config[], before: Configs) => Configs,
+): Promise<Response> {
+  const { policies } = parts.broker
+  const errors = await resultsOf(parts, resources, ({ configs, name, type }): undefined => {
+    if (type !== ResourceType.TOPIC)
+      throw new Refusal(
+        ErrorCode.INVALID_REQUEST,
+        'Kafka clients can change only the settings of topics. For the broker, use ternmq broker config',
+      )
+    requireRight(caller, name, ['Update', 'Create'])
+    const topic = requireTopic(parts, name)
+    const next = nextOf(configs, policies.of(topic.name).configs)
+    if (!validateOnly) policies.set(topic.name, next)
+  })
+  return { resources: resources.map(({ name, type }, index) => ({ name, type, ...errors[index] })) }
+}
+
+function changed(broker: Broker, before: Configs, changes: readonly ValueOf<typeof change>[]): Configs {
+  const configs = new Map(before)
+  for (const { name, operation, value } of changes) {
+    const present = configOf(broker, configs, name)
+    if (operation === Operation.DELETE) configs.delete(name)
+    else if (operation === Operation.SET) configs.set(name, checkedConfig(name, value))
+    else if (present.type !== ConfigType.LIST)
+      throw new Refusal(ErrorCode.INVALID_CONFIG, `${name} is not a list: set or delete it`)
+    else configs.set(name, checkedConfig(name, changedList(present.value, operation, value ?? '')))
+  }
+  return configs
+}
+
+function changedList(list: string, operation: number, value: string): string {
+  const items = new Set(itemsOf(list))
+  for (const item of itemsOf(value)) {
+    if (operation === Operation.APPEND) items.add(item)
+    else if (operation === Operation.SUBTRACT) items.delete(item)
+    else throw new Refusal(ErrorCode.INVALID_REQUEST, `there is no operation ${operation}`)
+  }
+  items.delete('')
+  return [...items].join(',')
+}

@@ -1,0 +1,153 @@
+import { groupAccess } from '../../../auth/accesses.ts'
+import type { BrokerSettings } from '../../../broker/broker-settings.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  between,
+  bool,
+  int8,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  until,
+  withDefault,
+} from '../codec/schema.ts'
+import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
+import { storedGroupOf } from '../names.ts'
+import type { ErrorFields } from '../refusal.ts'
+import type { StuckProducers } from '../transactions/stuck-producers.ts'
+
+/** The list of operations that a user may do. This value means that the broker does not report it. */
+export const authorizedOperations = withDefault(int32, -(2 ** 31))
+
+const nodeId = withDefault(int32, -1)
+const port = withDefault(int32, -1)
+
+const KeyType = { GROUP: 0, TRANSACTION: 1 } as const
+const BROKER_ENDPOINTS = 1
+
+export const FindCoordinator = defineApi({
+  key: 10,
+  name: 'FindCoordinator',
+  versionMin: 0,
+  versionMax: 4,
+  flexibleSince: 3,
+  request: struct({ key: until(3, string), keyType: since(1, int8), keys: since(4, array(string)) }),
+  response: struct({
+    throttleTimeMs: since(1, int32),
+    errorCode: until(3, int16),
+    errorMessage: between(1, 3, nullable(string)),
+    id: until(3, nodeId),
+    host: until(3, string),
+    port: until(3, port),
+    coordinators: since(
+      4,
+      array(
+        struct({
+          key: string,
+          id: nodeId,
+          host: string,
+          port,
+          errorCode: int16,
+          errorMessage: nullable(string),
+        }),
+      ),
+    ),
+  }),
+})
+
+export const DescribeCluster = defineApi({
+  key: 60,
+  name: 'DescribeCluster',
+  versionMin: 0,
+  versionMax: 2,
+  flexibleSince: 0,
+  request: struct({
+    includeOperations: bool,
+    endpointType: since(1, withDefault(int8, BROKER_ENDPOINTS)),
+    includeFenced: since(2, bool),
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    errorCode: int16,
+    errorMessage: nullable(string),
+    endpointType: since(1, withDefault(int8, BROKER_ENDPOINTS)),
+    clusterId: string,
+    controllerId: nodeId,
+    brokers: array(
+      struct({ id: int32, host: string, port, rack: nullable(string), isFenced: since(2, bool) }),
+    ),
+    authorizedOperations,
+  }),
+})
+
+/** The brokers of one name are a cluster to Kafka clients. */
+export function clusterIdOf({ brokerClusterName, brokerName }: BrokerSettings): string {
+  return `${brokerClusterName}-${brokerName}`
+}
+
+/** The leader, if clients can be given its address; else -1. */
+export function leaderIdOf({ leaderId, nodes }: KafkaCluster): number {
+  return nodes.some(({ id }) => id === leaderId) ? leaderId : -1
+}
+
+/** Each broker has each partition. As in Kafka, one that is down remains a replica. */
+export function replicaIdsOf({ downIds = [], nodes }: KafkaCluster): number[] {
+  return [...new Set([...nodes.map(({ id }) => id), ...downIds])].sort((a, b) => a - b)
+}
+
+/** The leader is the coordinator of all groups and transactions. */
+export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckProducers): AnyHandler {
+  const find = (key: string, keyType: number, caller: Caller): Partial<ErrorFields> => {
+    if (keyType !== KeyType.GROUP && keyType !== KeyType.TRANSACTION)
+      return {
+        errorCode: ErrorCode.INVALID_REQUEST,
+        errorMessage: 'only groups and transactions have a coordinator',
+      }
+    const group = keyType === KeyType.GROUP ? storedGroupOf(key) : undefined
+    if (group !== undefined && !caller.mayDo(groupAccess(group, ['Sub', 'Get', 'Update', 'Delete'])))
+      return {
+        errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED,
+        errorMessage: `no permission for group ${key}`,
+      }
+    if (keyType === KeyType.TRANSACTION) stuck.noteSearch(key, caller.connection)
+    const leader = cluster.nodes.find(({ id }) => id === cluster.leaderId)
+    if (leader) return { ...leader, errorCode: ErrorCode.NONE }
+    return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: 'there is no leader at present' }
+  }
+  return defineHandler({
+    api: FindCoordinator,
+    role: 'any',
+    isUngated: true,
+    handle: ({ key, keys, keyType }, call) =>
+      call.version < 4
+        ? find(key, keyType, call)
+        : { coordinators: keys.map((each) => ({ key: each, ...find(each, keyType, call) })) },
+    refuse: ({ keys }, error) => ({ ...error, coordinators: keys.map((key) => ({ key, ...error })) }),
+  })
+}
+
+export function describeClusterHandler({ broker, cluster }: GatewayParts): AnyHandler {
+  return defineHandler({
+    api: DescribeCluster,
+    role: 'any',
+    isUngated: true,
+    handle: ({ endpointType }) =>
+      endpointType === BROKER_ENDPOINTS
+        ? {
+            clusterId: clusterIdOf(broker.settings),
+            controllerId: leaderIdOf(cluster),
+            brokers: cluster.nodes,
+          }
+        : {
+            errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE,
+            errorMessage: 'this is a broker: use bootstrap.servers, not bootstrap.controllers',
+          },
+    refuse: (_, error) => error,
+  })
+}

@@ -1,0 +1,187 @@
+import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import { encode, orEncoded } from '../codec/encoded.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  bool,
+  type Draft,
+  int8,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  uuid,
+  withDefault,
+} from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { storedTopicOf, storedTopicsOf } from '../names.ts'
+import { findTopic, isTopic, partitionCountOf } from '../partitions.ts'
+import { Refusal } from '../refusal.ts'
+import { replicaIdsOf } from './cluster-calls.ts'
+import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+import { allConfigsOf, checkedConfigs } from './topic-configs.ts'
+import { topicIdOf } from './topic-ids.ts'
+
+const createdTopic = struct({
+  name: string,
+  topicId: since(7, uuid),
+  errorCode: int16,
+  errorMessage: since(1, nullable(string)),
+  partitionCount: since(5, withDefault(int32, -1)),
+  replicationFactor: since(5, withDefault(int16, -1)),
+  // never null: Java's admin client would fail
+  configs: since(
+    5,
+    array(
+      struct({
+        name: string,
+        value: nullable(string),
+        isReadOnly: bool,
+        source: int8,
+        isSensitive: bool,
+      }),
+    ),
+  ),
+})
+
+export const CreateTopics = defineApi({
+  key: 19,
+  name: 'CreateTopics',
+  versionMin: 0,
+  versionMax: 7,
+  flexibleSince: 5,
+  request: struct({
+    topics: array(
+      struct({
+        name: string,
+        partitionCount: withDefault(int32, -1),
+        replicationFactor: withDefault(int16, -1),
+        assignments: array(struct({ partition: int32, brokerIds: array(int32) })),
+        configs: array(struct({ name: string, value: nullable(string) })),
+      }),
+    ),
+    timeoutMs: int32,
+    validateOnly: since(1, bool),
+  }),
+  response: struct({
+    throttleTimeMs: since(2, int32),
+    topics: array(orEncoded(createdTopic)),
+  }),
+})
+
+export const CreatePartitions = defineApi({
+  key: 37,
+  name: 'CreatePartitions',
+  versionMin: 0,
+  versionMax: 3,
+  flexibleSince: 2,
+  request: struct({
+    topics: array(
+      struct({
+        name: string,
+        count: int32,
+        assignments: nullable(array(struct({ brokerIds: array(int32) }))),
+      }),
+    ),
+    timeoutMs: int32,
+    validateOnly: bool,
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    topics: array(struct({ name: string, errorCode: int16, errorMessage: nullable(string) })),
+  }),
+})
+
+type Wanted = RequestOf<typeof CreateTopics>['topics'][number]
+type Created = Draft<ResponseOf<typeof CreateTopics>['topics'][number]>
+
+export function createTopicsHandler(parts: GatewayParts): AnyHandler {
+  return defineHandler({
+    api: CreateTopics,
+    role: 'controller',
+    handle: async ({ topics, validateOnly }, call) => {
+      await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
+      const results = await resultsOf(parts, topics, (wanted) =>
+        encode(CreateTopics, call.version, createdTopic, create(parts, wanted, validateOnly, call)),
+      )
+      return { topics: topics.map(({ name }, index) => ({ name, ...results[index] })) }
+    },
+    refuse: ({ topics }, error) => ({ topics: topics.map(({ name }) => ({ name, ...error })) }),
+  })
+}
+
+export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
+  return defineHandler({
+    api: CreatePartitions,
+    role: 'controller',
+    handle: async ({ topics, validateOnly }, call) => {
+      const errors = await resultsOf(parts, topics, ({ count, name }): undefined => {
+        requireRight(call, name, ['Update', 'Create'])
+        const topic = requireTopic(parts, name)
+        checkPartitionCount(count)
+        const now = partitionCountOf(topic)
+        if (count <= now)
+          throw new Refusal(
+            ErrorCode.INVALID_PARTITIONS,
+            `topic ${name} has ${now} partitions already: ask for more`,
+          )
+        if (!validateOnly)
+          parts.broker.topics.put({ ...topic.config, readQueueNums: count, writeQueueNums: count })
+      })
+      return { topics: topics.map(({ name }, index) => ({ name, ...errors[index] })) }
+    },
+    refuse: ({ topics }, error) => ({ topics: topics.map(({ name }) => ({ name, ...error })) }),
+  })
+}
+
+function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, caller: Caller): Created {
+  const { broker, cluster } = parts
+  const { name } = wanted
+  requireRight(caller, name, ['Create'])
+  const found = findTopic(parts, name)
+  if (isTopic(found)) throw new Refusal(ErrorCode.TOPIC_ALREADY_EXISTS, `topic ${name} already exists`)
+  if (found.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    throw new Refusal(found.errorCode, found.errorMessage)
+  const stored = storedTopicOf(name) as string
+  broker.topics.checkName(stored)
+  const partitionCount = wantedPartitionCount(parts, wanted)
+  const replicationFactor = replicaIdsOf(cluster).length
+  checkReplicas(wanted, replicationFactor)
+  const own = checkedConfigs(wanted.configs)
+  const created = { name, partitionCount, replicationFactor, configs: allConfigsOf(broker, own) }
+  if (validateOnly) return created
+  // the policy first: a compacted topic must never exist without it
+  broker.policies.set(stored, own)
+  broker.topics.put(topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount }))
+  return { ...created, topicId: topicIdOf({ name: stored }) }
+}
+
+function wantedPartitionCount({ settings }: GatewayParts, { assignments, partitionCount }: Wanted): number {
+  if (assignments.length > 0 && partitionCount !== -1)
+    throw new Refusal(ErrorCode.INVALID_REQUEST, 'give a number of partitions or their assignments, not both')
+  const count = assignments.length || (partitionCount === -1 ? settings.kafkaNumPartitions : partitionCount)
+  checkPartitionCount(count)
+  return count
+}
+
+function checkPartitionCount(count: number): void {
+  if (count < 1 || count > TOPIC_QUEUES_MAX)
+    throw new Refusal(
+      ErrorCode.INVALID_PARTITIONS,
+      `a topic has 1 to ${TOPIC_QUEUES_MAX} partitions, got ${count}`,
+    )
+}
+
+/** Each broker of the group has each topic. So a topic can get more copies than it asks for, but never fewer. */
+function checkReplicas({ assignments, replicationFactor }: Wanted, brokerCount: number): void {
+  const factor = assignments[0]?.brokerIds.length ?? replicationFactor
+  if (factor === -1 || (factor >= 1 && factor <= brokerCount)) return
+  throw new Refusal(
+    ErrorCode.INVALID_REPLICATION_FACTOR,
+    `the replication factor must be -1, or positive and at most the number of brokers (${brokerCount}); got ${factor}`,
+  )
+}

@@ -1,0 +1,85 @@
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import { type AnyHandler, defineHandler } from '../call.ts'
+import { defineApi } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { array, int16, int32, int64, string, struct } from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { hasPartition } from '../partitions.ts'
+import { Refusal } from '../refusal.ts'
+import { requireRight, requireTopic, resultsOf } from './each-item.ts'
+
+export const DeleteRecords = defineApi({
+  key: 21,
+  name: 'DeleteRecords',
+  versionMin: 0,
+  versionMax: 2,
+  flexibleSince: 2,
+  request: struct({
+    topics: array(struct({ name: string, partitions: array(struct({ partition: int32, offset: int64 })) })),
+    timeoutMs: int32,
+  }),
+  response: struct({
+    throttleTimeMs: int32,
+    topics: array(
+      struct({
+        name: string,
+        partitions: array(struct({ partition: int32, lowWatermark: int64, errorCode: int16 })),
+      }),
+    ),
+  }),
+})
+
+/** As an offset: the end of the partition. */
+const END = -1
+
+/** Moves start offsets. The messages stay in the log until their files expire. */
+export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
+  const { broker } = parts
+  return defineHandler({
+    api: DeleteRecords,
+    role: 'leader',
+    handle: async ({ topics }, call) => {
+      const items = topics.flatMap(({ name, partitions }) => partitions.map((each) => ({ name, ...each })))
+      // each topic is one line of the journal, however many partitions it has
+      const moved = new Map<Topic, Map<number, number>>()
+      const results = await resultsOf(parts, items, ({ name, offset, partition }) => {
+        requireRight(call, name, ['Delete'])
+        const topic = requireTopic(parts, name)
+        const starts = moved.get(topic) ?? new Map<number, number>()
+        const lowWatermark = Math.max(startAfter(parts, topic, partition, offset), starts.get(partition) ?? 0)
+        moved.set(topic, starts.set(partition, lowWatermark))
+        return { lowWatermark }
+      })
+      for (const [topic, starts] of moved) if (!topic.isDeleted) broker.kept.starts.raise(topic.name, starts)
+      let index = 0
+      return {
+        topics: topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partition }) => ({
+            partition,
+            lowWatermark: -1,
+            ...results[index++],
+          })),
+        })),
+      }
+    },
+    refuse: ({ topics }, { errorCode }) => ({
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partition }) => ({ partition, lowWatermark: -1, errorCode })),
+      })),
+    }),
+  })
+}
+
+/** @throws Refusal */
+function startAfter({ broker }: GatewayParts, topic: Topic, partition: number, offset: number): number {
+  if (!hasPartition(topic, partition))
+    throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `the topic has no partition ${partition}`)
+  if (!broker.policies.of(topic.name).isDeleting)
+    throw new Refusal(ErrorCode.POLICY_VIOLATION, 'the cleanup.policy of the topic lacks delete')
+  const queue = broker.ranges.queueOf(topic, partition)
+  if (offset < END || offset > queue.maxOffset)
+    throw new Refusal(ErrorCode.OFFSET_OUT_OF_RANGE, `the offset must be from 0 to ${queue.maxOffset}`)
+  return Math.max(offset === END ? queue.maxOffset : offset, broker.kept.startOf(queue))
+}

@@ -1,0 +1,53 @@
+import type { Action } from '../../../auth/policy.ts'
+import { MqError } from '../../../base/errors.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { Caller } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { findTopic, isTopic } from '../partitions.ts'
+import { type ErrorFields, errorFieldsOf, Refusal } from '../refusal.ts'
+
+/** As many as Kafka's controller takes in one request. */
+const ITEMS_MAX = 10_000
+
+/**
+ * Does the work of an admin call for each of its items, in slices. The refusal of one does not affect the others.
+ * @returns the result or the error of each
+ * @throws Refusal if there are too many
+ */
+export async function resultsOf<Item, Result>(
+  { broker }: GatewayParts,
+  items: readonly Item[],
+  work: (item: Item, index: number) => Result | Promise<Result>,
+): Promise<(Result | ErrorFields)[]> {
+  if (items.length > ITEMS_MAX)
+    throw new Refusal(ErrorCode.POLICY_VIOLATION, `a request may have ${ITEMS_MAX} items: send them in parts`)
+  const slices = new WorkSlices(broker.host.clock)
+  const results: (Result | ErrorFields)[] = []
+  for (const [index, item] of items.entries()) {
+    if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+    // the broker may have stopped or lost its leadership meanwhile
+    if (!broker.store.isOpen) throw new MqError('shuttingDown', 'the broker is shutting down')
+    try {
+      results.push(await work(item, index))
+    } catch (error) {
+      if (!(error instanceof Refusal || error instanceof MqError)) throw error
+      results.push(errorFieldsOf(error, 'controller'))
+    }
+  }
+  return results
+}
+
+/** @throws Refusal unless the user may do one of these with a topic */
+export function requireRight(caller: Caller, name: string, anyOf: readonly Action[]): void {
+  if (!caller.mayUseTopic(name, anyOf))
+    throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${name}`)
+}
+
+/** @throws Refusal as `findTopic` */
+export function requireTopic(parts: GatewayParts, name: string): Topic {
+  const found = findTopic(parts, name)
+  if (isTopic(found)) return found
+  throw new Refusal(found.errorCode, found.errorMessage)
+}

@@ -1,0 +1,211 @@
+import type { Action } from '../../../auth/policy.ts'
+import { MqError } from '../../../base/errors.ts'
+import { WorkSlices } from '../../../base/work-slices.ts'
+import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import { SystemTopic } from '../../../protocol/model/names.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import {
+  array,
+  between,
+  bool,
+  type Draft,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  uuid,
+  type ValueOf,
+  withDefault,
+} from '../codec/schema.ts'
+import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
+import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
+import { findTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
+import { authorizedOperations, clusterIdOf, leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
+
+/** Any of them lets a user see a topic. */
+export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
+
+const MAY_CREATE_SINCE = 4
+
+const topicEntry = struct({
+  errorCode: int16,
+  name: nullable(string),
+  // always zero, which means that the topic has none. Clients would take a new topic with the id of its name for the old one
+  topicId: since(10, uuid),
+  isInternal: since(1, bool),
+  partitions: array(
+    struct({
+      errorCode: int16,
+      partition: int32,
+      leaderId: int32,
+      leaderEpoch: since(7, withDefault(int32, -1)),
+      replicas: array(int32),
+      inSyncReplicas: array(int32),
+      offlineReplicas: since(5, array(int32)),
+    }),
+  ),
+  authorizedOperations: since(8, authorizedOperations),
+})
+
+export const Metadata = defineApi({
+  key: 3,
+  name: 'Metadata',
+  versionMin: 0,
+  // sarama and kafka-python send these if they are set to Kafka 2.8 or later
+  versionMax: 12,
+  // later ones have ids of topics. @platformatic/kafka would send these to Fetch instead of the names
+  listedVersionMax: 9,
+  flexibleSince: 9,
+  request: struct({
+    topics: nullable(array(struct({ topicId: since(10, uuid), name: nullable(string) }))),
+    mayCreate: since(MAY_CREATE_SINCE, withDefault(bool, true)),
+    includeClusterOperations: between(8, 10, bool),
+    includeTopicOperations: since(8, bool),
+  }),
+  response: struct({
+    throttleTimeMs: since(3, int32),
+    brokers: array(struct({ id: int32, host: string, port: int32, rack: since(1, nullable(string)) })),
+    clusterId: since(2, nullable(string)),
+    controllerId: since(1, withDefault(int32, -1)),
+    topics: array(orEncoded(topicEntry)),
+    authorizedOperations: between(8, 10, authorizedOperations),
+  }),
+})
+
+type Request = RequestOf<typeof Metadata>
+type Response = Draft<ResponseOf<typeof Metadata>>
+type Entry = Draft<ValueOf<typeof topicEntry>>
+
+export function metadataHandler(parts: GatewayParts): AnyHandler {
+  const lists = new TopicLists(parts)
+  return defineHandler({
+    api: Metadata,
+    role: 'any',
+    isUngated: true,
+    // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
+    prefersLeader: () => true,
+    handle: async (request, call) => {
+      const response = responseOf(parts, await lists.entriesOf(request, call))
+      return isForTool(request, call) ? { ...response, brokers: runningNodesOf(parts.cluster) } : response
+    },
+    refuse: ({ topics }, { errorCode }) =>
+      responseOf(parts, topics?.map(({ name }) => ({ name, errorCode })) ?? []),
+  })
+}
+
+function responseOf({ broker, cluster }: GatewayParts, topics: Response['topics']): Response {
+  const clusterId = clusterIdOf(broker.settings)
+  return { brokers: cluster.nodes, clusterId, controllerId: leaderIdOf(cluster), topics }
+}
+
+/**
+ * Java's admin client asks like this before it calls each broker, as for a list of groups, and fails if one is down.
+ * librdkafka, which must keep such a broker for a while, clears `mayCreate` when it asks for no topic.
+ */
+function isForTool({ mayCreate, topics }: Request, { version }: Caller): boolean {
+  return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
+}
+
+function runningNodesOf({ downIds = [], nodes }: KafkaCluster): KafkaNode[] {
+  return nodes.filter(({ id }) => !downIds.includes(id))
+}
+
+function* visibleNames(topics: Iterable<Topic>): Iterable<string> {
+  for (const topic of topics) if (isVisible(topic)) yield topic.name
+}
+
+/** Describes topics in slices, because a client may ask for all. */
+class TopicLists {
+  readonly #parts: GatewayParts
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+  }
+
+  async entriesOf({ mayCreate, topics }: Request, caller: Caller): Promise<Encoded[]> {
+    const { broker, cluster } = this.#parts
+    const { clock } = broker.host
+    const slices = new WorkSlices(clock)
+    const entries: Encoded[] = []
+    const add = async (entry: Entry | undefined): Promise<void> => {
+      if (entry) entries.push(encode(Metadata, caller.version, topicEntry, entry))
+      if (slices.isDue(1 + (entry?.partitions?.length ?? 0))) await slices.pause()
+    }
+    if (topics === null || (topics.length === 0 && caller.version === 0)) {
+      await cluster.lookUp?.(visibleNames(broker.topics.all()))
+      for (const topic of broker.topics.all()) await add(this.#listed(topic, caller))
+      return entries
+    }
+    const names = new Set<string>()
+    for (const { name, topicId } of topics)
+      if (name !== null) names.add(name)
+      else await add({ name, topicId, errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    await cluster.lookUp?.(storedTopicsOf([...names]))
+    for (const name of names) await add(this.#named(name, mayCreate, caller))
+    return entries
+  }
+
+  /** Undefined if the client cannot use the topic. */
+  #listed(topic: Topic, caller: Caller): Entry | undefined {
+    const { broker, cluster } = this.#parts
+    const name = kafkaTopicOf(topic.name)
+    if (name === undefined || topic.isDeleted || !isVisible(topic)) return undefined
+    if (broker.mappings.get(topic.name) || cluster.isElsewhere(topic.name)) return undefined
+    return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
+  }
+
+  #named(name: string, mayCreate: boolean, caller: Caller): Entry {
+    if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
+    const found = findTopic(this.#parts, name)
+    if (isTopic(found)) return this.#described(name, found)
+    const isWanted = mayCreate && found.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const created = isWanted && caller.mayUseTopic(name, ['Pub', 'Create'], true) && this.#create(name)
+    return created ? this.#described(name, created) : { name, errorCode: found.errorCode }
+  }
+
+  /** The rules are those for the first message of a RocketMQ producer. */
+  #create(name: string): Topic | undefined {
+    const { broker, cluster, log, settings } = this.#parts
+    const { topics } = broker
+    const stored = storedTopicOf(name) as string
+    if (!cluster.isLeader || !broker.settings.autoCreateTopicEnable) return undefined
+    const count = settings.kafkaNumPartitions
+    try {
+      topics.checkName(stored)
+      const topic = topics.forSend(stored, SystemTopic.AUTO_CREATE, count)
+      // the template has a limit of its own
+      if (topic.readQueueNums < count)
+        topics.put({ ...topic.config, readQueueNums: count, writeQueueNums: count })
+      return topic
+    } catch (error) {
+      if (!(error instanceof MqError)) throw error
+      log.warn({ topic: stored, reason: error.message }, 'could not create a topic for a Kafka client')
+      return undefined
+    }
+  }
+
+  #described(name: string, topic: Topic): Entry {
+    const { cluster } = this.#parts
+    const leaderId = leaderIdOf(cluster)
+    const errorCode = leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE
+    const replicas = replicaIdsOf(cluster)
+    const inSyncReplicas = runningNodesOf(cluster)
+      .filter(({ isInSync }) => isInSync)
+      .map(({ id }) => id)
+    const partitions = Array.from({ length: partitionCountOf(topic) }, (_, partition) => ({
+      errorCode,
+      partition,
+      leaderId,
+      replicas,
+      inSyncReplicas,
+      offlineReplicas: cluster.downIds,
+    }))
+    return { name, partitions }
+  }
+}

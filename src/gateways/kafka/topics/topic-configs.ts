@@ -1,0 +1,57 @@
+import { MqError } from '../../../base/errors.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import { checkedKafkaSetting, KAFKA_SETTINGS, kafkaRuleOf } from '../../../protocol/model/kafka-settings.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { Refusal } from '../refusal.ts'
+
+/** Kafka's numbers for the origins of values. */
+export const ConfigSource = { TOPIC: 1, BROKER: 4, DEFAULT: 5 } as const
+
+export interface ConfigEntry {
+  readonly name: string
+  readonly value: string
+  readonly source: number
+  readonly type: number
+}
+
+function asInvalidConfig<Result>(check: () => Result): Result {
+  try {
+    return check()
+  } catch (error) {
+    throw error instanceof MqError ? new Refusal(ErrorCode.INVALID_CONFIG, error.message) : error
+  }
+}
+
+/**
+ * Returns a value as it is stored.
+ * @throws Refusal
+ */
+export function checkedConfig(name: string, given: string | null): string {
+  return asInvalidConfig(() => checkedKafkaSetting(name, given))
+}
+
+/** @throws Refusal if there is no such setting */
+export function configOf(broker: Broker, own: ReadonlyMap<string, string>, name: string): ConfigEntry {
+  const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
+  const value = own.get(name)
+  if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
+  const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
+  const byDefault =
+    typeof fallback === 'string' ? fallback : String(fallback({ maxMessageSize, fileReservedHours }))
+  return { name, value: byDefault, type, source: ConfigSource.DEFAULT }
+}
+
+/** Returns all settings of a topic that has these of its own. */
+export function allConfigsOf(broker: Broker, own: ReadonlyMap<string, string>): ConfigEntry[] {
+  return Array.from(KAFKA_SETTINGS.keys(), (name) => configOf(broker, own, name))
+}
+
+/**
+ * Checks a whole list of settings.
+ * @throws Refusal
+ */
+export function checkedConfigs(
+  given: readonly { readonly name: string; readonly value: string | null }[],
+): Map<string, string> {
+  return new Map(given.map(({ name, value }) => [name, checkedConfig(name, value)]))
+}

@@ -1,0 +1,122 @@
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { array, type Draft, int16, int32, string, struct } from '../codec/schema.ts'
+import { requireGroup } from '../groups/group-access.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { findTopic, hasPartition, isTopic } from '../partitions.ts'
+import { type Coordinator, fencedByVersion, isLibrdkafka, opened, producerFields } from './coordinator.ts'
+import type { StuckProducers } from './stuck-producers.ts'
+
+/** Later versions are for brokers. */
+export const AddPartitionsToTxn = defineApi({
+  key: 24,
+  name: 'AddPartitionsToTxn',
+  versionMin: 0,
+  versionMax: 3,
+  flexibleSince: 3,
+  request: struct({ ...producerFields, topics: array(struct({ name: string, partitions: array(int32) })) }),
+  response: struct({
+    throttleTimeMs: int32,
+    topics: array(
+      struct({ name: string, partitions: array(struct({ partition: int32, errorCode: int16 })) }),
+    ),
+  }),
+})
+
+export const AddOffsetsToTxn = defineApi({
+  key: 25,
+  name: 'AddOffsetsToTxn',
+  versionMin: 0,
+  versionMax: 4,
+  flexibleSince: 3,
+  request: struct({ ...producerFields, groupId: string }),
+  response: struct({ throttleTimeMs: int32, errorCode: int16 }),
+})
+
+type Request = RequestOf<typeof AddPartitionsToTxn>
+type Response = Draft<ResponseOf<typeof AddPartitionsToTxn>>
+
+/** Adds all partitions of a request, or none. */
+export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
+  const transactions = parts.broker.producerTransactions
+  return defineHandler({
+    api: AddPartitionsToTxn,
+    role: 'coordinator',
+    handle: (request, call) =>
+      coordinator.withProducer(request, call, async (state) => {
+        const added = new Map<string, TopicQueue>()
+        let hasFailed = false
+        const refusal = responseOf(request, (name) => {
+          const queueOf = queuesOf(parts, call, name, 'Pub')
+          return (partition) => {
+            const queue = queueOf(partition)
+            hasFailed ||= typeof queue === 'number'
+            if (typeof queue === 'number') return queue
+            if (!transactions.accepts(state.id, queue)) added.set(`${name} ${partition}`, queue)
+            return ErrorCode.OPERATION_NOT_ATTEMPTED
+          }
+        })
+        if (hasFailed) return refusal
+        const queues = [...state.queues, ...added.values()]
+        if (added.size > 0) await transactions.change({ ...opened(state, transactions.nowMs), queues })
+        return responseOf(request, () => () => ErrorCode.NONE)
+      }),
+    refuse: (request, { errorCode }, caller) =>
+      responseOf(request, () => () => fencedByVersion(errorCode, caller, 2)),
+  })
+}
+
+export function addOffsetsToTxn(
+  { broker }: GatewayParts,
+  coordinator: Coordinator,
+  stuck: StuckProducers,
+): AnyHandler {
+  const transactions = broker.producerTransactions
+  return defineHandler({
+    api: AddOffsetsToTxn,
+    role: 'coordinator',
+    handle: (request, call) =>
+      coordinator.withId(request.transactionalId, call, async (known) => {
+        // after a refusal of this call librdkafka would keep its id for ever. Its offsets are refused, and then its abort
+        if (known && isLibrdkafka(call.connection) && coordinator.isRetired(known, request)) {
+          stuck.expectNewId(known, call.connection)
+          return {}
+        }
+        const state = coordinator.present(known, request, call)
+        const group = requireGroup(call, request.groupId, ['Sub'])
+        if (!state.groups.includes(group))
+          await transactions.change({
+            ...opened(state, transactions.nowMs),
+            groups: [...state.groups, group],
+          })
+        stuck.expectOffsets(state.id, call.connection)
+        return {}
+      }),
+    refuse: (_, { errorCode }, caller) => ({ errorCode: fencedByVersion(errorCode, caller, 2) }),
+  })
+}
+
+/** Returns a function that gives the queue of a partition of this topic, or an error code. */
+export function queuesOf(
+  parts: GatewayParts,
+  caller: Caller,
+  name: string,
+  action: 'Pub' | 'Sub',
+): (partition: number) => TopicQueue | number {
+  if (!caller.mayUseTopic(name, [action])) return () => ErrorCode.TOPIC_AUTHORIZATION_FAILED
+  const topic = findTopic(parts, name)
+  if (!isTopic(topic)) return () => topic.errorCode
+  return (queueId) =>
+    hasPartition(topic, queueId) ? { topic: topic.name, queueId } : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+}
+
+function responseOf({ topics }: Request, codesOf: (name: string) => (partition: number) => number): Response {
+  return {
+    topics: topics.map(({ name, partitions }) => {
+      const codeOf = codesOf(name)
+      return { name, partitions: partitions.map((each) => ({ partition: each, errorCode: codeOf(each) })) }
+    }),
+  }
+}

@@ -1,0 +1,177 @@
+import { groupAccess } from '../../../auth/accesses.ts'
+import type { Action } from '../../../auth/policy.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
+import {
+  EPOCH_MAX,
+  type ProducerEpoch,
+  type TransactionState,
+} from '../../../broker/producer-transactions/transaction-state.ts'
+import type { Caller } from '../call.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { int16, int64, string } from '../codec/schema.ts'
+import type { KafkaConnection } from '../kafka-connection.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { storedGroupOf } from '../names.ts'
+import { Refusal } from '../refusal.ts'
+
+/** Producers whose last connections are remembered. */
+const REMEMBERED_MAX = 20_000
+
+/** The fields with which most requests of a transaction begin. */
+export const producerFields = { transactionalId: string, producerId: int64, producerEpoch: int16 }
+
+export interface ProducerRequest {
+  readonly transactionalId: string
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+/** Versions of a call before `since` have no code of their own for a fenced producer. */
+export function fencedByVersion(errorCode: number, { version }: Caller, since: number): number {
+  return errorCode === ErrorCode.PRODUCER_FENCED && version < since
+    ? ErrorCode.INVALID_PRODUCER_EPOCH
+    : errorCode
+}
+
+/** Bindings such as confluent-kafka-python give their own name. */
+export function isLibrdkafka({ software }: KafkaConnection): boolean {
+  return /rdkafka|confluent/i.test(software.name)
+}
+
+/**
+ * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
+ * It names its producers like this, also if `client.id` is set.
+ */
+export function isStreams({ clientId }: Caller): boolean {
+  return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
+}
+
+export function fenced(): Refusal {
+  return new Refusal(
+    ErrorCode.PRODUCER_FENCED,
+    'another producer has taken over the transactional id, or the transaction has timed out',
+  )
+}
+
+export function isSame(
+  one: ProducerEpoch | undefined,
+  { producerEpoch, producerId }: ProducerRequest,
+): boolean {
+  return one?.producerId === producerId && one.epoch === producerEpoch
+}
+
+/** Returns the state with an open transaction: its present one, or one that begins now. */
+export function opened(state: TransactionState, nowMs: number): TransactionState {
+  return state.status === 'open' ? state : { ...state, status: 'open', beganMs: nowMs }
+}
+
+/** Whether the user has a permission for a transactional id. RocketMQ's policies have no such resource, so it counts as a group. */
+export function mayUseId(
+  { authority }: GatewayParts,
+  caller: Caller,
+  {
+    anyOf,
+    id,
+    isQuiet,
+  }: { readonly id: string; readonly anyOf: readonly Action[]; readonly isQuiet?: boolean },
+): boolean {
+  return !authority || caller.mayDo(groupAccess(storedGroupOf(id) ?? id, anyOf), isQuiet)
+}
+
+/** What all calls of transactional producers have in common. */
+export class Coordinator {
+  readonly #parts: GatewayParts
+  /** The newest connection over which a producer has sent a kind of request. The oldest entry comes first. */
+  readonly #connections = new Map<string, number>()
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * Runs `work` after all earlier requests for the id. So no client gets CONCURRENT_TRANSACTIONS.
+   * @throws Refusal, MqError
+   */
+  async withId<Result>(
+    id: string,
+    caller: Caller,
+    work: (state: TransactionState | undefined) => Promise<Result>,
+  ): Promise<Result> {
+    const { broker, log } = this.#parts
+    if (!mayUseId(this.#parts, caller, { id, anyOf: ['Pub'] }))
+      throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
+    try {
+      return await broker.producerTransactions.exclusive(id, (state) => {
+        if (caller.connection.isClosed) throw new MqError('closed', 'the client has given up')
+        return work(state)
+      })
+    } catch (error) {
+      // the responses of these calls have no text
+      const fields = {
+        transactionalId: id.slice(0, 200),
+        peer: caller.connection.address,
+        reason: messageOf(error),
+      }
+      if (!caller.connection.isClosed) log.warn(fields, 'refused a request of a Kafka transaction')
+      throw error
+    }
+  }
+
+  /** Like `withId`, if the request comes from the present producer of the id. */
+  withProducer<Result>(
+    request: ProducerRequest,
+    caller: Caller,
+    work: (state: TransactionState) => Promise<Result>,
+  ): Promise<Result> {
+    return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)))
+  }
+
+  /** @throws Refusal unless the request comes from the present producer of the id */
+  present(state: TransactionState | undefined, request: ProducerRequest, caller: Caller): TransactionState {
+    // clients abort then, and ask for a new id
+    if (state && this.isRetired(state, request))
+      throw new Refusal(
+        isStreams(caller) ? ErrorCode.PRODUCER_FENCED : ErrorCode.UNKNOWN_PRODUCER_ID,
+        'the broker may have lost a part of the transaction',
+      )
+    if (state?.producerId !== request.producerId)
+      throw new Refusal(
+        ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+        'the transactional id has expired, or has another producer',
+      )
+    if (state.epoch !== request.producerEpoch || state.epoch === EPOCH_MAX) throw fenced()
+    return state
+  }
+
+  /** Whether this was the producer of the id before the broker may have lost data. Its last epochs can be lost too. */
+  isRetired(state: TransactionState, request: ProducerRequest): boolean {
+    if (!this.#parts.broker.producerIds.isRetired(state.producerId)) return false
+    const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
+    return newer >= 0 || isSame(state.heir, request)
+  }
+
+  /**
+   * Requests do not name their transaction. One that the client has given up and repeated over a new connection
+   * can still arrive, and would then end or change the next transaction. A client that does use the older
+   * connection repeats its request when that is closed.
+   * @throws MqError closed
+   */
+  refuseOvertaken(
+    kind: string,
+    { producerEpoch, producerId }: ProducerRequest,
+    { connection }: Caller,
+  ): void {
+    const key = `${kind} ${producerId} ${producerEpoch}`
+    const connections = this.#connections
+    if (connection.id < (connections.get(key) ?? 0)) {
+      connection.destroy()
+      throw new MqError('closed', 'the client has sent a later request over another connection')
+    }
+    connections.delete(key)
+    connections.set(key, connection.id)
+    for (const oldest of connections.keys()) {
+      if (connections.size <= REMEMBERED_MAX) return
+      connections.delete(oldest)
+    }
+  }
+}

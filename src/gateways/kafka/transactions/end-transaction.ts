@@ -1,0 +1,63 @@
+import {
+  NOTHING_OPEN,
+  type TransactionState,
+} from '../../../broker/producer-transactions/transaction-state.ts'
+import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { defineApi, type RequestOf } from '../codec/api.ts'
+import { ErrorCode } from '../codec/error-code.ts'
+import { bool, int16, int32, struct } from '../codec/schema.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import { Refusal } from '../refusal.ts'
+import { type Coordinator, fenced, fencedByVersion, isLibrdkafka, producerFields } from './coordinator.ts'
+
+export const EndTxn = defineApi({
+  key: 26,
+  name: 'EndTxn',
+  versionMin: 0,
+  versionMax: 4,
+  flexibleSince: 3,
+  request: struct({ ...producerFields, isCommit: bool }),
+  response: struct({ throttleTimeMs: int32, errorCode: int16 }),
+})
+
+/** Responds when the log has the decision and its markers. So consumers see a commit that is acknowledged. */
+export function endTxn({ broker }: GatewayParts, coordinator: Coordinator): AnyHandler {
+  const end = async (
+    known: TransactionState | undefined,
+    request: RequestOf<typeof EndTxn>,
+    call: Caller,
+  ): Promise<object> => {
+    const { isCommit } = request
+    if (known && coordinator.isRetired(known, request)) {
+      // the refusal of an abort makes librdkafka ask for a new id, but is fatal for Java's client
+      if (!isCommit && !isLibrdkafka(call.connection)) return {}
+      // this commit, or an earlier one if the log has lost a whole transaction: the client must not repeat it
+      if (isCommit && known.status === 'committed') throw fenced()
+    }
+    const state = coordinator.present(known, request, call)
+    coordinator.refuseOvertaken('end', request, call)
+    if (isCommit || state.status !== 'empty') await broker.producerTransactions.change(ended(state, isCommit))
+    return {}
+  }
+  return defineHandler({
+    api: EndTxn,
+    role: 'coordinator',
+    handle: (request, call) =>
+      coordinator.withId(request.transactionalId, call, (state) => end(state, request, call)),
+    refuse: (_, { errorCode }, caller) => ({ errorCode: fencedByVersion(errorCode, caller, 2) }),
+  })
+}
+
+/**
+ * A repeated request stores the decision again, because its first record may not be confirmed.
+ * @throws Refusal
+ */
+function ended(state: TransactionState, isCommit: boolean): TransactionState {
+  const status = isCommit ? 'committed' : 'aborted'
+  if (state.status === 'open' || state.status === status)
+    return { ...state, ...NOTHING_OPEN, status, offsets: isCommit ? state.offsets : [] }
+  throw new Refusal(
+    ErrorCode.INVALID_TXN_STATE,
+    `the transaction cannot be ${status}, because it is ${state.status}`,
+  )
+}

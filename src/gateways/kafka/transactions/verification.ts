@@ -1,0 +1,40 @@
+import { ErrorCode } from '../codec/error-code.ts'
+import type { GatewayParts } from '../kafka-parts.ts'
+import type { AdmittedBatch } from '../produce/sent-batch.ts'
+import { Refusal } from '../refusal.ts'
+import { isStreams, mayUseId } from './coordinator.ts'
+
+/**
+ * Checks that a batch belongs to an open transaction that has its partition. Nothing would end any other one, and
+ * it would hold up the partition for ever. The batch must be appended before anything else runs.
+ * @throws Refusal
+ */
+export function verifyTransactional(parts: GatewayParts, { header, sent, topic }: AdmittedBatch): void {
+  const { producerIds, producerTransactions } = parts.broker
+  const { epoch, producerId } = header
+  const { call: caller, request } = sent.owner
+  const id = request.transactionalId
+  if (id === null || !mayUseId(parts, caller, { id, anyOf: ['Pub'] }))
+    throw new Refusal(
+      ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+      'no permission for the transactional id',
+    )
+  const state = producerTransactions.all.get(id)
+  if (state?.producerId !== producerId)
+    throw new Refusal(
+      ErrorCode.INVALID_PRODUCER_ID_MAPPING,
+      'the transactional id has expired, or has another producer',
+    )
+  if (producerIds.isRetired(producerId))
+    throw new Refusal(
+      isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,
+      'the broker may have lost a part of the transaction: abort it',
+    )
+  if (state.epoch !== epoch)
+    throw new Refusal(
+      ErrorCode.INVALID_PRODUCER_EPOCH,
+      'another producer has taken over the transactional id, or the transaction has timed out',
+    )
+  if (!producerTransactions.accepts(id, { topic: topic.name, queueId: sent.index }))
+    throw new Refusal(ErrorCode.INVALID_TXN_STATE, 'the partition was not added to an open transaction')
+}

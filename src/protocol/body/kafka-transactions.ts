@@ -1,0 +1,67 @@
+import { fastJsonBytes } from '../json/fastjson-writer.ts'
+import { JsonFields } from '../json/json-fields.ts'
+
+/** An open Kafka transaction in one queue. */
+export interface OpenKafkaTransaction {
+  readonly topic: string
+  readonly queueId: number
+  /** Of its first record. Consumers of committed records stop here. */
+  readonly offset: number
+  /** End of the queue. */
+  readonly maxOffset: number
+  /** Time and age of its first record. */
+  readonly storedMs: number
+  readonly ageMs: number
+  /** These two are not in the response for one topic. */
+  readonly transactionalId: string | undefined
+  readonly timeoutMs: number | undefined
+}
+
+/** The response to TERN_LIST_KAFKA_TRANSACTIONS. */
+export interface KafkaTransactionList {
+  readonly entries: readonly OpenKafkaTransaction[]
+  /** Whether the broker still reads the marks of producers after its start, so that entries may be missing. */
+  readonly isLoading: boolean
+}
+
+const recordKinds = ['message', 'commitMarker', 'abortMarker', 'aborted', 'open'] as const
+
+/** What Kafka's transactions make of a stored record. A `message` is committed, or of no transaction. */
+export type RecordKind = (typeof recordKinds)[number]
+
+/** The response to TERN_GET_RECORD_KIND. It is empty if the queue has no record at the offset. */
+export interface KindOfRecord {
+  readonly kind?: RecordKind | undefined
+  readonly physicalOffset?: number | undefined
+}
+
+export function encodeKafkaTransactions({ entries, isLoading }: KafkaTransactionList): Buffer {
+  return fastJsonBytes({ entries: entries.map((entry) => ({ ...entry })), isLoading })
+}
+
+/** @throws MqError badBody */
+export function decodeKafkaTransactions(body: Buffer): KafkaTransactionList {
+  const fields = JsonFields.ofBody(body, 'Kafka transactions')
+  const entries = fields.objects('entries', (each) => ({
+    topic: each.text('topic'),
+    queueId: each.integer('queueId'),
+    offset: each.integer('offset'),
+    maxOffset: each.integer('maxOffset'),
+    storedMs: each.integer('storedMs'),
+    ageMs: each.integer('ageMs'),
+    transactionalId: each.optionalText('transactionalId'),
+    timeoutMs: each.optionalInteger('timeoutMs'),
+  }))
+  return { entries, isLoading: fields.flag('isLoading') }
+}
+
+export function encodeKindOfRecord(record: KindOfRecord): Buffer {
+  return fastJsonBytes({ ...record })
+}
+
+/** @throws MqError badBody */
+export function decodeKindOfRecord(body: Buffer): KindOfRecord {
+  const fields = JsonFields.ofBody(body, 'kind of a record')
+  if (!fields.has('kind')) return {}
+  return { kind: fields.word('kind', recordKinds), physicalOffset: fields.integer('physicalOffset') }
+}

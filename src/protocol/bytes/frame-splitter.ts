@@ -1,0 +1,164 @@
+import type { Buffers } from '../../base/buffers.ts'
+
+/** The size of a frame is known from this many bytes. No frame is smaller. */
+const PREFIX_BYTES = 8
+
+const FIRST_REST_BYTES = 4096
+
+/** The memory for an incomplete frame doubles up to this size. After that it is taken for the whole frame. */
+const GROWN_BYTES_MAX = 64 * 1024
+
+/** Memory for incomplete frames. */
+export interface FrameMemory extends Buffers {
+  /** Whether a whole frame of this size may be stored now. Default: true. */
+  admits?(bytes: number): boolean
+  /** Called when a frame that was stored is no longer needed. */
+  handled?(): void
+}
+
+/**
+ * Splits the data of a connection into frames that begin with their size. A subclass reads that size, and
+ * keeps what it needs of each frame. Sizes are checked before data is stored, and the announced size alone
+ * takes no memory.
+ */
+export abstract class FrameSplitter {
+  /** Has the present frame. */
+  buffer: Buffer = EMPTY
+  #chunk: Buffer = EMPTY
+  #chunkAt = 0
+  readonly #memory: FrameMemory
+  /** The copy that `hold` has made. */
+  #held: Buffer = EMPTY
+  /** Beginning of an incomplete frame. */
+  #rest: Buffer = EMPTY
+  #restBytes = 0
+
+  constructor(memory: FrameMemory) {
+    this.#memory = memory
+  }
+
+  /**
+   * Returns the size of the whole frame that begins with these eight bytes.
+   * @throws MqError badFrame
+   */
+  protected abstract frameBytesAt(source: Buffer, at: number): number
+
+  /** Called with each complete frame. It must set `buffer`. */
+  protected abstract emit(buffer: Buffer, at: number, frameBytes: number): void
+
+  /** Number of stored bytes of an incomplete frame. */
+  get restBytes(): number {
+    return this.#restBytes
+  }
+
+  /**
+   * Sets the next chunk of the stream. Before that, `next()` must have returned false for the
+   * previous chunk, or `hold` must have been called.
+   */
+  push(chunk: Buffer): void {
+    this.#chunk = chunk
+    this.#chunkAt = 0
+  }
+
+  /**
+   * Moves to the next complete frame.
+   * @returns false if there is none in the data received so far, or if the memory does not admit
+   *   it. Then `hold` must be called, and `next` again later
+   * @throws MqError badFrame if the lengths are inconsistent or exceed a limit; the rest of the
+   *   stream is then unusable
+   */
+  next(): boolean {
+    if (this.#restBytes > 0) return this.#nextFromRest()
+    if (this.#rest !== EMPTY) this.#dropRest()
+    const bytes = this.#chunk.length - this.#chunkAt
+    if (bytes >= PREFIX_BYTES) {
+      const frameBytes = this.frameBytesAt(this.#chunk, this.#chunkAt)
+      if (bytes >= frameBytes) {
+        this.emit(this.#chunk, this.#chunkAt, frameBytes)
+        this.#chunkAt += frameBytes
+        return true
+      }
+      return this.#fill(frameBytes)
+    }
+    return this.#fill(PREFIX_BYTES)
+  }
+
+  /** Copies the unread part of the chunk, whose owner will overwrite it. */
+  hold(): void {
+    if (this.#restBytes === 0 && this.#rest !== EMPTY) this.#dropRest()
+    const bytes = this.#chunk.length - this.#chunkAt
+    if (bytes === 0) this.#dropChunk()
+    else if (this.#chunk !== this.#held) {
+      const held = this.#memory.take(bytes)
+      this.#chunk.copy(held, 0, this.#chunkAt)
+      this.#dropChunk()
+      this.#chunk = held
+      this.#held = held
+    }
+  }
+
+  /** Forgets all data, and returns its memory. */
+  clear(): void {
+    this.#dropChunk()
+    if (this.#rest !== EMPTY) this.#dropRest()
+  }
+
+  #nextFromRest(): boolean {
+    if (!this.#fill(PREFIX_BYTES)) return false
+    const frameBytes = this.frameBytesAt(this.#rest, 0)
+    if (!this.#fill(frameBytes)) return false
+    this.emit(this.#rest, 0, frameBytes)
+    this.#restBytes = 0
+    return true
+  }
+
+  /** Copies data from the chunk until `bytes` bytes are stored. */
+  #fill(bytes: number): boolean {
+    const missing = bytes - this.#restBytes
+    if (missing <= 0) return true
+    const taken = Math.min(missing, this.#chunk.length - this.#chunkAt)
+    if (taken > 0) {
+      const neededBytes = this.#restBytes + taken
+      if (neededBytes > this.#rest.length && !this.#grow(bytes, neededBytes)) return false
+      this.#chunk.copy(this.#rest, this.#restBytes, this.#chunkAt, this.#chunkAt + taken)
+      this.#restBytes = neededBytes
+      this.#chunkAt += taken
+    }
+    if (taken < missing) this.#dropChunk()
+    return taken === missing
+  }
+
+  /** @returns false if the memory does not admit the frame */
+  #grow(frameBytes: number, neededBytes: number): boolean {
+    const isWhole = neededBytes > GROWN_BYTES_MAX
+    if (isWhole && this.#memory.admits?.(frameBytes) === false) return false
+    const doubled = Math.min(Math.max(neededBytes, this.#rest.length * 2, FIRST_REST_BYTES), GROWN_BYTES_MAX)
+    const grown = this.#memory.take(isWhole ? frameBytes : Math.min(frameBytes, doubled))
+    if (this.#rest !== EMPTY) {
+      this.#rest.copy(grown, 0, 0, this.#restBytes)
+      this.#memory.release(this.#rest)
+    }
+    this.#rest = grown
+    return true
+  }
+
+  #dropRest(): void {
+    this.#memory.release(this.#rest)
+    this.#memory.handled?.()
+    this.#rest = EMPTY
+    this.#restBytes = 0
+    this.buffer = EMPTY
+  }
+
+  #dropChunk(): void {
+    if (this.#held !== EMPTY) {
+      this.#memory.release(this.#held)
+      this.#held = EMPTY
+      this.buffer = EMPTY
+    }
+    this.#chunk = EMPTY
+    this.#chunkAt = 0
+  }
+}
+
+const EMPTY = Buffer.alloc(0)

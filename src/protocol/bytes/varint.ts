@@ -1,0 +1,75 @@
+// Signed varints, as in Kafka's records: zigzag, then seven bits per byte, the least significant first.
+
+const NONE: Buffer = Buffer.alloc(0)
+
+/** Size of the varint of a 32-bit integer. */
+export function varintBytes(value: number): number {
+  return ((38 - Math.clz32(((value << 1) ^ (value >> 31)) | 1)) / 7) | 0
+}
+
+/** Writes a 32-bit integer. @returns the end of the varint */
+export function putVarint(target: Buffer, at: number, value: number): number {
+  let to = at
+  let rest = ((value << 1) ^ (value >> 31)) >>> 0
+  for (; rest >= 0x80; rest >>>= 7) target[to++] = (rest & 0x7f) | 0x80
+  target[to] = rest
+  return to + 1
+}
+
+/** Reads varints, and fields that begin with their length. After invalid data it is at the end, and returns 0. */
+export class VarintReader {
+  buffer = NONE
+  at = 0
+  end = 0
+  isDamaged = false
+
+  begin(buffer: Buffer, at: number, end: number): this {
+    this.buffer = buffer
+    this.at = at
+    this.end = end
+    this.isDamaged = false
+    return this
+  }
+
+  /** Reads a 32-bit integer. */
+  varint(): number {
+    const { buffer, end } = this
+    let value = 0
+    for (let shift = 0; shift <= 28 && this.at < end; shift += 7) {
+      const byte = buffer[this.at++] as number
+      value |= (byte & 0x7f) << shift
+      if (byte < 0x80) return (value >>> 1) ^ -(value & 1)
+    }
+    return this.#fail()
+  }
+
+  /** Reads a 64-bit integer. Values beyond 52 bits are rounded. */
+  varlong(): number {
+    const { buffer, end } = this
+    let value = 0
+    for (let scale = 1; scale <= 2 ** 63 && this.at < end; scale *= 128) {
+      const byte = buffer[this.at++] as number
+      value += (byte & 0x7f) * scale
+      if (byte < 0x80) return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+    }
+    return this.#fail()
+  }
+
+  /**
+   * Moves to the end of a field.
+   * @param lengthMin -1 if the field may be null
+   * @returns its length; -1 for null
+   */
+  field(lengthMin: number): number {
+    const length = this.varint()
+    if (length < lengthMin || length > this.end - this.at) return this.#fail()
+    if (length > 0) this.at += length
+    return length
+  }
+
+  #fail(): number {
+    this.isDamaged = true
+    this.at = this.end
+    return 0
+  }
+}

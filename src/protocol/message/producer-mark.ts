@@ -1,0 +1,137 @@
+import type { PropertyScan } from './property-scan.ts'
+
+/**
+ * Property of a record of an idempotent Kafka producer, and of the marker that ends a transaction:
+ * `kind producerId epoch sequence restCount`, for example `t 7 0 120 14`. Only the broker sets it.
+ */
+export const PRODUCER_MARK = 'TERN_PID'
+
+/** Maximum size of the property, with its name and both separators. */
+export const PRODUCER_MARK_BYTES_MAX = 64
+
+/** Sequences begin again at 0 after the largest 32-bit integer. */
+const SEQUENCES = 2 ** 31
+
+/** `commit` and `abort` are markers: they have no content, and end the transaction of their producer. */
+export type MarkKind = 'plain' | 'transactional' | 'commit' | 'abort'
+
+/** The value of each kind begins with its first letter. */
+const KINDS: ReadonlyMap<number, MarkKind> = new Map(
+  (['plain', 'transactional', 'commit', 'abort'] as const).map((kind) => [kind.charCodeAt(0), kind]),
+)
+
+const [VALUE_END, SPACE, DIGIT_0] = [2, 32, 48]
+
+/** A batch of records, as its producer has numbered it. No number is negative, and the id is a safe integer. */
+export interface ProducerBatch {
+  readonly producerId: number
+  readonly epoch: number
+  readonly firstSequence: number
+  readonly count: number
+  readonly isTransactional: boolean
+}
+
+/** The end of a transaction. */
+export interface TransactionMarker {
+  readonly producerId: number
+  readonly epoch: number
+  readonly isCommit: boolean
+}
+
+/** Returns the sequence that comes `count` records after another. */
+export function sequenceAfter(sequence: number, count: number): number {
+  return (sequence + count) % SEQUENCES
+}
+
+/** Returns the properties of a marker. */
+export function markerProperties({ epoch, isCommit, producerId }: TransactionMarker): Buffer {
+  return Buffer.from(`${PRODUCER_MARK}\u0001${isCommit ? 'c' : 'a'} ${producerId} ${epoch} 0 0\u0002`)
+}
+
+/** Writes the marks of the records of a batch. One instance is reused. */
+export class ProducerMarkWriter {
+  readonly #common = Buffer.alloc(PRODUCER_MARK_BYTES_MAX)
+  #commonBytes = 0
+  #firstSequence = 0
+  #count = 0
+
+  begin({ count, epoch, firstSequence, isTransactional, producerId }: ProducerBatch): void {
+    const text = `${PRODUCER_MARK}\u0001${isTransactional ? 't' : 'p'} ${producerId} ${epoch} `
+    this.#commonBytes = this.#common.write(text, 'latin1')
+    this.#firstSequence = firstSequence
+    this.#count = count
+  }
+
+  /**
+   * Writes the whole property, with the separator after it.
+   * @param index of the record in its batch
+   * @returns the end of the written bytes
+   */
+  put(target: Buffer, at: number, index: number): number {
+    const common = this.#common
+    const bytes = this.#commonBytes
+    for (let i = 0; i < bytes; i++) target[at + i] = common[i] as number
+    let to = putDigits(target, at + bytes, sequenceAfter(this.#firstSequence, index))
+    target[to++] = SPACE
+    to = putDigits(target, to, this.#count - index - 1)
+    target[to++] = VALUE_END
+    return to
+  }
+}
+
+/** The mark of one record. One instance is reused. */
+export class ProducerMark {
+  kind: MarkKind = 'plain'
+  producerId = 0
+  epoch = 0
+  /** The record's own sequence; 0 for a marker. */
+  sequence = 0
+  /** Number of records that follow in its batch. After a crash, the log may lack them. */
+  restCount = 0
+  #at = 0
+
+  get isMarker(): boolean {
+    return this.kind === 'commit' || this.kind === 'abort'
+  }
+
+  /** @returns whether the properties have a valid mark. If not, the fields mean nothing */
+  read(properties: PropertyScan): boolean {
+    const index = properties.find(PRODUCER_MARK)
+    if (index < 0) return false
+    const { buffer } = properties
+    const end = properties.valueEnd(index)
+    this.#at = properties.valueAt(index)
+    const kind = KINDS.get(buffer[this.#at++] as number)
+    if (kind === undefined) return false
+    this.kind = kind
+    this.producerId = this.#number(buffer, end)
+    this.epoch = this.#number(buffer, end)
+    this.sequence = this.#number(buffer, end)
+    this.restCount = this.#number(buffer, end)
+    return this.#at === end && Math.min(this.producerId, this.epoch, this.sequence, this.restCount) >= 0
+  }
+
+  /** Reads a space and digits; -1 if there is something else. */
+  #number(buffer: Buffer, end: number): number {
+    if (this.#at >= end || buffer[this.#at] !== SPACE) return -1
+    const first = this.#at + 1
+    let value = 0
+    let at = first
+    for (; at < end; at++) {
+      const digit = (buffer[at] as number) - DIGIT_0
+      if (digit < 0 || digit > 9) break
+      value = value * 10 + digit
+    }
+    this.#at = at
+    return at > first && value <= Number.MAX_SAFE_INTEGER ? value : -1
+  }
+}
+
+/** @param value from 0 to 2^31 - 1 */
+function putDigits(target: Buffer, at: number, value: number): number {
+  let end = at + 1
+  for (let rest = value | 0; rest >= 10; rest = (rest / 10) | 0) end++
+  for (let to = end - 1, rest = value | 0; to >= at; to--, rest = (rest / 10) | 0)
+    target[to] = DIGIT_0 + (rest % 10)
+  return end
+}

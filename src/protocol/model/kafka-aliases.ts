@@ -1,0 +1,16 @@
+// The broker stores the topics and groups of Kafka clients under names that RocketMQ allows. A dot becomes `%`,
+// which Kafka's topic names cannot have. Any other character of a group id becomes `|` and two hex digits per byte.
+
+/** Does not check the name. */
+export function topicAliasOf(name: string): string {
+  return name.replaceAll('.', '%')
+}
+
+/** Does not check the length. */
+export function groupAliasOf(groupId: string): string {
+  return groupId.replace(/[^\w.-]+/g, escaped).replaceAll('.', '%')
+}
+
+function escaped(text: string): string {
+  return Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '|$&')
+}

@@ -1,0 +1,21 @@
+import type { Endpoint } from '../../base/host.ts'
+
+/** A broker, with the address that Kafka clients get. */
+export interface KafkaNode extends Endpoint {
+  readonly id: number
+  /** Whether it has all confirmed messages. */
+  readonly isInSync: boolean
+}
+
+/** The brokers of one name, as one of them lists them for Kafka clients. */
+export interface KafkaNodes {
+  /** Those that run and have a Kafka port, as far as this one knows. */
+  readonly nodes: readonly KafkaNode[]
+  /** The id of this broker. */
+  readonly ownId: number
+  /** The master or leader; -1 if none is known. */
+  readonly leaderId: number
+}
+
+/** The list of a broker that serves no Kafka clients. */
+export const NO_KAFKA_NODES: KafkaNodes = { nodes: [], ownId: -1, leaderId: -1 }

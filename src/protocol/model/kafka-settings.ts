@@ -1,0 +1,131 @@
+// Kafka's settings of a topic. All are accepted and reported, because programs set them. `TopicPolicy` has
+// those with an effect.
+import { MqError } from '../../base/errors.ts'
+
+/** Kafka's numbers for the types of values. */
+export const ConfigType = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
+
+/** The settings of a broker from which defaults follow. */
+interface BrokerDefaults {
+  readonly maxMessageSize: number
+  readonly fileReservedHours: number
+}
+
+interface Rule {
+  readonly type: number
+  readonly fallback: string | ((broker: BrokerDefaults) => number)
+  /** What a value must be, for the message. */
+  readonly expected: string
+  isValid(value: string): boolean
+}
+
+const LONG_MAX = '9223372036854775807'
+const VALUE_LENGTH_MAX = 256
+
+function whole(type: number, fallback: Rule['fallback'], min: number): Rule {
+  const max = BigInt(type === ConfigType.INT ? 2 ** 31 - 1 : LONG_MAX)
+  const isValid = (value: string): boolean =>
+    /^-?\d+$/.test(value) && BigInt(value) >= min && BigInt(value) <= max
+  return { type, fallback, expected: `a whole number from ${min} to ${max}`, isValid }
+}
+
+const int = (fallback: Rule['fallback'], min = 0): Rule => whole(ConfigType.INT, fallback, min)
+const long = (fallback: Rule['fallback'], min = 0): Rule => whole(ConfigType.LONG, fallback, min)
+
+/** The first word is the default. */
+function word(...words: [string, ...string[]]): Rule {
+  const isValid = (value: string): boolean => words.includes(value)
+  return { type: ConfigType.STRING, fallback: words[0], expected: words.join(' or '), isValid }
+}
+
+function flag(...words: [string, ...string[]]): Rule {
+  const isValid = (value: string): boolean => words.includes(value.toLowerCase())
+  return { ...word(...words), type: ConfigType.BOOLEAN, isValid }
+}
+
+const replicas: Rule = {
+  type: ConfigType.LIST,
+  fallback: '',
+  expected: 'a list of partition:broker, or *',
+  isValid: (value) => /^[\d:,* ]*$/.test(value),
+}
+
+export const KAFKA_SETTINGS: ReadonlyMap<string, Rule> = new Map(
+  Object.entries({
+    'cleanup.policy': {
+      type: ConfigType.LIST,
+      fallback: 'delete',
+      expected: 'delete, compact or compact,delete',
+      isValid: (value: string) => itemsOf(value).every((each) => each === 'delete' || each === 'compact'),
+    },
+    'compression.gzip.level': int('-1', -1),
+    'compression.lz4.level': int('9', 1),
+    'compression.type': word('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),
+    'compression.zstd.level': int('3', -131_072),
+    'delete.retention.ms': long('86400000'),
+    'file.delete.delay.ms': long('60000'),
+    'flush.messages': long(LONG_MAX, 1),
+    'flush.ms': long(LONG_MAX),
+    'follower.replication.throttled.replicas': replicas,
+    'index.interval.bytes': int('4096'),
+    'leader.replication.throttled.replicas': replicas,
+    'local.retention.bytes': long('-2', -2),
+    'local.retention.ms': long('-2', -2),
+    'max.compaction.lag.ms': long(LONG_MAX, 1),
+    'max.message.bytes': int(({ maxMessageSize }) => maxMessageSize),
+    'message.downconversion.enable': flag('true', 'false'),
+    'message.format.version': {
+      type: ConfigType.STRING,
+      fallback: '3.0-IV1',
+      expected: 'a version of Kafka, such as 2.8',
+      isValid: (value: string) => /^\d+(\.\d+)+(-IV\d+)?$/.test(value),
+    },
+    'message.timestamp.after.max.ms': long(LONG_MAX),
+    'message.timestamp.before.max.ms': long(LONG_MAX),
+    'message.timestamp.difference.max.ms': long(LONG_MAX),
+    'message.timestamp.type': word('CreateTime', 'LogAppendTime'),
+    'min.cleanable.dirty.ratio': {
+      type: ConfigType.DOUBLE,
+      fallback: '0.5',
+      expected: 'a number from 0 to 1',
+      isValid: (value: string) => value !== '' && Number(value) >= 0 && Number(value) <= 1,
+    },
+    'min.compaction.lag.ms': long('0'),
+    'min.insync.replicas': int('1', 1),
+    preallocate: flag('false', 'true'),
+    'remote.log.copy.disable': flag('false', 'true'),
+    'remote.log.delete.on.disable': flag('false', 'true'),
+    'remote.storage.enable': flag('false'),
+    'retention.bytes': long('-1', -1),
+    'retention.ms': long(({ fileReservedHours }) => Math.round(fileReservedHours * 3_600_000), -1),
+    'segment.bytes': int('1073741824', 14),
+    'segment.index.bytes': int('10485760', 4),
+    'segment.jitter.ms': long('0'),
+    'segment.ms': long('604800000', 1),
+    'unclean.leader.election.enable': flag('false', 'true'),
+  }),
+)
+
+/** Splits the value of a list. */
+export function itemsOf(value: string): string[] {
+  return value.split(',').map((each) => each.trim())
+}
+
+/** @throws MqError invalidParameter if there is no such setting */
+export function kafkaRuleOf(name: string): Rule {
+  const rule = KAFKA_SETTINGS.get(name)
+  if (rule) return rule
+  throw new MqError('invalidParameter', `topics have no setting ${JSON.stringify(name.slice(0, 80))}`)
+}
+
+/**
+ * Returns a value as it is stored.
+ * @throws MqError invalidParameter
+ */
+export function checkedKafkaSetting(name: string, given: string | null): string {
+  const rule = kafkaRuleOf(name)
+  const value = given?.trim()
+  if (value !== undefined && value.length <= VALUE_LENGTH_MAX && rule.isValid(value)) return value
+  const shown = JSON.stringify(value?.slice(0, 80) ?? null)
+  throw new MqError('invalidParameter', `${name} must be ${rule.expected}, got ${shown}`)
+}

@@ -1,0 +1,62 @@
+import type { Clock } from '../../base/host.ts'
+import type { AnyApi } from '../../gateways/kafka/codec/api.ts'
+import { errorNameOf } from '../../gateways/kafka/codec/error-code.ts'
+import type { CallWatcher } from '../../gateways/kafka/kafka-parts.ts'
+import { markOfKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
+
+const MARKS_MAX = 32
+const REFUSED_MAX = 10
+
+/** `ternmq doctor` reports a refused topic for this long. */
+const REFUSED_MS_MAX = 600_000
+
+interface Counts {
+  count: number
+  readonly errors: Map<string, number>
+}
+
+/** What metrics and `ternmq doctor` show of the calls of Kafka clients. It outlasts the gateways of a process. */
+export class CallNotes implements CallWatcher {
+  /** By the name of the call. */
+  readonly calls = new Map<string, Counts>()
+  /** Those of the last probes, oldest first. */
+  readonly marks: string[] = []
+  readonly #clock: Clock
+  /** With the time of the last refusal, oldest first. */
+  readonly #refused = new Map<string, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  get refusedTopics(): string[] {
+    const nowMs = this.#clock.monoMs()
+    return [...this.#refused].filter(([, atMs]) => nowMs - atMs < REFUSED_MS_MAX).map(([topic]) => topic)
+  }
+
+  began(api: AnyApi, clientId: string): void {
+    this.#countsOf(api).count++
+    const mark = markOfKafkaProbe(api.key, clientId)
+    if (mark !== undefined && this.marks.push(mark) > MARKS_MAX) this.marks.shift()
+  }
+
+  failed(api: AnyApi, errorCode: number): void {
+    const [{ errors }, name] = [this.#countsOf(api), errorNameOf(errorCode)]
+    errors.set(name, (errors.get(name) ?? 0) + 1)
+  }
+
+  topicRefused(topic: string): void {
+    this.#refused.delete(topic)
+    this.#refused.set(topic, this.#clock.monoMs())
+    const [oldest] = this.#refused.keys()
+    if (oldest !== undefined && this.#refused.size > REFUSED_MAX) this.#refused.delete(oldest)
+  }
+
+  #countsOf({ name }: AnyApi): Counts {
+    const known = this.calls.get(name)
+    if (known) return known
+    const counts = { count: 0, errors: new Map<string, number>() }
+    this.calls.set(name, counts)
+    return counts
+  }
+}
