@@ -18,7 +18,7 @@ const help = `npm run test:faults -- simulation [options]
   --only a,b     run only these parts
   --seed N       run only the schedule of this seed, and print the log; with --count, start with this seed
   --count N      number of schedules per part
-  --short        run 40 % of the schedules of each part but raft; CI does
+  --short        run fewer schedules of each part but raft; CI does
   --first        end a part after its first failure
   --bug TEXT     run only the planted bugs whose names contain this text
   --all          with --seed: also print each call that changes the disk
@@ -98,7 +98,8 @@ async function runKind(kind: ScheduleKind): Promise<{ passed: number; failed: nu
   print(`${kind.name}: ${count} schedules in ${seconds} s, ${twiceCount} of them run twice`)
   if (values.counts) print(tally.lines.map((line) => `  ${line}`).join('\n'))
   const isWhole = values.seed === undefined && values.count === undefined && failed === 0
-  for (const what of isWhole ? tally.missing(kind.expected) : []) {
+  const expected = [...kind.expected, ...((!values.short && kind.rare) || [])]
+  for (const what of isWhole ? tally.missing(expected) : []) {
     print(`not ok ${kind.name}: "${what}" never happened, so it was not tested`)
     failed++
   }

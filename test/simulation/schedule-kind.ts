@@ -20,6 +20,8 @@ export interface ScheduleKind {
   readonly shortCount?: number
   /** Events that must happen at least once in a run. */
   readonly expected: readonly string[]
+  /** The same for events that a run with `--short` may miss. */
+  readonly rare?: readonly string[]
   /** @throws an error if an invariant is violated */
   run(seed: number, notes: Notes): Promise<void>
 }

@@ -1,4 +1,5 @@
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
+import { kafkaSchedules } from './kafka/kafka-schedules.ts'
 import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
@@ -10,6 +11,7 @@ export const scheduleKinds: readonly ScheduleKind[] = [
   replicationSchedules,
   clusterSchedules,
   raftSchedules,
+  kafkaSchedules,
 ]
 
 /** @throws RangeError if there is no kind of this name */

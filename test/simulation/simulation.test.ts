@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { clusterSchedules } from './cluster/cluster-schedules.ts'
+import { kafkaSchedules } from './kafka/kafka-schedules.ts'
 import { raftSchedules } from './raft/raft-schedules.ts'
 import { replicationSchedules } from './replication/replication-schedules.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
@@ -14,6 +15,7 @@ const parts: readonly (readonly [ScheduleKind, number])[] = [
   [replicationSchedules, 150],
   [clusterSchedules, 4],
   [raftSchedules, 4],
+  [kafkaSchedules, 1],
 ]
 const reports = await runParts()
 

@@ -2,7 +2,7 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster' | 'raft'
+  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka'
   /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
   readonly seed: number
   /** Path below `dist/`. */
@@ -319,5 +319,37 @@ export const plantedBugs: readonly PlantedBug[] = [
     file: 'replication/raft/elections.js',
     find: 'return !isInDoubt && !isBefore(last, positionMin);',
     replace: 'return true;',
+  },
+  {
+    name: 'a group keeps the offsets of Kafka transactions that the log has lost',
+    part: 'kafka',
+    seed: 14,
+    file: 'broker/producer-transactions/state-table.js',
+    find: 'this.committed.takeBack(runs, log);',
+    replace: '',
+  },
+  {
+    name: 'Kafka producers go on after the log has lost its end',
+    part: 'kafka',
+    seed: 14,
+    file: 'broker/producer-transactions/producer-transactions.js',
+    find: 'if (hasLost) {',
+    replace: 'if (false) {',
+  },
+  {
+    name: 'a late EndTxn ends the next transaction',
+    part: 'kafka',
+    seed: 4,
+    file: 'gateways/kafka/transactions/end-transaction.js',
+    find: "coordinator.refuseOvertaken('end', request, call);",
+    replace: '',
+  },
+  {
+    name: 'the new owner of a partition does not wait for pending offsets',
+    part: 'kafka',
+    seed: 4,
+    file: 'broker/producer-transactions/producer-transactions.js',
+    find: 'return this.#open.hasOffset(group, topic, queueId);',
+    replace: 'return false;',
   },
 ]

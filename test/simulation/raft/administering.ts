@@ -20,7 +20,7 @@ export const DELETION: Command = { code: RequestCode.DELETE_TOPIC_IN_BROKER, ext
  * @param broker returns `host:port` of some member
  */
 export function administering(
-  stage: Stage,
+  stage: Pick<Stage, 'isSending' | 'trail'>,
   { broker, bytesMax, commands }: { commands: Command[]; broker: () => string; bytesMax: number },
 ) {
   return async ({ admin }: Client, machine: ClientMachine): Promise<void> => {
@@ -38,7 +38,7 @@ export function administering(
   }
 }
 
-function noteRefusal({ trail }: Stage, error: unknown): void {
+function noteRefusal({ trail }: Pick<Stage, 'trail'>, error: unknown): void {
   if (!(error instanceof ClientError)) throw error
   trail.note(error.code)
 }

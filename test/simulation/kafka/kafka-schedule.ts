@@ -1,0 +1,243 @@
+import assert from 'node:assert/strict'
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
+import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import type { Logger } from '#ternmq/base/host.ts'
+import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
+import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
+// a server loads it on demand, which would take real time
+import '#ternmq/server/kafka/kafka-code.ts'
+import { ClientMachine } from '../cluster/client-machine.ts'
+import { flags } from '../cluster/server-flags.ts'
+import { ServerMachine } from '../cluster/server-machine.ts'
+import { draw } from '../draw.ts'
+import type { World } from '../machine/machine.ts'
+import { administering, type Command } from '../raft/administering.ts'
+import { CAPACITY_BYTES } from '../raft/simulated-group.ts'
+import type { Notes } from '../schedule-kind.ts'
+import { timedLog } from '../timed-log.ts'
+import { consumingAsRocketmq, observing, readAll } from './consuming.ts'
+import { COPYING_GROUP, copying } from './copying.ts'
+import { GroupServers } from './group-servers.ts'
+import { checkCopied, KafkaLedger } from './kafka-ledger.ts'
+import { KAFKA_PORT, KafkaLink } from './kafka-link.ts'
+import { type KafkaStage, TOPICS, TRANSACTION_TIMEOUT_MS } from './kafka-stage.ts'
+import { MasterServers } from './master-servers.ts'
+import { sendingIdempotently, transacting } from './producing.ts'
+import type { Servers } from './servers.ts'
+
+const START_MS = 1_795_000_000_000
+const NAMESRV = '10.0.0.9'
+const STEP_MS = 100
+
+export const clientFaults = {
+  clientCrash: 2,
+  clientPause: 1,
+  clientCut: 1,
+  clientOneWayCut: 1,
+  clientReset: 1,
+} as const
+
+/** Lines of the brokers' logs that show which paths a run has taken. */
+export const COUNTED_LINES = [
+  'the end of the log may be lost',
+  'aborted a Kafka transaction that has timed out',
+] as const
+
+/** Lines that report a bug, unless the disk has failed. */
+const FAILURE =
+  /a request of a Kafka client has failed|could not store a batch|could not find the open|failed unexpectedly/
+const DISK_FAILURE = /EIO|ENOSPC|crashed/
+
+/** Simulates Kafka's producers and consumers with one broker, a master and its slave, or a Raft group. */
+export class KafkaSchedule {
+  readonly #random: SeededRandom
+  readonly #clock = new VirtualClock(START_MS)
+  readonly #world: World
+  readonly #namesrv: ServerMachine
+  readonly #servers: Servers
+  readonly #stage: KafkaStage
+  /** Those that faults may hit. The first three have transactions of their own. */
+  readonly #clients: ClientMachine[]
+  /** Hands over the leadership, creates the topics and reads them at the end. */
+  readonly #operator: ClientMachine
+  readonly #ends: (() => void)[] = []
+  #calmCommits = 0
+
+  constructor(seed: number, notes: Notes) {
+    const random = new SeededRandom(`kafka ${seed}`)
+    const clock = this.#clock
+    const failed = (error: unknown): void => {
+      this.#stage.failure ??= error
+    }
+    const log = countingLog(timedLog(notes.log, clock), notes, failed)
+    const network = new SimulatedNetwork(clock, random.fork('network'))
+    const world = { clock, log, network, random: random.fork('machines') }
+    const namesrv = `${NAMESRV}:9876`
+    const more = {
+      namesrvAddr: namesrv,
+      kafkaListenPort: String(KAFKA_PORT),
+      connectionsPerAddressMax: '1000',
+    }
+    const commands: Command[] = []
+    const servers =
+      seed % 4 === 3
+        ? new GroupServers(world, more, { commands, failed })
+        : new MasterServers(world, more, { hasSlave: seed % 4 === 1, failed })
+    const hosts = (): string[] => servers.machines.map(({ address }) => address)
+    const stage = {
+      ...notes,
+      log,
+      hosts,
+      ledger: new KafkaLedger(),
+      isSending: true,
+      isCalm: false,
+      failure: undefined,
+    }
+    this.#random = random
+    this.#world = world
+    this.#servers = servers
+    this.#stage = stage
+    this.#namesrv = new ServerMachine(world, NAMESRV, {
+      part: 'namesrv',
+      flags,
+      capacityBytes: CAPACITY_BYTES,
+    })
+    const onCommit = (): void => {
+      if (stage.isCalm) this.#calmCommits++
+    }
+    this.#clients = [
+      ...['own', 'shared', 'shared'].map((id) => transacting(stage, id, onCommit)),
+      ...[copying(stage, 'worker-1'), copying(stage, 'worker-2')],
+      ...[sendingIdempotently(stage, () => servers.hasLost), observing(stage), consumingAsRocketmq(stage)],
+    ].map((program, index) => new ClientMachine(world, `10.0.1.${index + 1}`, { namesrv, program }))
+    const broker = (): string => `${servers.leading?.address ?? hosts()[0]}:10911`
+    const program = administering({ trail: notes.trail, isSending: false }, { commands, broker, bytesMax: 0 })
+    this.#operator = new ClientMachine(world, '127.0.0.2', { namesrv, program })
+  }
+
+  /** @throws an error if an invariant is violated */
+  async run(): Promise<void> {
+    const servers = this.#servers
+    this.#namesrv.start()
+    await this.#until(() => this.#namesrv.system !== undefined, 'the NameServer is ready')
+    for (const machine of servers.machines) machine.start()
+    await this.#until(() => servers.isWhole, 'the brokers are ready')
+    await this.#createTopics()
+    for (const client of [...this.#clients, this.#operator]) client.start()
+    for (let left = 5 + below(this.#random, 6); left > 0; left--) await this.#step()
+    await this.#finish()
+  }
+
+  async #createTopics(): Promise<void> {
+    const topics = Object.entries(TOPICS).map(([name, partitionCount]) => ({ name, partitionCount }))
+    const link = new KafkaLink({ ...this.#stage, isCalm: true }, this.#operator)
+    const created = link.ask(CreateTopics, { topics }, (response) => response.topics[0]?.errorCode)
+    assert.equal(await this.#clock.advanceUntilSettled(created, 60_000), ErrorCode.NONE)
+    await this.#advance(1000)
+  }
+
+  async #step(): Promise<void> {
+    const { log, tally, trail } = this.#stage
+    const random = this.#random
+    await this.#advance(below(random, 3000))
+    const isOfServer = below(random, 4) > 0
+    const fault = isOfServer ? this.#servers.strike() : this.#strikeClient()
+    log.info({ fault }, 'EVENT')
+    trail.note(fault)
+    tally.add(isOfServer ? `${fault} of a ${this.#servers.shape}` : fault)
+    await this.#advance(200 + below(random, 3000))
+    if (below(random, 4) > 0) this.#endFaults()
+  }
+
+  #strikeClient(): string {
+    const { network } = this.#world
+    const fault = draw(this.#random, clientFaults)
+    const client = this.#clients[below(this.#random, this.#clients.length)] as ClientMachine
+    const { address, process } = client
+    const leader = this.#servers.leading?.address ?? NAMESRV
+    if (fault === 'clientCrash') client.crash()
+    else if (fault === 'clientPause') process.pause()
+    else if (fault === 'clientCut') network.partition(leader, address)
+    else if (fault === 'clientOneWayCut') network.cut(leader, address)
+    else network.reset(leader, address)
+    this.#ends.push(() => {
+      process.resume()
+      network.heal(leader, address)
+    })
+    return fault
+  }
+
+  #endFaults(): void {
+    this.#world.log.info({}, 'FAULTS END')
+    this.#servers.endFaults()
+    for (const end of this.#ends.splice(0)) end()
+  }
+
+  async #advance(delayMs: number): Promise<void> {
+    for (const endMs = this.#clock.monoMs() + delayMs; this.#clock.monoMs() < endMs; ) {
+      await this.#clock.advance(Math.min(STEP_MS, endMs - this.#clock.monoMs()))
+      this.#servers.tend()
+      for (const { disk } of this.#servers.machines) this.#stage.trail.count(disk.opCount)
+      if (this.#stage.failure !== undefined) throw this.#stage.failure
+    }
+  }
+
+  async #until(isSo: () => boolean, what: string, withinMs = 120_000): Promise<void> {
+    for (const endMs = this.#clock.monoMs() + withinMs; !isSo(); await this.#advance(3 * STEP_MS))
+      assert(this.#clock.monoMs() < endMs, `I23: timeout after ${withinMs} ms while waiting until ${what}`)
+  }
+
+  /** Ends all faults, and lets producers vanish within their transactions. Then it reads all topics. */
+  async #finish(): Promise<void> {
+    const [servers, stage] = [this.#servers, this.#stage]
+    await this.#advance(500)
+    this.#endFaults()
+    this.#world.network.healAll()
+    for (const { disk } of servers.machines) disk.crashAt(Number.MAX_SAFE_INTEGER)
+    stage.isCalm = true
+    await this.#until(() => this.#calmCommits >= 2 && servers.isWhole, 'transactions are committed again')
+    stage.isSending = false
+    for (const client of this.#clients.slice(0, 3)) client.crashAs('kill')
+    await this.#advance(TRANSACTION_TIMEOUT_MS / 2)
+    await this.#until(() => this.#isSettled, 'no transaction is open, and all input is copied')
+    const link = new KafkaLink(stage, this.#operator)
+    const read = (topic: keyof typeof TOPICS): ReturnType<typeof readAll> =>
+      this.#clock.advanceUntilSettled(readAll(link, topic, !servers.hasLostSeen), 60_000)
+    const [input, out, copy] = [await read('in'), await read('out'), await read('copy')]
+    stage.ledger.checkIdempotent(input, servers.hasLost)
+    checkCopied(input, copy)
+    const isDelivered = (): boolean => out.flat().every(({ value }) => stage.ledger.delivered.has(value))
+    if (!servers.hasLostSeen) await this.#until(isDelivered, 'the RocketMQ consumer has all commits')
+    stage.ledger.checkTransactions(out, servers.hasLost, servers.hasLostSeen)
+    stage.tally.add(`${servers.shape} ${servers.hasLost ? 'with' : 'without'} losses`)
+    for (const client of [...this.#clients, this.#operator]) client.crashAs('kill')
+    const stops = [...servers.machines, this.#namesrv].map(({ system }) => system?.close())
+    await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
+  }
+
+  get #isSettled(): boolean {
+    const broker = this.#servers.leader
+    if (!broker?.producers.isKnown() || broker.producers.openTransactions().length > 0) return false
+    const offset = broker.offsets.find(COPYING_GROUP, 'in')?.get(0) ?? 0
+    const input = broker.store.queues.existing('in', 0)
+    // offsets of lost records have nothing to copy
+    for (let at = offset; input && at < input.nextOffset; at++)
+      if (!broker.store.isRecordLost(input, at)) return false
+    return true
+  }
+}
+
+function countingLog(log: Logger, { tally }: Notes, failed: (error: Error) => void): Logger {
+  const counting =
+    (level: 'warn' | 'error'): Logger['warn'] =>
+    (fields, text) => {
+      const line = COUNTED_LINES.find((each) => text.includes(each))
+      if (line) tally.add(line)
+      const whole = `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
+      if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) failed(new Error(whole))
+      log[level](fields, text)
+    }
+  return { ...log, warn: counting('warn'), error: counting('error') }
+}

@@ -1,0 +1,153 @@
+import assert from 'node:assert/strict'
+import { below } from '#ternmq/base/host/simulated/random-range.ts'
+import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
+import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
+import type { ClientMachine } from '../cluster/client-machine.ts'
+import type { Init, Transaction } from './kafka-ledger.ts'
+import { KafkaLink } from './kafka-link.ts'
+import { type KafkaStage, type Program, TOPICS, TRANSACTION_TIMEOUT_MS, watched } from './kafka-stage.ts'
+
+const { NONE } = ErrorCode
+
+/** The errors that may end a transaction. */
+const FAILURES: ReadonlySet<number | undefined> = new Set([
+  ...[ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.INVALID_TXN_STATE],
+  ...[ErrorCode.UNKNOWN_PRODUCER_ID, ErrorCode.INVALID_PRODUCER_ID_MAPPING],
+  ...[ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION],
+])
+
+/** A transactional producer, with the checks of its responses. */
+export class Session {
+  readonly producer: TestProducer
+  /** Of the last request. */
+  code: number | undefined
+  readonly #stage: KafkaStage
+  #init: Init | undefined
+
+  constructor(stage: KafkaStage, link: KafkaLink, id: string) {
+    this.#stage = stage
+    this.producer = new TestProducer(link.ask, id)
+    this.producer.timeoutMs = TRANSACTION_TIMEOUT_MS
+  }
+
+  /** Begins the next epoch: by naming the present one (KIP-360), or else as a new program does. */
+  async renew(): Promise<void> {
+    const { ledger, log, tally } = this.#stage
+    const { producer } = this
+    const { producerId: before, transactionalId: id } = producer
+    const asked = ledger.next()
+    const code = await producer.init()
+    const { producerEpoch, producerId } = producer
+    log.info({ id, code, producerId, producerEpoch }, 'INIT')
+    if (code === NONE) {
+      if (before >= 0) tally.add(producerId === before ? 'epoch renewed' : 'producer id renewed')
+      ledger.gotId(producerId, id)
+      this.#init = ledger.initialized(id, asked)
+      return
+    }
+    assert(code === ErrorCode.PRODUCER_FENCED && before >= 0, `InitProducerId of ${id} got error ${code}`)
+    producer.producerId = -1
+    producer.producerEpoch = -1
+    await this.renew()
+  }
+
+  /** Returns whether a request has succeeded. */
+  async does(request: (producer: TestProducer) => Promise<number | undefined>): Promise<boolean> {
+    const { ledger, log, tally, trail } = this.#stage
+    const id = this.producer.transactionalId
+    const isZombie = this.#init !== undefined && ledger.isZombie(id, this.#init)
+    const code = await request(this.producer)
+    this.code = code
+    trail.count(code ?? -1)
+    if (isZombie) tally.add('request of a zombie')
+    assert(!isZombie || code !== NONE, `I20: a fenced producer of ${id} has succeeded`)
+    if (code === NONE) return true
+    log.info({ id, code }, 'REFUSED')
+    assert(FAILURES.has(code), `a transaction of ${id} got error ${code}`)
+    tally.add(`transaction refused with error ${code}`)
+    return false
+  }
+}
+
+/** Sends batches without transactions. */
+export function sendingIdempotently(stage: KafkaStage, hasLost: () => boolean): Program {
+  return watched(stage, async (machine) => {
+    const link = new KafkaLink(stage, machine)
+    const producer = new TestProducer(link.ask, '')
+    const name = `p${stage.ledger.next()}`
+    assert.equal(await producer.init(), NONE)
+    stage.ledger.gotId(producer.producerId, name)
+    for (let number = 0; !machine.isStopped; await link.pause(below(machine.random, 600))) {
+      if (!stage.isSending) continue
+      const values = Array.from({ length: 1 + below(machine.random, 4) }, () => `${name}/${number++}`)
+      const code = await producer.send('in', 0, values)
+      stage.log.info({ values, code, offset: producer.baseOffset }, 'SENT')
+      stage.trail.count(producer.baseOffset)
+      if (code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && hasLost()) return
+      assert.equal(code, NONE, `I18: the result of ${values}`)
+      stage.ledger.acknowledged(values, 0, producer.baseOffset)
+      stage.tally.add('idempotent batch')
+    }
+  })
+}
+
+/** Commits and aborts transactions over several partitions. Another machine may use the same id. */
+export function transacting(stage: KafkaStage, id: string, onCommit: () => void): Program {
+  return watched(stage, async (machine) => {
+    const link = new KafkaLink(stage, machine)
+    const session = new Session(stage, link, id)
+    await session.renew()
+    for (; !machine.isStopped; await link.pause(below(machine.random, 400))) {
+      if (!stage.isSending) continue
+      const transaction = stage.ledger.begin()
+      const isEnded =
+        (await fill(stage, { machine, link, session }, transaction)) &&
+        (await end(session, machine, transaction))
+      stage.log.info({ id, ...transaction }, 'TRANSACTION')
+      stage.tally.add(`transaction ${transaction.outcome}`)
+      if (transaction.outcome === 'committed') onCommit()
+      if (isEnded) continue
+      // the other producer of the id gets its turn
+      await link.pause(below(machine.random, 3000))
+      await session.renew()
+    }
+  })
+}
+
+async function fill(
+  stage: KafkaStage,
+  { link, machine, session }: { link: KafkaLink; machine: ClientMachine; session: Session },
+  transaction: Transaction,
+): Promise<boolean> {
+  const { random } = machine
+  const added = new Set<number>()
+  for (let left = 1 + below(random, 4); left > 0; left--) {
+    const partition = below(random, TOPICS.out)
+    if (!added.has(partition) && !(await session.does((producer) => producer.add('out', [partition]))))
+      return false
+    added.add(partition)
+    const first = transaction.values.length
+    const values = Array.from(
+      { length: 1 + below(random, 3) },
+      (_, index) => `${transaction.name}/${first + index}`,
+    )
+    transaction.values.push(...values)
+    if (!(await session.does((producer) => producer.send('out', partition, values)))) return false
+    stage.ledger.acknowledged(values, partition, session.producer.baseOffset)
+    const isSlow = !stage.isCalm && machine.happens(0.01)
+    await link.pause(isSlow ? TRANSACTION_TIMEOUT_MS : below(random, 200))
+  }
+  return true
+}
+
+async function end(session: Session, machine: ClientMachine, transaction: Transaction): Promise<boolean> {
+  if (machine.happens(0.25)) {
+    transaction.outcome = 'aborted'
+    return (await session.producer.end(false)) === NONE
+  }
+  transaction.outcome = 'unknown'
+  if (await session.does((producer) => producer.end(true))) transaction.outcome = 'committed'
+  // after this error, a program sends the records again
+  else if (session.code === ErrorCode.UNKNOWN_PRODUCER_ID) transaction.outcome = 'aborted'
+  return session.code === NONE
+}
