@@ -8,11 +8,13 @@ function run(...words: string[]): { status: number | null; stdout: string; stder
 }
 
 const INTEROP = 'test/interop/run.mjs'
+const KAFKA = 'test/kafka/run.mjs'
 const CONNECTORS = 'test/connectors/run.mjs'
 
 describe('the commands that run test suites', () => {
   const helps = [
     { command: [INTEROP], names: ['--check', 'mqadmin'] },
+    { command: [KAFKA], names: ['--short', 'librdkafka'] },
     { command: [CONNECTORS], names: ['debezium', '--jar', '5e13440'] },
     { command: ['scripts/suite.mjs', 'browser'], names: ['--size', 'create-topic'] },
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
@@ -40,6 +42,7 @@ describe('the commands that run test suites', () => {
       known: 'strict-many-files',
     },
     { command: [INTEROP, '--only', 'no-such-name'], known: 'java5-json' },
+    { command: [KAFKA, '--check', 'no-such-name'], known: 'group-static' },
     { command: [CONNECTORS, 'no-such-name'], known: 'debezium' },
     { command: [CONNECTORS, 'flink', '--jar', 'no-such-name'], known: '5e13440' },
     { command: ['scripts/suite.mjs', 'crash', 'no-such-name'], known: 'replication' },

@@ -1,7 +1,7 @@
 // `npm run test:faults`: runs a broker in its own process, and causes failures of machine and disks
 // on the real kernel. Suites are skipped if their requirements (root, a program) are missing.
 //
-//     node dist/test/faults/run.js [--only pause,failed-sync,worn-disk,full-disk,power-cut] [--cycles N] [--keep]
+//     node dist/test/faults/run.js [--only pause,failed-sync,worn-disk,full-disk,kafka-full-disk,power-cut] [--cycles N] [--keep]
 import { parseArgs } from 'node:util'
 import { Lab } from './lab.ts'
 import { suites } from './suites.ts'
@@ -12,7 +12,7 @@ const help = `npm run test:faults -- [options]
   --cycles N    number of repetitions within a suite
   --keep        keep the directories of stores and logs
 
-${suites.map(({ name, about, needs }) => `  ${name.padEnd(10)} ${about}; requires ${needs.join(', ') || 'nothing else'}`).join('\n')}
+${suites.map(({ name, about, needs }) => `  ${name.padEnd(15)} ${about}; requires ${needs.join(', ') || 'nothing else'}`).join('\n')}
 
 npm run test:faults -- simulation runs a store, and a cluster with clients, on simulated machines.
 npm run test:faults -- engine compares the Raft engine with a new build of it, and with etcd's.

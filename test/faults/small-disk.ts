@@ -2,6 +2,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { closeSync, ftruncateSync, mkdirSync, openSync, rmSync, statfsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { isDiskFull } from '#ternmq/base/errors.ts'
 import type { Lab } from './lab.ts'
 import type { Need } from './tool.ts'
 
@@ -58,6 +59,14 @@ export class SmallDisk {
     return disk
   }
 
+  /** A tmpfs. It has no image, so its power cannot fail. */
+  static inMemory(lab: Lab, sizeBytes: number): SmallDisk {
+    const dir = lab.newDir('tmpfs')
+    run('mount', ['-t', 'tmpfs', '-o', `size=${sizeBytes}`, 'tmpfs', dir])
+    lab.cleanup.add(() => run('umount', [dir]))
+    return new SmallDisk('', dir)
+  }
+
   /**
    * Simulates a power failure: data that is not durable is lost, and reads and writes fail until
    * `restart`. Unlike in a real failure, a datasync that is running at this moment may succeed
@@ -87,6 +96,21 @@ export class SmallDisk {
     const { bavail, bsize } = statfsSync(this.dir)
     this.#ballastCount++
     run('fallocate', ['-l', String(bavail * bsize - leftBytes), this.#ballastPath])
+  }
+
+  /** Uses each free byte, also while others write. `dropBallast` frees it. */
+  exhaust(): void {
+    try {
+      const { bavail, bsize } = statfsSync(this.dir)
+      this.addBallast((bavail + 1024) * bsize)
+    } catch (error) {
+      if (!isDiskFull(error)) throw error
+    }
+  }
+
+  /** Frees all space that was used. */
+  dropAllBallast(): void {
+    while (this.#ballastCount > 0) this.dropBallast()
   }
 
   /** Frees the space that was used last. */

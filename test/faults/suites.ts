@@ -1,5 +1,6 @@
 import { failedSync } from './failed-sync.ts'
 import { fullDisk } from './full-disk.ts'
+import { kafkaFullDisk } from './kafka-full-disk.ts'
 import { owners } from './owners.ts'
 import { pauseSuite } from './pause.ts'
 import { powerCut } from './power-cut.ts'
@@ -7,4 +8,12 @@ import type { Suite } from './suite.ts'
 import { wornDisk } from './worn-disk.ts'
 
 /** All suites, in the order in which they run. */
-export const suites: readonly Suite[] = [pauseSuite, owners, failedSync, wornDisk, fullDisk, powerCut]
+export const suites: readonly Suite[] = [
+  pauseSuite,
+  owners,
+  failedSync,
+  wornDisk,
+  fullDisk,
+  kafkaFullDisk,
+  powerCut,
+]

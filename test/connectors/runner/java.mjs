@@ -1,8 +1,7 @@
 // Downloads the jars of a connector, and compiles and starts the small programs that use them.
 
-import { existsSync } from 'node:fs'
-import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { downloadJars } from '../../interop/runner/build.mjs'
 import { runToEnd } from '../../interop/runner/processes.mjs'
 import { sourceOf } from './files.mjs'
 
@@ -16,23 +15,8 @@ export function libOf(name) {
 }
 
 /** Copies the dependencies in the pom.xml of a connector from Maven, unless that was done before. */
-export async function download(name, logDir) {
-  const stamp = sourceOf(name, 'target/downloaded.xml')
-  const pom = await readFile(sourceOf(name, 'pom.xml'), 'utf8')
-  if (existsSync(stamp) && (await readFile(stamp, 'utf8')) === pom) return
-  await rm(sourceOf(name, 'target'), { recursive: true, force: true })
-  await runToEnd({
-    name: 'mvn',
-    command: 'mvn',
-    args: [
-      ...['-B', '-q', 'org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies'],
-      ...[`-DoutputDirectory=${libOf(name)}`, '-DincludeScope=runtime'],
-    ],
-    cwd: sourceOf(name),
-    logFile: join(logDir, 'mvn.log'),
-    limitMs: STEP_MS_MAX,
-  })
-  await writeFile(stamp, pom)
+export function download(name, logDir) {
+  return downloadJars(logDir, sourceOf(name))
 }
 
 /** Options of each JVM: small, and with the logs of RocketMQ's client in `dir`. */

@@ -12,6 +12,7 @@ const packages = {
   java: 'openjdk-17-jdk-headless',
   javac: 'openjdk-17-jdk-headless',
   mvn: 'maven',
+  go: 'golang-go',
   initdb: 'postgresql',
   postgres: 'postgresql',
   psql: 'postgresql-client',

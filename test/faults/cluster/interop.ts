@@ -27,6 +27,7 @@ interface Runner {
   checkTools(): Promise<void>
   buildJava(logDir: string): Promise<void>
   buildGo(logDir: string, dir?: string, program?: string): Promise<void>
+  installVenv(logDir: string, dir: string): Promise<void>
   javaProgram(options: {
     module: 'client5'
     serialization: 'JSON'

@@ -91,6 +91,11 @@ const checks = {
     assert.deepEqual(await cli.value('topic', 'clusters', topic), [{ cluster: 'DefaultCluster' }])
     await cli.value('topic', 'create', topic, '--queues', '4', '--order', 'true')
     await cli.value('topic', 'create', topic, '--perm', '4')
+    const described = await cli.value('topic', 'describe', topic)
+    assert.deepEqual(
+      described.slice(0, 4).map(({ setting, value }) => `${setting}=${value}`),
+      ['readQueues=4', 'writeQueues=4', 'perm=R--', 'order=true'],
+    )
     await until(async () => (await cli.value('topic', 'route', topic))[0].perm === 'R--')
     assert.equal(
       (await cli.value('topic', 'route', topic))[0].readQueues,

@@ -1,11 +1,11 @@
 // Finds the names of all checks in the sources of the test programs, so that a wrong name is
 // reported before any program is built or started.
 import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { interopDir } from './places.mjs'
 import { parseTranscript } from './transcript.mjs'
 
-const JAVA_CHECK = /\b(?:together|alone|acrossRestart|acrossKill)\(\s*"([\w-]+)"/g
+export const JAVA_CHECK = /\b(?:together|alone|acrossRestart|acrossKill)\(\s*"([\w-]+)"/g
 
 /** Classes with the checks of the Java programs, as in Main.java. `all` has the other ones. */
 const javaClasses = {
@@ -76,8 +76,9 @@ export function mqadminSteps(folder) {
   return steps.filter(({ words }) => words)
 }
 
-function namesIn(files, pattern) {
-  const texts = files.map((file) => readFileSync(join(interopDir, file), 'utf8'))
+/** @param files absolute, or in the folder of the interop suite */
+export function namesIn(files, pattern) {
+  const texts = files.map((file) => readFileSync(resolve(interopDir, file), 'utf8'))
   return [...new Set(texts.flatMap((text) => [...text.matchAll(pattern)].map(([, name]) => name)))]
 }
 

@@ -65,6 +65,10 @@ export class Child {
     this.#process.stdin.write(`${line}\n`)
   }
 
+  endInput() {
+    this.#process.stdin.end()
+  }
+
   kill(signal) {
     if (!this.#ended) this.#process.kill(signal)
   }
@@ -87,12 +91,17 @@ export class Child {
 
 /**
  * Runs a command to its end.
+ * @param input lines for its standard input
  * @returns its standard output
  * @throws Error with the last lines of the log if it fails
  */
-export async function runToEnd({ name, command, args, env, cwd, logFile, limitMs }) {
+export async function runToEnd({ name, command, args, env, cwd, logFile, limitMs, input }) {
   const lines = []
   const child = new Child({ name, command, args, env, cwd, logFile, onLine: (line) => lines.push(line) })
+  if (input) {
+    for (const line of input) child.write(line)
+    child.endInput()
+  }
   const limit = setTimeout(() => child.kill('SIGKILL'), limitMs)
   const how = await child.ended
   clearTimeout(limit)

@@ -339,7 +339,8 @@ function brokerCountOf({ shards = 1, replicas = 1 }) {
   return shards * replicas
 }
 
-function properties(table) {
+/** The text of a properties file. */
+export function properties(table) {
   return Object.entries(table)
     .map(([key, value]) => `${key}=${value}\n`)
     .join('')

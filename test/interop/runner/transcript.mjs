@@ -11,10 +11,11 @@
  *     sorted      lines in any order
  *     has         these lines must be present, in any order, among others
  *     keys        these settings must be present with any value, among others
+ *     distinct    a line counts once. A client sends a trace again if its connection closes before the response
  *     eventually  repeated until the output is correct, for figures that the broker updates periodically
  *     endless     the sub-command runs until it is stopped
  */
-const modes = ['sorted', 'has', 'keys', 'eventually', 'endless']
+const modes = ['sorted', 'has', 'keys', 'distinct', 'eventually', 'endless']
 
 /** Values that differ between runs or machines, and their replacements. The order matters. */
 const varying = [
@@ -110,6 +111,7 @@ export function comparable(printed, names, stepModes) {
     .map((line) => line.trim().replace(/\s+/g, ' '))
     .filter((line) => line !== '' && !stackFrame.test(line))
   if (stepModes.includes('keys')) return lines.map((line) => line.split(/ ?[:=] ?/)[0]).toSorted()
+  if (stepModes.includes('distinct')) return [...new Set(lines)]
   return stepModes.some((mode) => mode === 'sorted' || mode === 'has') ? lines.toSorted() : lines
 }
 
@@ -120,5 +122,6 @@ export function differences(step, kind, lines) {
   if (isPart(step)) return missing
   const besides = lines.filter((line) => !wanted.includes(line)).map((line) => `+ ${line}`)
   if (missing.length + besides.length > 0) return [...missing, ...besides]
-  return wanted.join('\n') === lines.join('\n') ? [] : ['different order']
+  if (wanted.join('\n') === lines.join('\n')) return []
+  return [wanted.length === lines.length ? 'different order' : 'different repetitions', ...lines]
 }

@@ -1,0 +1,320 @@
+"""Checks with librdkafka, through confluent-kafka."""
+import json
+import os
+import random
+import time
+
+from confluent_kafka import ConsumerGroupState, ConsumerGroupTopicPartitions, TopicPartition
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions
+
+from clients import SECONDS_MAX, check, equal, eventually, expect, numbered, refused, result, run_checks, send, take
+
+TRUST = {'ssl.ca.location': os.environ['KAFKA_CA']}
+FILLER = b'x' * 20_000
+
+
+def exchange(clients, settings=None):
+    values = numbered('the same words again ', 1000) + [random.randbytes(200_000), b'0123456789' * 50_000]
+    equal(list(range(1002)), send(clients.producer(settings), clients.topic(), values))
+    consumer = clients.subscriber()
+    equal(list(range(1002)), expect(consumer, values))
+    consumer.close()
+
+
+def compressed(clients, codec):
+    """librdkafka silently sends uncompressed if it thinks that the broker lacks the codec."""
+    sizes = []
+    statistics = {'statistics.interval.ms': 100, 'stats_cb': lambda text: sizes.append(json.loads(text))}
+    producer = clients.producer({'compression.type': codec, **statistics})
+    values = numbered('the same words again ', 1000) + [random.randbytes(100_000), b'0123456789' * 50_000]
+    send(producer, clients.topic(), values)
+    expect(clients.reader(), values)
+    sizes.clear()
+    eventually(True, lambda: producer.poll(0.1) >= 0 and len(sizes) > 1)
+    assert sizes[-1]['tx_bytes'] < 400_000, f"{sizes[-1]['tx_bytes']} bytes were sent"
+
+
+def login(mechanism, password='operator-secret'):
+    return {
+        'bootstrap.servers': os.environ['KAFKA_SASL'],
+        'security.protocol': 'SASL_PLAINTEXT',
+        'sasl.mechanism': mechanism,
+        'sasl.username': 'operator',
+        'sasl.password': password,
+    }
+
+
+def transact(producer, topic, *values):
+    producer.begin_transaction()
+    send(producer, topic, values)
+
+
+def rebalance(clients, strategy, revoked_count):
+    topic = clients.topic(4)
+    producer = clients.producer()
+    settings = {'partition.assignment.strategy': strategy}
+    first = clients.member(settings).having(4)
+    second = clients.member(settings).having(2)
+    first.having(2)
+    equal(revoked_count, len(first.revoked))
+    for at, value in enumerate(numbered('a', 4)):
+        send(producer, topic, [value], at)
+    eventually((2, 2), lambda: (len(first.values), len(second.values)))
+    second.close()
+    first.having(4)
+    for at, value in enumerate(numbered('b', 4)):
+        send(producer, topic, [value], at)
+    eventually(numbered('a', 4) + numbered('b', 4), lambda: sorted(first.values + second.values))
+
+
+@check
+def transaction_timeout(clients):
+    topic = clients.topic()
+    producer = clients.transactional({'transaction.timeout.ms': 8000})
+    transact(producer, topic, b'forgotten')
+    send(clients.producer(), topic, [b'after'])
+    expect(clients.reader(), [b'after'])
+    refused('_FENCED', lambda: producer.commit_transaction(SECONDS_MAX))
+
+
+@check
+def producer_defaults(clients):
+    exchange(clients)
+
+
+@check
+def idempotent(clients):
+    exchange(clients, {'enable.idempotence': True, 'batch.num.messages': 10})
+
+
+@check
+def gzip(clients):
+    compressed(clients, 'gzip')
+
+
+@check
+def snappy(clients):
+    compressed(clients, 'snappy')
+
+
+@check
+def lz4(clients):
+    compressed(clients, 'lz4')
+
+
+@check
+def zstd(clients):
+    compressed(clients, 'zstd')
+
+
+@check
+def records(clients):
+    sent = [
+        {'key': b'k', 'value': b'v', 'headers': [('z', 'ü'.encode()), ('a', b'1')], 'timestamp': 1_700_000_000_000},
+        {'key': None, 'value': None, 'headers': [('null', None), ('empty', b'')], 'timestamp': 1},
+        {'key': b'\0\1\xff', 'value': b'\0\2', 'headers': [('twice', b'\1'), ('twice', b'2')], 'timestamp': 5},
+        {'key': b'', 'value': b'', 'headers': [], 'timestamp': 1_700_000_000_001},
+    ]
+    send(clients.producer(), clients.topic(), sent)
+    for record, got in zip(sent, take(clients.reader({'check.crcs': True}), len(sent))):
+        equal(list(record.values()), [got.key(), got.value(), got.headers() or [], got.timestamp()[1]])
+
+
+@check
+def offsets_by_time(clients):
+    topic = clients.topic()
+    base = int(time.time() * 1000) - 60_000
+    send(clients.producer(), topic, [{'value': b'v', 'timestamp': base + ms} for ms in [100, 300, 200, 900]])
+    consumer = clients.consumer()
+    searches = [[TopicPartition(topic, 0, base + ms)] for ms in [0, 200, 301, 901]]
+    equal([0, 1, 3, -1], [consumer.offsets_for_times(each, SECONDS_MAX)[0].offset for each in searches])
+    equal((0, 4), consumer.get_watermark_offsets(TopicPartition(topic, 0), SECONDS_MAX))
+
+
+@check
+def long_polling(clients):
+    topic = clients.topic()
+    producer = clients.producer()
+    reader = clients.reader({'fetch.wait.max.ms': 200_000, 'socket.timeout.ms': 220_000})
+    for value in numbered('v', 3):
+        equal(None, reader.poll(0.3))
+        send(producer, topic, [value])
+        expect(reader, [value])
+
+
+@check
+def group_eager(clients):
+    rebalance(clients, 'range', 4)
+
+
+@check
+def group_cooperative(clients):
+    rebalance(clients, 'cooperative-sticky', 2)
+
+
+@check
+def group_static(clients):
+    clients.topic(4)
+    staying = clients.member({'group.instance.id': 'staying'}).having(4)
+    going = clients.member({'group.instance.id': 'going'}).having(2)
+    staying.having(2)
+    partitions, revoked = set(going.partitions), list(staying.revoked)
+    going.close()
+    equal(partitions, clients.member({'group.instance.id': 'going'}).having(2).partitions)
+    equal(revoked, staying.revoked)
+
+
+@check
+def admin_topics(clients):
+    topic = clients.topic(2, config={'retention.ms': '3600000'})
+    admin = clients.admin()
+    refused('TOPIC_ALREADY_EXISTS', clients.topic)
+    result(admin.create_partitions([NewPartitions(topic, 3)]))
+    eventually(3, lambda: len(admin.list_topics(timeout=SECONDS_MAX).topics[topic].partitions))
+
+    def retention():
+        return result(admin.describe_configs([ConfigResource('topic', topic)]))['retention.ms'].value
+
+    equal('3600000', retention())
+    change = ConfigEntry('retention.ms', '7200000', incremental_operation=AlterConfigOpType.SET)
+    result(admin.incremental_alter_configs([ConfigResource('topic', topic, incremental_configs=[change])]))
+    eventually('7200000', retention)
+    equal(1, len(admin.describe_cluster().result(SECONDS_MAX).nodes))
+    result(admin.delete_topics([topic]))
+    eventually(False, lambda: topic in admin.list_topics(timeout=SECONDS_MAX).topics)
+
+
+@check
+def admin_delete_records(clients):
+    topic = clients.topic()
+    send(clients.producer(), topic, [b'a', b'b', b'c'])
+    equal(2, result(clients.admin().delete_records([TopicPartition(topic, 0, 2)])).low_watermark)
+    expect(clients.reader(), [b'c'])
+
+
+@check
+def admin_groups(clients):
+    name = clients.topic()
+    admin = clients.admin()
+    send(clients.producer(), name, [b'a', b'b', b'c'])
+    result(admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(name, [TopicPartition(name, 0, 1)])]))
+    member = clients.member()
+    eventually([b'b', b'c'], lambda: member.values)
+    group = result(admin.describe_consumer_groups([name]))
+    equal((ConsumerGroupState.STABLE, 'range', 1), (group.state, group.partition_assignor, len(group.members)))
+
+    def is_listed():
+        return name in [each.group_id for each in admin.list_consumer_groups().result(SECONDS_MAX).valid]
+
+    equal(True, is_listed())
+    refused('NON_EMPTY_GROUP', lambda: result(admin.delete_consumer_groups([name])))
+    member.close()
+    offsets = result(admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(name)]))
+    equal([3], [each.offset for each in offsets.topic_partitions])
+    result(admin.delete_consumer_groups([name]))
+    equal(False, is_listed())
+
+
+@check
+def transactions(clients):
+    topic = clients.topic()
+    producer = clients.transactional()
+    transact(producer, topic, b'a')
+    producer.commit_transaction(SECONDS_MAX)
+    transact(producer, topic, b'no')
+    producer.abort_transaction(SECONDS_MAX)
+    transact(producer, topic, b'b')
+    expect(clients.reader({'isolation.level': 'read_uncommitted'}), [b'a', b'no', b'b'])
+    reader = clients.reader()
+    expect(reader, [b'a'])
+    equal(None, reader.poll(1))
+    producer.commit_transaction(SECONDS_MAX)
+    equal([4], expect(reader, [b'b']))
+
+
+@check
+def transaction_fencing(clients):
+    topic = clients.topic()
+    old = clients.transactional()
+    transact(old, topic, b'old')
+    new = clients.transactional()
+    transact(new, topic, b'new')
+    new.commit_transaction(SECONDS_MAX)
+    refused('_FENCED', lambda: old.commit_transaction(SECONDS_MAX))
+    expect(clients.reader(), [b'new'])
+
+
+@check
+def transaction_offsets(clients):
+    topic = clients.topic()
+    send(clients.producer(), topic, [b'a', b'b'])
+    consumer = clients.subscriber()
+    expect(consumer, [b'a', b'b'])
+    producer = clients.transactional()
+    for offset, end in [(1, producer.commit_transaction), (2, producer.abort_transaction)]:
+        producer.begin_transaction()
+        offsets = [TopicPartition(topic, 0, offset)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), SECONDS_MAX)
+        end(SECONDS_MAX)
+        equal(1, consumer.committed([TopicPartition(topic, 0)], SECONDS_MAX)[0].offset)
+
+
+@check
+def tls(clients):
+    clients.access = {'bootstrap.servers': os.environ['KAFKA_TLS'], 'security.protocol': 'SSL', **TRUST}
+    exchange(clients)
+
+
+@check
+def sasl_plain(clients):
+    clients.access = login('PLAIN')
+    exchange(clients)
+
+
+@check
+def sasl_scram_256(clients):
+    clients.access = login('SCRAM-SHA-256')
+    exchange(clients)
+
+
+@check
+def sasl_tls(clients):
+    secure = {'bootstrap.servers': os.environ['KAFKA_SASL_TLS'], 'security.protocol': 'SASL_SSL', **TRUST}
+    clients.access = {**login('SCRAM-SHA-512'), **secure}
+    exchange(clients)
+
+
+@check
+def sasl_wrong_password(clients):
+    for mechanism in ['PLAIN', 'SCRAM-SHA-256']:
+        errors = []
+        clients.access = login(mechanism, 'wrong')
+        producer = clients.producer({'error_cb': lambda error, errors=errors: errors.append(error.name())})
+        eventually(True, lambda: producer.poll(0.1) >= 0 and '_AUTHENTICATION' in errors)
+
+
+@check
+def quota_send(clients):
+    topic = clients.topic()
+    pauses, sent = [], []
+    producer = clients.producer({'client.id': topic, 'throttle_cb': lambda event: pauses.append(event.throttle_time)})
+    eventually(True, lambda: sent.extend(send(producer, topic, [FILLER] * 4)) or any(pauses))
+    expect(clients.reader(), [FILLER] * len(sent))
+
+
+@check
+def quota_fetch(clients):
+    topic = clients.topic()
+    pauses = []
+    producer = clients.producer()
+    reader = clients.reader({'client.id': topic, 'throttle_cb': lambda event: pauses.append(event.throttle_time)})
+
+    def is_throttled():
+        send(producer, topic, [FILLER] * 4)
+        expect(reader, [FILLER] * 4)
+        return any(pauses)
+
+    eventually(True, is_throttled)
+
+
+run_checks()

@@ -1,0 +1,90 @@
+// Downloads the clients and compiles the Java programs. Nothing of the results is committed.
+import { readdirSync } from 'node:fs'
+import { mkdir, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { javaNeeds, jvmOptions } from '../../connectors/runner/java.mjs'
+import { requireTools } from '../../connectors/runner/tools.mjs'
+import { downloadJars, installPackages, installVenv } from '../../interop/runner/build.mjs'
+import { interopDir, projectDir } from '../../interop/runner/places.mjs'
+import { runToEnd } from '../../interop/runner/processes.mjs'
+
+const COMPILE_MS_MAX = 600_000
+
+/** Classes of the interop suite that run and report checks. */
+const SHARED = ['Check', 'Control', 'Expect', 'Runner'].map((name) =>
+  join(interopDir, `java/shared/interop/${name}.java`),
+)
+
+/** Path of a file in test/kafka. */
+export function inSuite(...names) {
+  return join(projectDir, 'test/kafka', ...names)
+}
+
+/** What a suite can name in its `needs`. */
+const preparations = {
+  java4: (logDir) => buildJava('kafka4', ['clients', 'pairs', 'streams', 'faults'], logDir),
+  java3: (logDir) => buildJava('kafka3', ['clients'], logDir),
+  node: (logDir) => installPackages(logDir, inSuite('node')),
+  python: (logDir) => installVenv(logDir, inSuite('python')),
+  go: () => requireTools(['go']),
+}
+
+export async function prepare(needs, logDir) {
+  for (const need of new Set(needs)) await preparations[need](logDir)
+}
+
+/**
+ * @param module folder with the jars of a version of Kafka
+ * @param hasRocketmq whether RocketMQ's clients are on the class path too
+ * @param dir folder for the files that the JVM writes
+ * @returns the command that starts a Java class
+ */
+export function java({ module = 'kafka4', hasRocketmq = false, main, args = [], dir }) {
+  return {
+    command: 'java',
+    args: [
+      ...jvmOptions(dir),
+      ...[`-Dorg.slf4j.simpleLogger.defaultLogLevel=${process.env.KAFKA_LOG_LEVEL ?? 'warn'}`],
+      ...['-cp', classPath(module, hasRocketmq), main, ...args],
+    ],
+    cwd: dir,
+  }
+}
+
+export function javaSources(folder) {
+  return readdirSync(inSuite('java', folder)).map((name) => inSuite('java', folder, name))
+}
+
+function classPath(module, hasRocketmq) {
+  const jars = [module, ...(hasRocketmq ? ['rocketmq'] : [])].map((each) =>
+    inSuite('java', each, 'target/lib/*'),
+  )
+  return [classesOf(module), ...jars].join(':')
+}
+
+function classesOf(module) {
+  return inSuite('java', module, 'target/classes')
+}
+
+async function buildJava(module, folders, logDir) {
+  requireTools(javaNeeds)
+  for (const each of [module, 'rocketmq']) await downloadJars(logDir, inSuite('java', each))
+  const sources = [...SHARED, ...folders.flatMap(javaSources)]
+  const classes = classesOf(module)
+  const stamp = join(classes, 'built')
+  const builtMs = (await stat(stamp).catch(() => undefined))?.mtimeMs ?? 0
+  if ((await Promise.all(sources.map((file) => stat(file)))).every(({ mtimeMs }) => mtimeMs < builtMs)) return
+  await rm(classes, { recursive: true, force: true })
+  await mkdir(classes)
+  await runToEnd({
+    name: 'javac',
+    command: 'javac',
+    args: [
+      ...jvmOptions(logDir).map((option) => `-J${option}`),
+      ...['-proc:none', '-nowarn', '-cp', classPath(module, true), '-d', classes, ...sources],
+    ],
+    logFile: join(logDir, 'javac.log'),
+    limitMs: COMPILE_MS_MAX,
+  })
+  await writeFile(stamp, '')
+}

@@ -1,0 +1,70 @@
+// Starts what a suite runs against: TernMQ, or the real Kafka.
+import { join } from 'node:path'
+import { freePorts } from '../../interop/runner/ports.mjs'
+import { aclSettings, certificates, credentials, tlsServer } from '../../interop/runner/settings.mjs'
+import { Target } from '../../interop/runner/targets.mjs'
+import { startRealKafka } from './real-kafka.mjs'
+
+const starts = { ternmq: startTernmq, kafka: startRealKafka }
+
+/** Values of `--target`. */
+export const targetKinds = Object.keys(starts)
+
+/** KafkaSetup.java has the same for the real Kafka. */
+const QUOTAS = 'send topic:quota-send 32KiB/s; pull topic:quota-fetch 32KiB/s'
+
+/**
+ * Starts a cluster, passes it to `use` and kills it afterwards. The cluster has:
+ *     plain, tls      addresses without users
+ *     sasl, saslTls   addresses with the users `operator` and `reader`, if `hasUsers` is set
+ *     env             the same as environment variables, for the test programs
+ *     target, grpc    for TernMQ: the `Target` behind `plain`, and its address for gRPC
+ *     settings        for TernMQ: those of that target
+ * @param options `kind`, `dir`, `hasUsers`, and `settings`: further lines of TernMQ's broker.conf
+ */
+export async function withCluster({ kind, ...options }, use) {
+  const stops = []
+  try {
+    const cluster = await starts[kind](options, stops)
+    const env = {
+      ...{ KAFKA_PLAIN: cluster.plain, KAFKA_TLS: cluster.tls, KAFKA_CA: join(certificates, 'ca.pem') },
+      ...{ KAFKA_SASL: cluster.sasl, KAFKA_SASL_TLS: cluster.saslTls },
+      ...{ NAMESRV_ADDR: cluster.target?.namesrv, GRPC_ENDPOINTS: cluster.grpc },
+    }
+    await use({ ...cluster, env })
+  } finally {
+    await Promise.all(stops.map((stop) => stop()))
+  }
+}
+
+/** A broker requires users at all its ports or at none, so there are two. */
+async function startTernmq({ dir, settings = {}, hasUsers = false }, stops) {
+  const open = await startBroker(join(dir, 'open'), { quotas: QUOTAS, ...settings }, stops)
+  const cluster = {
+    plain: open.kafka,
+    tls: open.kafka,
+    grpc: open.grpc,
+    target: open.target,
+    settings: open.settings,
+  }
+  if (!hasUsers) return cluster
+  const guarded = await startBroker(join(dir, 'guarded'), aclSettings, stops, credentials)
+  const commands = await commandLineOf(guarded.target, credentials)
+  await commands.values('acl', 'create-user', 'reader', '--password', 'reader-secret')
+  await commands.values('acl', 'grant', 'User:reader', 'Topic:readable,Group:readable', 'Sub')
+  return { ...cluster, sasl: guarded.kafka, saslTls: guarded.kafka }
+}
+
+async function startBroker(dir, settings, stops, signer) {
+  const { broker: kafkaListenPort, line: grpcServerPort } = await freePorts()
+  const all = { kafkaListenPort, grpcServerPort, ...tlsServer, ...settings }
+  const target = await Target.start({ kind: 'ternmq', dir, settings: all, signer })
+  stops.push(() => target.kill())
+  return { target, settings: all, kafka: `127.0.0.1:${kafkaListenPort}`, grpc: `127.0.0.1:${grpcServerPort}` }
+}
+
+/** TernMQ's command line for a `Target`. It is loaded late, since `--help` works without a build. */
+export async function commandLineOf(target, signer) {
+  const { CommandLine } = await import('../../interop/node/command-line.mjs')
+  return new CommandLine(target.namesrv, signer)
+}

@@ -1,0 +1,79 @@
+// Suites whose checks run in the runner's process, and start Kafka's programs.
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { eventually, FinalError } from '../../connectors/runner/eventually.mjs'
+import { Child, runToEnd } from '../../interop/runner/processes.mjs'
+import { java } from './build.mjs'
+import { withCluster } from './cluster.mjs'
+
+const TOOL_MS_MAX = 180_000
+
+/**
+ * @param checks functions by name, which get a `Scenario` and run one after the other
+ * @param short names of those that run with `--short`
+ * @param settings further lines of TernMQ's broker.conf
+ */
+export function scenarioSuite({ checks, short, settings, ...suite }) {
+  const run = ({ name: suiteName, dir, kind, checks: wanted, isShort, report }) =>
+    withCluster({ kind, dir, settings }, async (cluster) => {
+      const { Topics } = await import('../node/topics.mjs')
+      const isChosen = (name) =>
+        wanted.length > 0 ? wanted.includes(name) : !isShort || short.includes(name)
+      for (const name of Object.keys(checks).filter(isChosen)) {
+        const scenario = new Scenario(name, join(dir, name), cluster, new Topics(cluster.plain))
+        const startMs = Date.now()
+        try {
+          await mkdir(scenario.dir)
+          await checks[name](scenario)
+          report.ok(suiteName, name, Date.now() - startMs)
+        } catch (error) {
+          report.notOk(suiteName, name, error.message.replaceAll('\n', ' | '))
+        } finally {
+          await scenario.close()
+        }
+      }
+    })
+  return { needs: ['java4', 'node'], names: () => Object.keys(checks), run, ...suite }
+}
+
+/** The folder, the programs and the client of one check. */
+class Scenario {
+  #children = []
+
+  constructor(name, dir, cluster, topics) {
+    Object.assign(this, { name, dir, cluster, topics })
+  }
+
+  /** Runs a Java class to its end. @returns the lines that it prints, without empty ones */
+  async run(main, args, input = []) {
+    const output = await runToEnd({ ...this.#program(main, args), input, limitMs: TOOL_MS_MAX })
+    return output.split('\n').filter((line) => line.trim() !== '')
+  }
+
+  /** Starts a Java class. Its `until` repeats an attempt while it runs. */
+  start(main, args) {
+    const child = new Child(this.#program(main, args))
+    this.#children.push(child)
+    const until = (attempt) =>
+      eventually(async () => {
+        if (child.hasEnded)
+          throw new FinalError(`${main} ended with ${await child.ended}\n${await child.tail()}`)
+        return attempt()
+      })
+    return { until, stop: (signal) => child.stop(signal) }
+  }
+
+  async close() {
+    await Promise.all(this.#children.map((child) => child.stop('SIGKILL')))
+    await this.topics.close()
+  }
+
+  #program(main, args) {
+    const name = main.split('.').at(-1)
+    return {
+      ...java({ main, args: args.map(String), dir: this.dir }),
+      name,
+      logFile: join(this.dir, `${name}.log`),
+    }
+  }
+}

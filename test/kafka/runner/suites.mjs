@@ -1,0 +1,88 @@
+// The suites. Each has:
+//
+//     name           for --only
+//     needs          what must be downloaded and built for it (build.mjs)
+//     names()        its checks
+//     run(given)     runs it. It gets name, dir, kind, checks, isShort and report
+//     isLong         whether --short leaves it out
+//     isTernmqOnly   whether --target kafka leaves it out
+import { join } from 'node:path'
+import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
+import { runProgram } from '../../interop/runner/program.mjs'
+import { connectSuite } from '../suites/connect.mjs'
+import { faultsSuite } from '../suites/faults.mjs'
+import { franzGoSuite } from '../suites/franz-go.mjs'
+import { groupsSuite } from '../suites/groups.mjs'
+import { schemasSuite } from '../suites/schemas.mjs'
+import { retentionSuite, streamsSuite, takeoverSuite } from '../suites/streams.mjs'
+import { toolsSuite } from '../suites/tools.mjs'
+import { inSuite, java, javaSources } from './build.mjs'
+import { withCluster } from './cluster.mjs'
+
+const PROGRAM_MS_MAX = 900_000
+
+export const suites = [
+  retentionSuite,
+  javaSuite('java4', 'kafka4'),
+  javaSuite('java3', 'kafka3'),
+  programSuite({
+    name: 'pairs',
+    needs: ['java4'],
+    names: () => namesIn(javaSources('pairs'), JAVA_CHECK),
+    program: (dir, args) => java({ main: 'interop.PairChecks', hasRocketmq: true, args, dir }),
+    cluster: { settings: { enablePropertyFilter: true, messageDelayLevel: Array(18).fill('1s').join(' ') } },
+    isTernmqOnly: true,
+  }),
+  programSuite({
+    name: 'librdkafka',
+    needs: ['python'],
+    names: () =>
+      namesIn([inSuite('python/checks.py')], /^@check\ndef (\w+)/gm).map((name) => name.replaceAll('_', '-')),
+    program: (_, args) => ({
+      command: inSuite('python/target/bin/python'),
+      args: ['-B', inSuite('python/checks.py'), ...args],
+    }),
+  }),
+  nodeSuite('kafkajs'),
+  nodeSuite('platformatic'),
+  toolsSuite,
+  groupsSuite,
+  streamsSuite,
+  takeoverSuite,
+  connectSuite,
+  schemasSuite,
+  faultsSuite,
+  franzGoSuite,
+]
+
+function javaSuite(name, module) {
+  return programSuite({
+    name,
+    needs: [name],
+    names: () => namesIn(javaSources('clients'), JAVA_CHECK),
+    // the shared class Expect names exceptions of RocketMQ
+    program: (dir, args) => java({ module, main: 'interop.Main', hasRocketmq: true, args, dir }),
+  })
+}
+
+function nodeSuite(name) {
+  const file = inSuite(`node/${name}.mjs`)
+  return programSuite({
+    name,
+    needs: ['node'],
+    names: () => namesIn([file], /^ {2}(?:async )?'?([a-z][\w-]*)'?(?:: \(name\) =>|\((?:name)?\) \{$)/gm),
+    program: (_, args) => ({ command: process.execPath, args: [file, ...args] }),
+  })
+}
+
+/** A suite whose checks are in one program, which reports them as those of the interop suite do. */
+function programSuite({ program, cluster = { hasUsers: true }, ...suite }) {
+  const run = ({ name, dir, kind, checks, report }) =>
+    withCluster({ kind, dir, ...cluster }, ({ env, target }) =>
+      runProgram({
+        ...program(dir, checks),
+        ...{ suite: name, env, logFile: join(dir, 'client.log'), limitMs: PROGRAM_MS_MAX, target, report },
+      }),
+    )
+  return { ...suite, run }
+}

@@ -1,0 +1,108 @@
+// Kills brokers and changes leaders under the load of real clients, and audits each record.
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { Child } from '../../interop/runner/processes.mjs'
+import { print } from '../../interop/runner/report.mjs'
+import { inSuite, java } from '../runner/build.mjs'
+import { FaultLedger } from './fault-ledger.mjs'
+import { raft, single, slave } from './fault-shapes.mjs'
+
+const WAIT_MS_MAX = 120_000
+const LOOK_MS = 20
+
+/** What the load must have done before the next fault. */
+const PROGRESS = { acked: 300, copied: 6, committed: 3 }
+
+const loads = {
+  librdkafka: (args) => ({
+    command: inSuite('python/target/bin/python'),
+    args: ['-B', inSuite('python/fault_load.py'), ...args],
+  }),
+  java: (args, dir) => java({ main: 'FaultLoad', args, dir }),
+}
+
+/** By shape: its start, the faults of a whole run, and those of `--short`. */
+const plans = {
+  single: { start: single, all: [...repeat(['kill'], 8), 'restart'], short: ['kill'] },
+  raft: { start: raft, all: repeat(['kill', 'handOver', 'stop', 'suspend'], 3), short: ['kill', 'handOver'] },
+  slave: {
+    start: slave,
+    all: [...repeat(['killSlave'], 3), ...repeat(['handOver'], 6), 'takeOver'],
+    short: ['takeOver'],
+  },
+}
+
+const checks = Object.keys(loads).flatMap((client) =>
+  Object.keys(plans).map((shape) => ({ name: `${shape}-${client}`, shape, client })),
+)
+
+export const faultsSuite = {
+  name: 'faults',
+  needs: ['python', 'java4'],
+  isLong: true,
+  isTernmqOnly: true,
+  names: () => checks.map(({ name }) => name),
+  async run({ name: suiteName, dir, checks: wanted, isShort, report }) {
+    const isChosen = ({ name, client }) =>
+      wanted.length > 0 ? wanted.includes(name) : !isShort || client === 'librdkafka'
+    for (const { name, shape, client } of checks.filter(isChosen)) {
+      const startMs = Date.now()
+      try {
+        const faults = plans[shape][isShort ? 'short' : 'all']
+        const { acked, copied, aborted } = await runCheck({ dir: join(dir, name), shape, client, faults })
+        print(
+          `# ${name}: ${faults.length} faults, ${acked} records, ${copied} commits, ${aborted} forced aborts`,
+        )
+        report.ok(suiteName, name, Date.now() - startMs)
+      } catch (error) {
+        report.notOk(suiteName, name, error.message.replaceAll('\n', ' | '))
+      }
+    }
+  },
+}
+
+/** @returns the counts of the ledger */
+async function runCheck({ dir, shape, client, faults }) {
+  await mkdir(dir)
+  const [targets, ledger] = [[], new FaultLedger()]
+  let load
+  try {
+    const brokers = await plans[shape].start(dir, targets)
+    const place = { name: client, logFile: join(dir, 'load.log'), onLine: (line) => ledger.take(line) }
+    load = new Child({ ...loads[client]([brokers.bootstrap], dir), ...place })
+    await progress(load, ledger, 'the start')
+    for (const [index, fault] of faults.entries()) {
+      await brokers.faults[fault]()
+      await progress(load, ledger, `fault ${index + 1} (${fault})`)
+    }
+    load.write('stop')
+    await until(load, () => ledger.isRead, 'the group has not read the last numbers')
+    load.write('dump')
+    await until(load, () => load.hasEnded, 'the topics were not read to their ends')
+    ledger.audit(brokers)
+    return ledger.counts
+  } finally {
+    await Promise.all([load?.stop('SIGKILL'), ...targets.map((target) => target.kill())])
+  }
+}
+
+/** Waits until the producer, the transactions and the group have all continued. */
+async function progress(load, { counts }, after) {
+  const before = { ...counts }
+  for (const [word, count] of Object.entries(PROGRESS))
+    await until(load, () => counts[word] >= before[word] + count, `too little was ${word} after ${after}`)
+}
+
+async function until(load, isMet, problem) {
+  const deadlineMs = Date.now() + WAIT_MS_MAX
+  while (!isMet()) {
+    if (load.hasEnded) throw new Error(`the load ended with ${await load.ended}\n${await load.tail()}`)
+    if (Date.now() > deadlineMs) throw new Error(problem)
+    await pause(LOOK_MS)
+  }
+}
+
+function repeat(faults, times) {
+  return Array(times).fill(faults).flat()
+}

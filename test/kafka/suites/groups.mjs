@@ -1,0 +1,69 @@
+// What TernMQ adds to the groups of Kafka clients: they outlive the broker, and its tools show and pause them.
+import assert from 'node:assert/strict'
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { commandLineOf } from '../runner/cluster.mjs'
+import { scenarioSuite } from '../runner/scenarios.mjs'
+
+/** Starts a consumer that commits after each poll, in a group and a topic with the name of the check. */
+async function startMember(scenario) {
+  const { cluster, dir, name, topics } = scenario
+  await topics.create(name, 2)
+  // by default the client forgets its metadata while no broker responds, and may then join again by itself
+  await writeFile(join(dir, 'client.properties'), 'metadata.recovery.strategy=none\n')
+  const { until } = scenario.start('org.apache.kafka.tools.VerifiableConsumer', [
+    ...['--bootstrap-server', cluster.plain, '--topic', name, '--group-id', name],
+    ...['--command-config', 'client.properties'],
+    ...['--assignment-strategy', 'org.apache.kafka.clients.consumer.CooperativeStickyAssignor'],
+  ])
+  const events = async (kind) => {
+    const lines = (await readFile(join(dir, 'VerifiableConsumer.log'), 'utf8')).split('\n').slice(0, -1)
+    return lines.filter((line) => line.includes(`"name":"${kind}"`)).map((line) => JSON.parse(line))
+  }
+  const commands = await commandLineOf(cluster.target)
+  /** Waits until it has got so many records, and its group has no lag. */
+  const consumes = (count) =>
+    until(async () => {
+      const consumed = (await events('records_consumed')).reduce((sum, event) => sum + event.count, 0)
+      const members = await commands.value('group', 'members', name)
+      assert.deepEqual([consumed, members.map(({ lag, queues }) => [queues, lag])], [count, [[2, 0]]])
+    })
+  return { until, events, commands, consumes }
+}
+
+const checks = {
+  async 'broker-killed'(scenario) {
+    const { cluster, name, topics } = scenario
+    const { consumes, events } = await startMember(scenario)
+    await topics.send(name, ['a', 'b', 'c'])
+    await consumes(3)
+    await cluster.target.killAndStart()
+    await topics.send(name, ['d', 'e'])
+    await consumes(5)
+    assert.equal((await events('partitions_assigned')).length, 1)
+    assert.ok((await events('offsets_committed')).every(({ success }) => success))
+  },
+
+  async 'paused-for-reset'(scenario) {
+    const { name, topics } = scenario
+    const { commands, consumes, until } = await startMember(scenario)
+    await topics.send(name, ['a', 'b', 'c'])
+    await consumes(3)
+    const [member] = await commands.value('group', 'clients', name)
+    assert.deepEqual([member.protocol, member.language], ['kafka', 'JAVA'])
+    const reset = ['offset', 'reset', name, name, '--to', 'earliest']
+    assert.match(await commands.fail(...reset), /while it has Kafka members/)
+    await commands.values('group', 'create', name, '--enable', 'false')
+    await until(async () => assert.deepEqual(await commands.value('group', 'members', name), []))
+    await commands.values(...reset)
+    await commands.values('group', 'create', name, '--enable', 'true')
+    await consumes(6)
+  },
+}
+
+export const groupsSuite = scenarioSuite({
+  name: 'groups',
+  checks,
+  short: ['broker-killed'],
+  isTernmqOnly: true,
+})
