@@ -11,8 +11,8 @@ import {
   alternativesReport,
   isAlternativeResult,
 } from './alternatives/alternative-result.ts'
+import { startAlternative } from './alternatives/first-confirm.ts'
 import { publishLoad } from './alternatives/publish-load.ts'
-import { type Publisher, publishOne } from './alternatives/publisher.ts'
 import { toolLoad } from './alternatives/tool-load.ts'
 import { cpuS, memoryMiB } from './measure/process-stats.ts'
 import { measureAndReport } from './measure/recorded-report.ts'
@@ -56,7 +56,6 @@ const { values: options } = parseArgs({
 
 const JVM_WARM_S = 25
 const IDLE_CPU_S = options.quick ? 1 : 10
-const START_MS_MAX = 120_000
 const runs = Number(options.runs ?? (options.quick ? 1 : 3))
 const windowS = Number(options.secs ?? (options.quick ? 3 : 8))
 const warmS = Number(options.warm ?? (options.quick ? 1 : 4))
@@ -101,7 +100,7 @@ async function measureOnce(run: number, alternative: Alternative): Promise<Alter
   const { processes, label, about, isJvm, loadTool } = alternative
   const body = Buffer.from(Array.from({ length: sizeBytes }, (_, i) => 97 + ((i * 7) % 26)))
   const startMs = performance.now()
-  const publisher = await start(alternative, body)
+  const publisher = await startAlternative(alternative, body)
   const firstConfirmMs = Math.round(performance.now() - startMs)
   const pids = () => processes.pids()
   await pause(IDLE_CPU_S * 200) // work left over from the start
@@ -129,26 +128,4 @@ async function measureOnce(run: number, alternative: Alternative): Promise<Alter
     ...figures,
     ...memory,
   }
-}
-
-/** Starts the processes and tries every 3 ms until the first message is confirmed. */
-async function start({ processes, commands, open, label }: Alternative, body: Buffer): Promise<Publisher> {
-  for (const [i, command] of commands.entries()) {
-    processes.start(command)
-    if (i < commands.length - 1) await processes.awaitPort(command, START_MS_MAX)
-  }
-  let lastFailure: unknown
-  for (const deadlineMs = performance.now() + START_MS_MAX; performance.now() < deadlineMs; await pause(3)) {
-    processes.check()
-    let publisher: Publisher | undefined
-    try {
-      publisher = await open(body)
-      await publishOne(publisher)
-      return publisher
-    } catch (error) {
-      lastFailure = error // expected while the server starts
-      publisher?.close()
-    }
-  }
-  throw new Error(`${label} does not confirm messages`, { cause: lastFailure })
 }

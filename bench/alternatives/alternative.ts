@@ -35,7 +35,8 @@ export interface Alternative {
 
 const NATS_SERVER = 'github.com/nats-io/nats-server/v2@v2.15.2'
 const KAFKA_JARS = 'peer/jars/kafka'
-const KAFKA_VERSION = '4.3.1'
+export const KAFKA_VERSION = '4.3.1'
+export const KAFKA_PARTITIONS = 4
 /** Path from Debian's package `rabbitmq-server`. */
 const RABBITMQ = '/usr/lib/rabbitmq/bin/rabbitmq-server'
 
@@ -131,12 +132,20 @@ async function rabbitmq(options: PlansOptions): Promise<Alternative> {
   }
 }
 
-async function kafka(options: PlansOptions): Promise<Alternative> {
+/** Returns the class path of Kafka's broker, tools and clients. Downloads them if necessary. */
+export function kafkaClasspath(): string {
   mavenPackage(KAFKA_JARS, 'lib')
+  return join(benchDir, KAFKA_JARS, 'lib/*')
+}
+
+/** Kafka with one node. Its topics have `KAFKA_PARTITIONS`, and its command has the port for clients. */
+export async function kafka(
+  options: Pick<PlansOptions, 'flushDiskType' | 'storeParent'>,
+): Promise<Alternative> {
+  const classpath = kafkaClasspath()
   const processes = new ServerProcesses(options.storeParent, 'kafka')
   const { listenPort: port, httpPort: controllerPort } = await freePorts()
   const file = join(processes.dir, 'kafka.properties')
-  const classpath = join(benchDir, KAFKA_JARS, 'lib/*')
   const sync = options.flushDiskType === 'SYNC_FLUSH'
   const settings = {
     'process.roles': 'broker,controller',
@@ -146,7 +155,7 @@ async function kafka(options: PlansOptions): Promise<Alternative> {
     'controller.listener.names': 'CONTROLLER',
     'controller.quorum.voters': `1@127.0.0.1:${controllerPort}`,
     'log.dirs': join(processes.dir, 'log'),
-    'num.partitions': 4,
+    'num.partitions': KAFKA_PARTITIONS,
     'offsets.topic.replication.factor': 1,
     'transaction.state.log.replication.factor': 1,
     'transaction.state.log.min.isr': 1,

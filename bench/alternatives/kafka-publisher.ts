@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { dial, Publisher } from './publisher.ts'
 
-const TOPIC = 'bench'
+export const TOPIC = 'bench'
 const [PRODUCE, METADATA] = [0, 3]
 const METADATA_CORRELATION = -1
 const ACKS_ALL = -1

@@ -5,11 +5,11 @@
  *
  *   gen --port P --kind json|bin|batch32|pulljson|echo [--topic T] [--topics N] [--queues N] [--connections N]
  *       [--window N] [--warm SECONDS] [--seconds SECONDS] [--count REQUESTS] [--body BYTES] [--pull-max OFFSET] [--pids P,P]
- *       [--idle CONNECTIONS] [--groups N] [--rate REQUESTS]
+ *       [--idle CONNECTIONS] [--groups N] [--rate REQUESTS] [--batch MESSAGES]
  *
  *   json      SEND_MESSAGE_V2 (310), header in JSON as the Java client writes it
  *   bin       the same with the binary ROCKETMQ header
- *   batch32   SEND_BATCH_MESSAGE (320) of 32 messages
+ *   batch32   SEND_BATCH_MESSAGE (320) of 32 messages, or of --batch
  *   pulljson  PULL_MESSAGE (11) of 32 messages, each connection reads one queue repeatedly, up to --pull-max
  *   echo      the frame of json, to a server that sends all data back
  *
@@ -159,7 +159,7 @@ static void take_response(const char *frame, int length) {
     return;
   }
   if (opt.kind == KIND_PULLJSON) messages += count_pulled(header + header_length, end);
-  else messages += opt.kind == KIND_BATCH32 ? BATCH : 1;
+  else messages += opt.kind == KIND_BATCH32 ? opt.batch : 1;
   if (!measuring) return;
   uint64_t us = (now - sent_ns[opaque % IN_FLIGHT_MAX]) / 1000;
   latency_us[us < LATENCY_US_MAX ? us : LATENCY_US_MAX]++;

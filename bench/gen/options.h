@@ -16,13 +16,13 @@ enum kind { KIND_JSON, KIND_BIN, KIND_BATCH32, KIND_PULLJSON, KIND_ECHO, KIND_CO
 static const char *const kind_names[KIND_COUNT] = {"json", "bin", "batch32", "pulljson", "echo"};
 
 static struct {
-  int port, topics, queues, connections, window, body, idle, groups;
+  int port, topics, queues, connections, window, body, idle, groups, batch;
   enum kind kind;
   const char *topic, *pids;
   double warm, seconds, rate;
   uint64_t count, pull_max;
 } opt = {
-  .topics = 1, .queues = 4, .connections = 4, .window = 64, .body = 100,
+  .topics = 1, .queues = 4, .connections = 4, .window = 64, .body = 100, .batch = BATCH,
   .topic = "bench_raw", .pids = "", .warm = 1.5, .seconds = 5,
 };
 
@@ -51,6 +51,7 @@ static void check_options(void) {
     refuse("--port is missing, or a number is not positive");
   }
   if (opt.idle < 0 || opt.groups < 0) refuse("--idle and --groups must not be negative");
+  if (opt.batch < 1 || opt.batch > BATCH) refuse("--batch must be from 1 to 32");
   if (opt.body > BODY_MAX) refuse("--body must be at most 1048576 bytes");
   if (strlen(opt.topic) > TOPIC_MAX) refuse("--topic must have at most 127 bytes");
   if (opt.topics > 1 && opt.kind == KIND_PULLJSON) refuse("--topics cannot be used with pulljson");
@@ -59,13 +60,13 @@ static void check_options(void) {
 }
 
 static void read_options(int count, char **arguments) {
-  enum { PORT = 1, KIND, TOPIC, TOPICS, QUEUES, CONNECTIONS, WINDOW, WARM, SECONDS, COUNT, BODY, PULL_MAX, PIDS, IDLE, GROUPS, RATE };
+  enum { PORT = 1, KIND, TOPIC, TOPICS, QUEUES, CONNECTIONS, WINDOW, WARM, SECONDS, COUNT, BODY, PULL_MAX, PIDS, IDLE, GROUPS, RATE, BATCH_COUNT };
   static const struct option known[] = {
     {"port", 1, 0, PORT}, {"kind", 1, 0, KIND}, {"topic", 1, 0, TOPIC}, {"topics", 1, 0, TOPICS}, {"queues", 1, 0, QUEUES},
     {"connections", 1, 0, CONNECTIONS}, {"window", 1, 0, WINDOW}, {"warm", 1, 0, WARM},
     {"seconds", 1, 0, SECONDS}, {"count", 1, 0, COUNT}, {"body", 1, 0, BODY}, {"pull-max", 1, 0, PULL_MAX},
     {"pids", 1, 0, PIDS}, {"idle", 1, 0, IDLE},
-    {"groups", 1, 0, GROUPS}, {"rate", 1, 0, RATE}, {0},
+    {"groups", 1, 0, GROUPS}, {"rate", 1, 0, RATE}, {"batch", 1, 0, BATCH_COUNT}, {0},
   };
   for (int found; (found = getopt_long(count, arguments, "", known, NULL)) != -1;) {
     switch (found) {
@@ -85,6 +86,7 @@ static void read_options(int count, char **arguments) {
       case IDLE: opt.idle = atoi(optarg); break;
       case GROUPS: opt.groups = atoi(optarg); break;
       case RATE: opt.rate = atof(optarg); break;
+      case BATCH_COUNT: opt.batch = atoi(optarg); break;
       default: exit(2);
     }
   }

@@ -139,7 +139,7 @@ static int put_header(char *at, struct request *r, const char *topic, int queue,
 static int put_body(char *at) {
   int length = 0;
   if (opt.kind == KIND_BATCH32) {
-    for (int i = 0; i < BATCH; i++) length += put_batch_element(at + length);
+    for (int i = 0; i < opt.batch; i++) length += put_batch_element(at + length);
   } else if (opt.kind != KIND_PULLJSON) {
     memset(at, 'x', length = opt.body);
   }

@@ -51,6 +51,13 @@ export function withGrpcPort(plan: ServerPlan, port: number): ServerPlan {
   return { ...plan, commands: [{ ...command, argv: [...command.argv, '--grpc-server-port', String(port)] }] }
 }
 
+/** The plan of `ternmqPlan` without a slave, with this port for Kafka's clients. */
+export function withKafkaPort(plan: ServerPlan, port: number, partitions: number): ServerPlan {
+  const [command] = plan.commands
+  const flags = ['--kafka-listen-port', String(port), `kafkaNumPartitions=${partitions}`]
+  return { ...plan, commands: [{ ...command, argv: [...command.argv, ...flags] }] }
+}
+
 async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand> {
   const { httpPort, listenPort } = await freePorts()
   const argv = [

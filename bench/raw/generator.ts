@@ -20,6 +20,8 @@ export interface GeneratorOptions {
   readonly window?: number
   /** Size of a message body, bytes. */
   readonly body?: number
+  /** Number of messages in a request of `batch32`, at most 32. */
+  readonly batch?: number
   /** Warm-up before the window, seconds. */
   readonly warm?: number
   readonly seconds?: number

@@ -1,0 +1,124 @@
+import { type Machine, machineLine } from '../measure/machine.ts'
+import type { Recorded } from '../measure/records.ts'
+import { table } from '../measure/report.ts'
+import { formatSpread, spreadOf } from '../measure/spread.ts'
+import { PACED_PER_S, type WindowFigures } from './producer-load.ts'
+
+/** One start of TernMQ or Kafka, and the loads of the Java producer. */
+export interface ServerResult extends Recorded {
+  readonly record: 'kafka-server'
+  readonly label: string
+  readonly about: string
+  readonly run: number
+  readonly firstConfirmMs: number
+  readonly idleRssMiB: number
+  readonly full: WindowFigures
+  readonly paced: WindowFigures
+}
+
+/** CPU time per record of the two ways to store a batch, in microseconds. */
+export interface StorageResult extends Recorded {
+  readonly record: 'kafka-storage'
+  readonly run: number
+  readonly singleUs: number
+  readonly wholeUs: number
+}
+
+export type KafkaResult = ServerResult | StorageResult
+
+interface Figure {
+  readonly name: string
+  readonly digits: number
+  readonly read: (result: ServerResult) => number
+  /** For TernMQ's figure divided by Kafka's. */
+  readonly target?: { readonly text: string; readonly isMet: (ratio: number) => boolean }
+}
+
+function atMost(divisor: number): NonNullable<Figure['target']> {
+  return { text: `at most ${divisor === 1 ? 1 : `1/${divisor}`}`, isMet: (ratio) => ratio <= 1 / divisor }
+}
+
+const FIGURES: readonly Figure[] = [
+  {
+    name: 'records/s',
+    digits: 0,
+    read: ({ full }) => full.messagesPerS,
+    target: { text: 'at least 1', isMet: (ratio) => ratio >= 1 },
+  },
+  { name: 'server CPU us/record', digits: 2, read: ({ full }) => full.cpuUsPerMessage, target: atMost(1) },
+  { name: 'first stored record, ms', digits: 0, read: (each) => each.firstConfirmMs, target: atMost(8) },
+  { name: 'idle RSS, MiB', digits: 0, read: ({ idleRssMiB }) => idleRssMiB, target: atMost(5) },
+  { name: 'RSS after the loads, MiB', digits: 0, read: ({ paced }) => paced.rssMiB, target: atMost(5) },
+  {
+    name: `p99 at ${PACED_PER_S} records/s, ms`,
+    digits: 2,
+    read: ({ paced }) => paced.latencyP99Ms,
+    target: { text: 'below 1', isMet: (ratio) => ratio < 1 },
+  },
+  { name: `p50 at ${PACED_PER_S} records/s, ms`, digits: 2, read: ({ paced }) => paced.latencyP50Ms },
+  { name: `server CPU us/record at that rate`, digits: 1, read: ({ paced }) => paced.cpuUsPerMessage },
+  { name: 'p99 at full load, ms', digits: 1, read: ({ full }) => full.latencyP99Ms },
+  { name: 'RSS at full load, MiB', digits: 0, read: ({ full }) => full.rssMiB },
+  { name: 'client CPU us/record', digits: 2, read: ({ full }) => full.clientCpuUsPerMessage },
+]
+
+export function isKafkaResult(record: Recorded): record is KafkaResult {
+  return record.record === 'kafka-server' || record.record === 'kafka-storage'
+}
+
+/** Markdown report with a verdict for each target. */
+export function kafkaReport(machines: readonly Machine[], results: readonly KafkaResult[]): string {
+  const servers = results.filter((result) => result.record === 'kafka-server')
+  const storage = results.filter((result) => result.record === 'kafka-storage')
+  return [
+    ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
+    ...(servers.length > 0 ? comparison(servers) : []),
+    ...(storage.length > 0 ? [storageTable(storage)] : []),
+  ].join('\n\n')
+}
+
+function comparison(results: readonly ServerResult[]): string[] {
+  const [own = [], others = []] = ['ternmq', 'kafka'].map((name) =>
+    results.filter(({ label }) => label === name),
+  )
+  const cell = (readings: readonly number[], digits: number): string =>
+    formatSpread(spreadOf(readings), digits)
+  const rows = FIGURES.map(({ digits, name, read, target }) => {
+    // a ratio compares the two servers of one run
+    const ratios = own.flatMap((result, index) => (others[index] ? [read(result) / read(others[index])] : []))
+    const median = spreadOf(ratios)?.median
+    const verdict = target && median !== undefined ? (target.isMet(median) ? 'met' : 'missed') : ''
+    return [
+      name,
+      cell(own.map(read), digits),
+      cell(others.map(read), digits),
+      cell(ratios, 3),
+      target?.text ?? '',
+      verdict,
+    ]
+  })
+  const otherCpu = [own, others].map((each) =>
+    cell(
+      each.map(({ full }) => full.otherCpuS),
+      1,
+    ),
+  )
+  return [
+    table(
+      ['figure', 'TernMQ', 'Kafka', 'ratio', 'target', 'verdict'],
+      [...rows, ["others' CPU s", ...otherCpu]],
+    ),
+    [...new Set(results.map(({ about, label }) => `- ${label}: ${about}`))].join('\n'),
+  ]
+}
+
+function storageTable(results: readonly StorageResult[]): string {
+  const row = (name: string, read: (result: StorageResult) => number): string[] => [
+    name,
+    formatSpread(spreadOf(results.map(read)), 2),
+  ]
+  return table(
+    ['a batch is stored as', 'server CPU us/record'],
+    [row('single messages', ({ singleUs }) => singleUs), row('one entry', ({ wholeUs }) => wholeUs)],
+  )
+}
