@@ -93,13 +93,20 @@ export function programOf(pid: number): string {
   return readProc(`/proc/${pid}/comm`).trim()
 }
 
-/** Undefined if the start time is unknown. `dead` for a zombie, which no longer holds any locks. */
 function processStart(pid: number): string | undefined {
-  const stat = readProc(`/proc/${pid}/stat`)
+  return processStartIn(readProc(`/proc/${pid}/stat`))
+}
+
+/**
+ * Returns the start time in `proc_pid_stat(5)`, or undefined if it is unknown. `dead` for a zombie, which no longer
+ * holds any locks or ports.
+ */
+export function processStartIn(stat: string): string | undefined {
   // the program name in brackets may itself contain spaces and brackets
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const [state = ''] = fields
-  return state === 'Z' || state === 'X' ? 'dead' : fields[19]
+  const [state, threadCount, start] = [fields[0], Number(fields[17]), fields[19]]
+  // the state is that of the main thread. Files stay open until the others have ended too
+  return (state === 'Z' || state === 'X') && threadCount <= 1 ? 'dead' : start
 }
 
 /** Process ids can be compared only between processes with the same namespace. */
