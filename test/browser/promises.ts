@@ -245,8 +245,7 @@ export const promises: Checks = {
     await visitor.click('Delete')
     await visitor.dialog.getByText(/no permission/).waitFor()
     await visitor.click('Cancel')
-    await visitor.click('Log out', visitor.page.getByRole('navigation'))
-    await visitor.page.getByRole('button', { name: 'Log in' }).waitFor()
+    await visitor.logOut()
   },
 
   async 'user-who-only-reads'({ another, scene }) {

@@ -76,6 +76,15 @@ export class Visitor {
     await this.page.getByRole('banner').waitFor()
   }
 
+  /** Waits for the page to load again, because that would cancel another navigation. */
+  async logOut(): Promise<void> {
+    await Promise.all([
+      this.page.waitForEvent('load'),
+      this.click('Log out', this.page.getByRole('navigation')),
+    ])
+    await this.page.getByRole('button', { name: 'Log in' }).waitFor()
+  }
+
   async menu(name: string): Promise<void> {
     await this.page.getByRole('navigation').getByRole('link', { name, exact: true }).click()
     await this.page.getByRole('heading', { level: 1, name, exact: true }).waitFor()

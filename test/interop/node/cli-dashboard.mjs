@@ -203,13 +203,13 @@ async function viewWithClusterRight({ cli, visitor }) {
   await cli.value('acl', 'create-user', viewer.user, '--password', viewer.secret)
   await cli.value('acl', 'grant', `User:${viewer.user}`, 'Cluster:*', 'Get,List')
   await visitor.visit()
-  await visitor.page.getByRole('button', { name: 'Log out' }).click()
+  await visitor.logOut()
   await visitor.logIn(viewer)
   await visitor.rows('Largest backlogs', new RegExp(`${STOPPED}-\\d+`)).waitFor()
   await visitor.sees('only to users with Get on that group')
   await visitor.sees('the dead letters of some groups are unknown')
   await visitor.screenshot('viewer')
-  await visitor.page.getByRole('button', { name: 'Log out' }).click()
+  await visitor.logOut()
   await cli.value('acl', 'delete-user', viewer.user, '--yes')
 }
 
