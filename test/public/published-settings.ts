@@ -12,14 +12,16 @@ export function publishedSettings(program: Command): Entry[] {
     throw new Error('no command has --print-config, by which this test finds commands that start a server')
   const variables = variablesOfSettings()
   return settingNames.map((name) => {
-    const { bounds, fallback, form, isDynamic } = settingOf(name)
+    const { bounds, fallback, form, isDynamic, isSecret } = settingOf(name)
     const flag = `--${flagName(name)}`
+    // the flag of a secret only prints a refusal
+    const hasFlag = !isSecret && servers.every(({ options }) => options.some(({ long }) => long === flag))
     const facts = [
       ...typesOf(form),
       ...limitsOf(bounds),
       `default ${String(fallback) || '(empty)'}`,
       ...(isDynamic ? ['can change at run time'] : []),
-      ...(servers.every(({ options }) => options.some(({ long }) => long === flag)) ? [flag] : []),
+      ...(hasFlag ? [flag] : []),
       ...(variables.get(name) ?? []),
     ]
     return { name, facts, isOptional: false, isGiven: false, isReceived: false }
