@@ -35,6 +35,9 @@ export function configOf(broker: Broker, own: ReadonlyMap<string, string>, name:
   const { fallback, type } = asInvalidConfig(() => kafkaRuleOf(name))
   const value = own.get(name)
   if (value !== undefined) return { name, value, type, source: ConfigSource.TOPIC }
+  // the files of the log do not limit the records of a compacted topic
+  if (name === 'retention.ms' && own.get('cleanup.policy')?.includes('compact'))
+    return { name, value: '-1', type, source: ConfigSource.DEFAULT }
   const [{ maxMessageSize }, { fileReservedHours }] = [broker.settings, broker.store.settings.retention]
   const byDefault =
     typeof fallback === 'string' ? fallback : String(fallback({ maxMessageSize, fileReservedHours }))

@@ -56,6 +56,16 @@ describe('topics of Kafka clients', () => {
     assert.deepEqual(own, ['2.8-IV1'])
   })
 
+  it('show the retention of the broker as their default, unless they are compacted', async (t) => {
+    const kafka = await TestKafka.open(t)
+    const shown = []
+    for (const [index, policy] of ['delete', 'compact', 'compact,delete'].entries()) {
+      const { configs } = await create(kafka, `t${index}`, {}, { 'cleanup.policy': policy })
+      shown.push(configs?.find(({ name }) => name === 'retention.ms')?.value)
+    }
+    assert.deepEqual(shown, [String(72 * 3_600_000), '-1', '-1'])
+  })
+
   it('are stored under their alias, and described in each version', async (t) => {
     const kafka = await TestKafka.open(t)
     const created = await create(kafka, 'orders.eu', { partitionCount: 3 })
