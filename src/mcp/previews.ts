@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
+import { keepNewest } from '../base/newest.ts'
 
 export const PREVIEW_MINUTES = 10
 
@@ -43,10 +44,7 @@ export class Previews {
     const token = random.bytes(12).toString('hex')
     const untilMonoMs = clock.monoMs() + PREVIEW_MINUTES * 60_000
     this.#entries.set(token, { ...previewed, digest: digestOf(change), untilMonoMs })
-    for (const oldest of this.#entries.keys()) {
-      if (this.#entries.size <= PREVIEWS_MAX) break
-      this.#entries.delete(oldest)
-    }
+    keepNewest(this.#entries, PREVIEWS_MAX)
     return token
   }
 

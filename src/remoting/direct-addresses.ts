@@ -1,3 +1,4 @@
+import { setNewest } from '../base/newest.ts'
 import { endpointOf, isLoopback } from '../base/written/address.ts'
 import {
   decodeListing,
@@ -92,9 +93,6 @@ export class DirectAddresses {
     // another NameServer may be too far away to tell the direct address of the same process
     const before = this.#listed.get(broker.address)
     const direct = broker.direct ?? (before?.startId === broker.startId ? before?.direct : undefined)
-    this.#listed.delete(broker.address)
-    this.#listed.set(broker.address, { ...broker, direct })
-    const [oldest] = this.#listed.keys()
-    if (oldest !== undefined && this.#listed.size > BROKERS_MAX) this.#listed.delete(oldest)
+    setNewest(this.#listed, broker.address, { ...broker, direct }, BROKERS_MAX)
   }
 }

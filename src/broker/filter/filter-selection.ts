@@ -1,4 +1,5 @@
 import { MqError } from '../../base/errors.ts'
+import { setNewest } from '../../base/newest.ts'
 import { groupOfTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { tagCodesOf } from '../../protocol/model/tag-expression.ts'
@@ -104,12 +105,7 @@ export class FilterSelection {
 
   #compile(expression: string): SqlMessageFilter {
     const filter = this.#compiled.get(expression) ?? new SqlMessageFilter(compileSql(expression))
-    this.#compiled.delete(expression)
-    this.#compiled.set(expression, filter)
-    if (this.#compiled.size > COMPILED_MAX) {
-      const [oldest] = this.#compiled.keys()
-      if (oldest !== undefined) this.#compiled.delete(oldest)
-    }
+    setNewest(this.#compiled, expression, filter, COMPILED_MAX)
     return filter
   }
 

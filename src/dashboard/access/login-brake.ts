@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto'
 import type { Clock, Random } from '../../base/host.ts'
+import { setNewest } from '../../base/newest.ts'
 
 /** After `free` failures, one more attempt is allowed in each interval. */
 interface Limit {
@@ -103,11 +104,7 @@ export class LoginBrake {
   }
 
   #remember(pair: string): void {
-    const debt = this.#familiar.get(pair) ?? noDebt()
-    this.#familiar.delete(pair)
-    this.#familiar.set(pair, debt)
-    const [oldest] = this.#familiar.keys()
-    if (oldest !== undefined && this.#familiar.size > FAMILIAR_MAX) this.#familiar.delete(oldest)
+    setNewest(this.#familiar, pair, this.#familiar.get(pair) ?? noDebt(), FAMILIAR_MAX)
   }
 }
 

@@ -1,3 +1,4 @@
+import { setNewest } from '../../base/newest.ts'
 import { copiedString } from '../../base/own-memory.ts'
 
 /**
@@ -31,10 +32,7 @@ export class RefusedBrokers {
     const names = this.#holders.get(requested.peerId) ?? new Map<string, string>()
     const key = keyOf(requested)
     if (names.get(key) === holder) return false
-    names.delete(key)
-    names.set(copiedString(key), holder)
-    const [oldest] = names.keys()
-    if (names.size > NAMES_MAX && oldest !== undefined) names.delete(oldest)
+    setNewest(names, copiedString(key), holder, NAMES_MAX)
     this.#holders.set(requested.peerId, names)
     return true
   }

@@ -1,3 +1,4 @@
+import { setNewest } from '../../base/newest.ts'
 import type { Refusal } from '../stream/handshake.ts'
 
 /** A slave that is refused tries again every 5 s. One that has stopped is forgotten after this. */
@@ -27,10 +28,7 @@ export class Refusals {
   add(key: string, slave: RefusedSlave, nowMs: number): boolean {
     this.#forget(nowMs)
     const before = this.#all.get(key)
-    this.#all.delete(key)
-    this.#all.set(key, { slave, atMs: nowMs })
-    const [oldest] = this.#all.keys()
-    if (this.#all.size > REFUSALS_MAX && oldest !== undefined) this.#all.delete(oldest)
+    setNewest(this.#all, key, { slave, atMs: nowMs }, REFUSALS_MAX)
     return before?.slave.reason !== slave.reason
   }
 

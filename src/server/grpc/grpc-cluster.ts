@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { inTime } from '../../base/in-time.ts'
+import { keepNewest } from '../../base/newest.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerRoute, GrpcCluster } from '../../gateways/grpc/grpc-parts.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -238,8 +239,7 @@ export class ClusterRoutes implements GrpcCluster {
     const view = { listed, others, loadedMs: host.clock.monoMs() }
     this.#views.delete(topic)
     if (topics.get(topic) || [...others.values()].some((route) => route?.topic)) this.#views.set(topic, view)
-    const [oldest] = this.#views.keys()
-    if (oldest !== undefined && this.#views.size > TOPICS_MAX) this.#views.delete(oldest)
+    keepNewest(this.#views, TOPICS_MAX)
     return view
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/host.ts'
+import { setNewest } from '../../base/newest.ts'
 import type { AnyApi } from '../../gateways/kafka/codec/api.ts'
 import { errorNameOf } from '../../gateways/kafka/codec/error-code.ts'
 import type { CallWatcher } from '../../gateways/kafka/kafka-parts.ts'
@@ -46,10 +47,7 @@ export class CallNotes implements CallWatcher {
   }
 
   topicRefused(topic: string): void {
-    this.#refused.delete(topic)
-    this.#refused.set(topic, this.#clock.monoMs())
-    const [oldest] = this.#refused.keys()
-    if (oldest !== undefined && this.#refused.size > REFUSED_MAX) this.#refused.delete(oldest)
+    setNewest(this.#refused, topic, this.#clock.monoMs(), REFUSED_MAX)
   }
 
   #countsOf({ name }: AnyApi): Counts {

@@ -1,3 +1,4 @@
+import { keepNewest } from '../../../base/newest.ts'
 import { int32At, int64At } from '../../../protocol/bytes/big-endian.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
@@ -22,10 +23,7 @@ export class FirstBatches {
     if (int64At(bytes, BatchAt.PRODUCER_ID) < 0 || int32At(bytes, BatchAt.BASE_SEQUENCE) !== 0) return
     const keys = this.#refused.get(owner.call.connection) ?? new Set()
     this.#refused.set(owner.call.connection, keys.add(keyOf(sent)))
-    for (const key of keys) {
-      if (keys.size <= REFUSED_MAX) break
-      keys.delete(key)
-    }
+    keepNewest(keys, REFUSED_MAX)
   }
 
   /** @throws Refusal OUT_OF_ORDER_SEQUENCE_NUMBER, after which the client repeats the batches in their order */

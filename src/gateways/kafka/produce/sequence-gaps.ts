@@ -1,3 +1,4 @@
+import { setNewest } from '../../../base/newest.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { ErrorFields } from '../refusal.ts'
@@ -47,11 +48,7 @@ export class SequenceGaps {
 
   #note(connection: KafkaConnection, key: string, errorCode: number): void {
     const gaps = this.#gaps.get(connection) ?? new Map<string, Gap>()
-    gaps.delete(key)
-    this.#gaps.set(connection, gaps.set(key, { errorCode, followerCount: 0 }))
-    for (const oldest of gaps.keys()) {
-      if (gaps.size <= GAPS_MAX) break
-      gaps.delete(oldest)
-    }
+    this.#gaps.set(connection, gaps)
+    setNewest(gaps, key, { errorCode, followerCount: 0 }, GAPS_MAX)
   }
 }

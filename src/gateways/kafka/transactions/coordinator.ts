@@ -1,6 +1,7 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
+import { setNewest } from '../../../base/newest.ts'
 import {
   EPOCH_MAX,
   type ProducerEpoch,
@@ -167,11 +168,6 @@ export class Coordinator {
       connection.destroy()
       throw new MqError('closed', 'the client has sent a later request over another connection')
     }
-    connections.delete(key)
-    connections.set(key, connection.id)
-    for (const oldest of connections.keys()) {
-      if (connections.size <= REMEMBERED_MAX) return
-      connections.delete(oldest)
-    }
+    setNewest(connections, key, connection.id, REMEMBERED_MAX)
   }
 }
