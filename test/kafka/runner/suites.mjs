@@ -6,6 +6,7 @@
 //     run(given)     runs it. It gets name, dir, kind, checks, isShort and report
 //     isLong         whether --short leaves it out
 //     isTernmqOnly   whether --target kafka leaves it out
+
 import { join } from 'node:path'
 import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
 import { runProgram } from '../../interop/runner/program.mjs'
@@ -13,6 +14,7 @@ import { connectSuite } from '../suites/connect.mjs'
 import { faultsSuite } from '../suites/faults.mjs'
 import { franzGoSuite } from '../suites/franz-go.mjs'
 import { groupsSuite } from '../suites/groups.mjs'
+import { pausedSlaveSuite } from '../suites/paused-slave.mjs'
 import { schemasSuite } from '../suites/schemas.mjs'
 import { retentionSuite, streamsSuite, takeoverSuite } from '../suites/streams.mjs'
 import { toolsSuite } from '../suites/tools.mjs'
@@ -52,6 +54,7 @@ export const suites = [
   connectSuite,
   schemasSuite,
   faultsSuite,
+  pausedSlaveSuite,
   franzGoSuite,
 ]
 

@@ -13,6 +13,9 @@ const COMMON = { grpcServerMode: 'disabled', kafkaInitialRebalanceDelayMs: 0 }
 /** Longer than `slaveTimeout`, so that batches fail. */
 const SLAVE_AWAY_MS = 4000
 
+/** Longer than three times `slaveTimeout`. The master still keeps its connection. */
+const SLAVE_SUSPENDED_MS = 8000
+
 /** @param targets gets each server that has started */
 export async function single(dir, targets) {
   const kafkaListenPort = (await freePorts()).broker
@@ -69,7 +72,13 @@ export async function slave(dir, targets) {
     await pause(SLAVE_AWAY_MS)
     await target.startAs(settings)
   }
-  const faults = { handOver: () => brokers.handOver('--force'), killSlave, takeOver }
+  const suspendSlave = async () => {
+    const [pid] = brokers.after(await brokers.whole()).target.pids
+    process.kill(pid, 'SIGSTOP')
+    await pause(SLAVE_SUSPENDED_MS)
+    process.kill(pid, 'SIGCONT')
+  }
+  const faults = { handOver: () => brokers.handOver('--force'), killSlave, suspendSlave, takeOver }
   return { bootstrap: brokers.bootstrap, keepsTables: false, faults }
 }
 

@@ -28,7 +28,7 @@ const plans = {
   raft: { start: raft, all: repeat(['kill', 'handOver', 'stop', 'suspend'], 3), short: ['kill', 'handOver'] },
   slave: {
     start: slave,
-    all: [...repeat(['killSlave'], 3), ...repeat(['handOver'], 6), 'takeOver'],
+    all: [...repeat(['killSlave'], 3), 'suspendSlave', ...repeat(['handOver'], 6), 'takeOver'],
     short: ['takeOver'],
   },
 }

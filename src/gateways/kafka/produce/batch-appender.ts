@@ -155,7 +155,7 @@ export class BatchAppender {
   open(isStaged: boolean): void {
     const { header, policy, sent } = this.#present
     // this code tells the client that nothing of the batch is stored
-    if (sent.owner.request.acks === -1 && this.#storedCount === 0 && this.#broker.store.copyRule?.lacksSlaves)
+    if (sent.needsCopies && this.#storedCount === 0 && this.#broker.store.copyRule?.lacksSlaves)
       throw new Refusal(
         ErrorCode.NOT_ENOUGH_REPLICAS,
         'the batch is not stored, because fewer slaves are connected than inSyncReplicas requires',

@@ -5,6 +5,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { BatchStore } from './batch-store.ts'
 import { FirstBatches } from './first-batches.ts'
+import { LateBatches } from './late-batches.ts'
 import { PRODUCE } from './produce-api.ts'
 import { RunningProduce } from './running-produce.ts'
 import { SendQuota } from './send-quota.ts'
@@ -20,6 +21,7 @@ export function produceFeature(given: GatewayParts): Feature {
     batches: new BatchStore(given),
     firstBatches: new FirstBatches(),
     gaps: new SequenceGaps(),
+    late: new LateBatches(broker),
     slices: new WorkSlices(broker.host.clock),
   }
   const handler = defineHandler({
@@ -53,5 +55,9 @@ export function produceFeature(given: GatewayParts): Feature {
       return undefined
     },
   })
-  return { handlers: [handler], stop: () => quota.stop() }
+  const stop = (): void => {
+    quota.stop()
+    parts.late.stop()
+  }
+  return { handlers: [handler], stop }
 }

@@ -241,7 +241,10 @@ describe('Produce', () => {
   it('reports missing copies for acks=all, and not for acks=1', async (t) => {
     const kafka = await opened(t)
     kafka.test.loseSlaves()
-    assert.equal((await send(kafka, batchOf(['a']))).errorCode, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND)
+    assert.equal(
+      (await send(kafka, batchOf(['a']), { timeoutMs: 100 })).errorCode,
+      ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+    )
     assert.equal((await send(kafka, batchOf(['b']), { acks: 1 })).baseOffset, 1)
   })
 })
@@ -334,7 +337,7 @@ describe('Produce of an idempotent producer', () => {
     const stored = (end: number): void => store.confirmUncopied(end)
     store.copyRule = { waits: true, stored, copiedEnd: () => 0 }
     const uncopied = -ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND
-    assert.deepEqual(await sendAll(kafka, [batchAt(0)]), [uncopied])
+    assert.equal((await send(kafka, batchAt(0), { timeoutMs: 100 })).errorCode, -uncopied)
     store.copyRule = { ...store.copyRule, lacksSlaves: true }
     const fresh = [batchAt(2), batchOf(['small']), batchOf(numbered(1500))]
     assert.deepEqual(await sendAll(kafka, [batchAt(0), ...fresh]), [

@@ -9,6 +9,7 @@ import { admitted } from './admission.ts'
 import { stepsOf } from './batch-appender.ts'
 import type { BatchStore } from './batch-store.ts'
 import type { FirstBatches } from './first-batches.ts'
+import type { LateBatches } from './late-batches.ts'
 import type { ProduceRequest, ProduceResponse } from './produce-api.ts'
 import type { SendQuota } from './send-quota.ts'
 import { type AdmittedBatch, type BatchOwner, SentBatch } from './sent-batch.ts'
@@ -28,6 +29,7 @@ export interface ProduceParts extends GatewayParts {
   readonly batches: BatchStore
   readonly firstBatches: FirstBatches
   readonly gaps: SequenceGaps
+  readonly late: LateBatches
   readonly quota: SendQuota
   readonly slices: WorkSlices
 }
@@ -37,6 +39,7 @@ export class RunningProduce implements BatchOwner {
   readonly call: Call<ProduceResponse>
   readonly request: ProduceRequest
   readonly #parts: ProduceParts
+  readonly #arrivedMs: number
   readonly #batches: SentBatch[] = []
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
   /** Index of the first batch that is neither appended nor refused. */
@@ -48,6 +51,7 @@ export class RunningProduce implements BatchOwner {
 
   constructor(parts: ProduceParts, request: ProduceRequest, call: Call<ProduceResponse>) {
     this.#parts = parts
+    this.#arrivedMs = parts.broker.host.clock.monoMs()
     this.request = request
     this.call = call
     this.#topics = request.topics.map(({ name, partitions }) => ({
@@ -77,6 +81,10 @@ export class RunningProduce implements BatchOwner {
     const refused = this.#batches.find(({ errorCode }) => errorCode !== ErrorCode.NONE)
     if (refused) call.fail(new Refusal(refused.errorCode, refused.errorMessage ?? ''))
     else call.endSilently()
+  }
+
+  batchLate(sent: SentBatch): void {
+    this.#parts.late.add(sent, this.#arrivedMs + this.request.timeoutMs)
   }
 
   errorOf(sent: SentBatch, error: ErrorFields): ErrorFields {

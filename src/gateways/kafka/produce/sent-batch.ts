@@ -20,12 +20,17 @@ const PROBLEMS: Readonly<Record<Exclude<AppendOutcome, 'stored'>, string>> = {
   notWritable: 'the batch could not be written',
 }
 
+/** The batch is written, and can still be confirmed. */
+export type LateOutcome = Extract<AppendOutcome, 'flushTimeout' | 'replicaTimeout'>
+
 /** The request of a batch. */
 export interface BatchOwner {
   readonly call: Call<ProduceResponse>
   readonly request: ProduceRequest
   /** Called once for each batch, when it has its result. */
   batchEnded(): void
+  /** Called for a batch that was not confirmed within the broker's timeouts. Its `end` must follow. */
+  batchLate(sent: SentBatch): void
   /** Called for each batch that fails. @returns the error for its response */
   errorOf(sent: SentBatch, error: ErrorFields): ErrorFields
 }
@@ -56,10 +61,19 @@ export class SentBatch implements AppendWaiter {
     this.bytes = NONE
   }
 
+  /** Only acks=all asks for copies. */
+  get needsCopies(): boolean {
+    return this.owner.request.acks === -1
+  }
+
   appended(outcome: AppendOutcome): void {
-    // acks=1 does not ask for copies. A retry would store the batch twice
-    if (outcome === 'stored' || (outcome === 'replicaTimeout' && this.owner.request.acks !== -1))
-      this.owner.batchEnded()
+    if (outcome === 'stored' || outcome === 'notWritable') this.end(outcome)
+    else if (outcome === 'replicaTimeout' && !this.needsCopies) this.end('stored')
+    else this.owner.batchLate(this)
+  }
+
+  end(outcome: AppendOutcome): void {
+    if (outcome === 'stored') this.owner.batchEnded()
     else this.refuse(errorFieldsOf(new MqError(outcome, PROBLEMS[outcome]), 'leader'))
   }
 
