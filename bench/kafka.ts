@@ -1,6 +1,6 @@
 // Measures TernMQ and Kafka under Kafka's Java producer with its defaults, and gives a verdict for each target.
 // Only one server runs at a time: start, 5 s idle, full load, a fixed rate. Each run also measures the two ways
-// to store a batch. 3 runs take about 5 minutes.
+// to store a batch. 3 runs take about 6 minutes.
 import { parseArgs } from 'node:util'
 import { type Alternative, KAFKA_PARTITIONS, KAFKA_VERSION, kafka } from './alternatives/alternative.ts'
 import { startAlternative } from './alternatives/first-confirm.ts'

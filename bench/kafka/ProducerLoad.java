@@ -13,13 +13,13 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * One producer of Kafka's Java client with its defaults. It sends as fast as it can, and then at a fixed rate. It
- * prints a line of JSON when a window begins and when it ends.
+ * One producer of Kafka's Java client with its defaults. It sends as fast as it can, then at a fixed rate, and then
+ * at that rate with a flush after each record. It prints a line of JSON when a window begins and when it ends.
  *
  * <p>Kafka's ProducerPerformance is not used: it has only whole milliseconds, and no warm-up by time.
  *
- * <p>Arguments: address, topic, bytes of a value, records/s of the second load, and the seconds of: the warm-up of
- * the first load, that of the second, a window.
+ * <p>Arguments: address, topic, bytes of a value, records/s of the later loads, and the seconds of: the warm-up of
+ * the first load, that of the later ones, a window.
  */
 public final class ProducerLoad {
     private static final int LATENCIES_MAX = 1 << 24;
@@ -31,6 +31,8 @@ public final class ProducerLoad {
     private final AtomicLong refused = new AtomicLong();
     /** In microseconds, in the order of the confirmations. Only the thread of the producer writes. */
     private final int[] latencies = new int[LATENCIES_MAX];
+    /** A flush sends a record without the wait of linger.ms. */
+    private boolean flushesEach;
 
     private ProducerLoad(KafkaProducer<byte[], byte[]> producer, String topic, int bytes) {
         this.producer = producer;
@@ -49,6 +51,8 @@ public final class ProducerLoad {
             double windowS = Double.parseDouble(args[6]);
             load.measure("full", 0, Double.parseDouble(args[4]), windowS);
             load.measure("paced", Integer.parseInt(args[3]), Double.parseDouble(args[5]), windowS);
+            load.flushesEach = true;
+            load.measure("flushed", Integer.parseInt(args[3]), Double.parseDouble(args[5]), windowS);
             long stored = load.storedCount(admin) - before;
             if (stored != load.confirmed.get() || load.refused.get() > 0) {
                 throw new IllegalStateException(
@@ -85,6 +89,7 @@ public final class ProducerLoad {
             long sentNs = System.nanoTime();
             if (sentNs - beginNs >= seconds * 1e9) return;
             producer.send(new ProducerRecord<>(topic, value), (metadata, error) -> ended(sentNs, error));
+            if (flushesEach) producer.flush();
         }
     }
 

@@ -14,6 +14,7 @@ export interface ServerResult extends Recorded {
   readonly idleRssMiB: number
   readonly full: WindowFigures
   readonly paced: WindowFigures
+  readonly flushed: WindowFigures
 }
 
 /** CPU time per record of the two ways to store a batch, in microseconds. */
@@ -48,7 +49,7 @@ const FIGURES: readonly Figure[] = [
   { name: 'server CPU us/record', digits: 2, read: ({ full }) => full.cpuUsPerMessage, target: atMost(1) },
   { name: 'first stored record, ms', digits: 0, read: (each) => each.firstConfirmMs, target: atMost(8) },
   { name: 'idle RSS, MiB', digits: 0, read: ({ idleRssMiB }) => idleRssMiB, target: atMost(5) },
-  { name: 'RSS after the loads, MiB', digits: 0, read: ({ paced }) => paced.rssMiB, target: atMost(5) },
+  { name: 'RSS after the loads, MiB', digits: 0, read: ({ flushed }) => flushed.rssMiB, target: atMost(5) },
   {
     name: `p99 at ${PACED_PER_S} records/s, ms`,
     digits: 2,
@@ -57,6 +58,8 @@ const FIGURES: readonly Figure[] = [
   },
   { name: `p50 at ${PACED_PER_S} records/s, ms`, digits: 2, read: ({ paced }) => paced.latencyP50Ms },
   { name: `server CPU us/record at that rate`, digits: 1, read: ({ paced }) => paced.cpuUsPerMessage },
+  { name: 'p99 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.latencyP99Ms },
+  { name: 'p50 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.latencyP50Ms },
   { name: 'p99 at full load, ms', digits: 1, read: ({ full }) => full.latencyP99Ms },
   { name: 'RSS at full load, MiB', digits: 0, read: ({ full }) => full.rssMiB },
   { name: 'client CPU us/record', digits: 2, read: ({ full }) => full.clientCpuUsPerMessage },

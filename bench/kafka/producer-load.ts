@@ -57,7 +57,7 @@ interface Reading {
  */
 export async function producerLoad(
   options: LoadOptions,
-): Promise<{ readonly full: WindowFigures; readonly paced: WindowFigures }> {
+): Promise<Record<'full' | 'paced' | 'flushed', WindowFigures>> {
   const { pacedWarmS, pids, port, sizeBytes, warmS, windowS } = options
   const jvm = ['-Xms512m', '-Xmx512m', '-XX:+UseParallelGC', '-cp', kafkaClasspath()]
   const words = [`127.0.0.1:${port}`, TOPIC, sizeBytes, PACED_PER_S, warmS, pacedWarmS, windowS].map(String)
@@ -81,9 +81,10 @@ export async function producerLoad(
     else if (line.result) windows.set(line.result, figuresOf(line, first, last))
   })
   const [code] = await once(child, 'close')
-  const [full, paced] = [windows.get('full'), windows.get('paced')]
-  if (code !== 0 || !full || !paced) throw new Error(`the producer has ended with the code ${code}`)
-  return { full, paced }
+  const { flushed, full, paced } = Object.fromEntries(windows)
+  if (code !== 0 || !full || !paced || !flushed)
+    throw new Error(`the producer has ended with the code ${code}`)
+  return { full, paced, flushed }
 }
 
 function figuresOf({ count, p50Us, p99Us, seconds }: Line, first: Reading, last: Reading): WindowFigures {
