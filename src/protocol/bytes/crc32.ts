@@ -1,5 +1,5 @@
 import { crc32 as crc32OfZlib } from 'node:zlib'
-import { ByteView, copyBytes } from './byte-view.ts'
+import { ByteView } from './byte-view.ts'
 
 /**
  * Up to this many bytes the loop here is faster than a call of zlib (77 ns for 128 bytes; both take
@@ -64,6 +64,13 @@ export function crc32OfAll(parts: readonly Buffer[], before = 0): number {
   return crc
 }
 
+let crc32OfLongCopy: (bytes: Uint8Array) => number = crc32OfZlib
+
+/** Gives `copyWithCrc` a faster CRC-32 than that of zlib, in a process that has loaded one. */
+export function useForLongCopies(crc32: (bytes: Uint8Array) => number): void {
+  crc32OfLongCopy = crc32
+}
+
 /**
  * Copies `[from, end)` of one buffer to `at` in another, which must have enough space, and
  * calculates the CRC-32 at the same time.
@@ -76,8 +83,10 @@ export function copyWithCrc(
   end: number,
 ): number {
   if (end - from > LOOP_BYTES_MAX) {
-    copyBytes(target, at, source, from, end)
-    return crc32OfZlib(source.buffer.subarray(from, end))
+    // `copy` and `subarray` would each make such a view
+    const bytes = new Uint8Array(source.view.buffer, source.view.byteOffset + from, end - from)
+    target.buffer.set(bytes, at)
+    return crc32OfLongCopy(bytes)
   }
   if (table[1] === 0) fillCrcTable(table, POLYNOMIAL)
   const into = target.view

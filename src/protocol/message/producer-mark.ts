@@ -1,3 +1,4 @@
+import { ByteView, copyBytes } from '../bytes/byte-view.ts'
 import type { PropertyScan } from './property-scan.ts'
 
 /**
@@ -50,14 +51,19 @@ export function markerProperties({ epoch, isCommit, producerId }: TransactionMar
 
 /** Writes the marks of the records of a batch. One instance is reused. */
 export class ProducerMarkWriter {
-  readonly #common = Buffer.alloc(PRODUCER_MARK_BYTES_MAX)
+  readonly #common = new ByteView()
+  readonly #target = new ByteView()
   #commonBytes = 0
   #firstSequence = 0
   #count = 0
 
+  constructor() {
+    this.#common.of(Buffer.alloc(PRODUCER_MARK_BYTES_MAX))
+  }
+
   begin({ count, epoch, firstSequence, isTransactional, producerId }: ProducerBatch): void {
     const text = `${PRODUCER_MARK}\u0001${isTransactional ? 't' : 'p'} ${producerId} ${epoch} `
-    this.#commonBytes = this.#common.write(text, 'latin1')
+    this.#commonBytes = this.#common.buffer.write(text, 'latin1')
     this.#firstSequence = firstSequence
     this.#count = count
   }
@@ -68,10 +74,9 @@ export class ProducerMarkWriter {
    * @returns the end of the written bytes
    */
   put(target: Buffer, at: number, index: number): number {
-    const common = this.#common
-    const bytes = this.#commonBytes
-    for (let i = 0; i < bytes; i++) target[at + i] = common[i] as number
-    let to = putDigits(target, at + bytes, sequenceAfter(this.#firstSequence, index))
+    this.#target.of(target)
+    let to = copyBytes(this.#target, at, this.#common, 0, this.#commonBytes)
+    to = putDigits(target, to, sequenceAfter(this.#firstSequence, index))
     target[to++] = SPACE
     to = putDigits(target, to, this.#count - index - 1)
     target[to++] = VALUE_END

@@ -1,5 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { crc32 } from 'node:zlib'
+import { ByteView } from '../../../protocol/bytes/byte-view.ts'
+import { copyWithCrc } from '../../../protocol/bytes/crc32.ts'
 import { crc32c } from './crc32c.ts'
 
 function bitByBit(bytes: Buffer): number {
@@ -29,5 +32,22 @@ describe('crc32c', () => {
     const bytes = Buffer.from(Array.from({ length: 20_000 }, (_, index) => index * 149 + (index >> 8)))
     for (const end of [2050, 2051, 2052, 2059, 16_384, 20_000])
       assert.equal(crc32c(bytes, 3, end), bitByBit(bytes.subarray(3, end)))
+  })
+
+  it('leaves the checksums of the log the same once native code is loaded', () => {
+    const bytes = Buffer.from(
+      Array.from({ length: 20_005 }, (_, index) => index * 149 + (index >> 8)),
+    ).subarray(5)
+    crc32c(bytes)
+    const [source, target] = [new ByteView(), new ByteView()]
+    source.of(bytes)
+    for (const end of [703, 704, 1027, 20_000]) {
+      target.of(Buffer.alloc(end + 7))
+      assert.equal(copyWithCrc(target, 9, source, 3, end), crc32(bytes.subarray(3, end)))
+      assert.deepEqual(
+        target.buffer,
+        Buffer.concat([Buffer.alloc(9), bytes.subarray(3, end), Buffer.alloc(1)]),
+      )
+    }
   })
 })

@@ -1,6 +1,6 @@
-import { type Checksum, nativeCrc32c } from '../../../base/host/real/native-crc32c.ts'
+import { nativeChecksums } from '../../../base/host/real/native-checksums.ts'
 import { ByteView } from '../../../protocol/bytes/byte-view.ts'
-import { fillCrcTable } from '../../../protocol/bytes/crc32.ts'
+import { fillCrcTable, useForLongCopies } from '../../../protocol/bytes/crc32.ts'
 
 const CASTAGNOLI = 0x82f63b78
 
@@ -16,13 +16,21 @@ const table = new Int32Array(STEP * 256)
 const sourceView = new ByteView()
 
 /** Set by the first long batch. */
-let ofLong: Checksum | undefined
+let ofLong: ((bytes: Buffer) => number) | undefined
 
 /** CRC-32C, the checksum of Kafka's batches, of the bytes in `[at, end)`, as an unsigned 32-bit integer. */
 export function crc32c(source: Buffer, at = 0, end: number = source.length): number {
   if (end - at <= LOOP_BYTES_MAX) return byLoop(source, at, end)
-  ofLong ??= nativeCrc32c() ?? ((bytes) => byLoop(bytes, 0, bytes.length))
+  ofLong ??= loaded()
   return ofLong(source.subarray(at, end))
+}
+
+function loaded(): (bytes: Buffer) => number {
+  const native = nativeChecksums()
+  if (!native) return (bytes) => byLoop(bytes, 0, bytes.length)
+  // the log needs a CRC-32 for each record of these batches
+  useForLongCopies(native.crc32)
+  return native.crc32c
 }
 
 function byLoop(source: Buffer, at: number, end: number): number {
