@@ -1,6 +1,6 @@
 // Measures TernMQ and Kafka under Kafka's Java producer with its defaults, and gives a verdict for each target.
 // Only one server runs at a time: start, 5 s idle, full load, a fixed rate. Each run also measures the two ways
-// to store a batch. 3 runs take about 6 minutes.
+// to store a batch. 6 runs take about 11 minutes.
 import { parseArgs } from 'node:util'
 import { type Alternative, KAFKA_PARTITIONS, KAFKA_VERSION, kafka } from './alternatives/alternative.ts'
 import { startAlternative } from './alternatives/first-confirm.ts'
@@ -24,7 +24,7 @@ const PARTS = ['ternmq', 'kafka', 'storage']
 
 const help = `npm run bench -- kafka [options]
   --parts a,b            ternmq, kafka, storage (default: all). storage: a batch as single messages, and as one entry
-  --runs 3               starts of each server, alternating
+  --runs 6               starts of each server, alternating
   --secs 6 --warm 14     window of each load, and warm-up of the full load, seconds
   --quick                one run of 2 s windows: a trial, not a measurement
   --size 1024            size of a value, bytes
@@ -46,7 +46,7 @@ const { values: options } = parseArgs({
   },
 })
 
-const runs = Number(options.runs ?? (options.quick ? 1 : 3))
+const runs = Number(options.runs ?? (options.quick ? 1 : 6))
 const idleS = options.quick ? 1 : 5
 const load = {
   sizeBytes: Number(options.size),
