@@ -518,6 +518,27 @@ it('a slave that is behind another one is not promoted while the master runs, an
   await until(() => first.status?.self.isInSync === true, 10_000)
 })
 
+it('a slave that was behind another one needs --force also after that one has ended', async (t) => {
+  const test = await TestSystem.start(t)
+  const [master, first, second] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
+  for (const broker of [master, first, second]) await broker.start()
+  const client = await test.client()
+  await client.admin.createTopic({ topic: 'orders', queueCount: 1, brokerName: 'group' })
+  const producer = client.producer()
+  await producer.send({ topic: 'orders', body: 'one' })
+  await hasAll(master, second)
+  await second.stop()
+  await producer.send({ topic: 'orders', body: 'two' })
+  await hasAll(master, first)
+  await master.stop()
+  await second.start()
+  const promote = (...flags: string[]) => new TestCli(test).run('broker', 'promote', second.address, ...flags)
+  assert.match((await promote()).error, /more bytes of messages/)
+  await first.stop()
+  assert.match((await promote()).error, /does not respond, and may have messages that are missing here/)
+  assert.match((await promote('--force')).out, /is the master now.*has not reached the old master/s)
+})
+
 it('a master with a full disk accepts a new slave', async (t) => {
   const test = await TestSystem.start(t)
   const [master, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]

@@ -77,6 +77,8 @@ export class HaSlave implements CopyRule {
   master: MasterAddress | undefined
   /** Why this slave does not copy the master now. */
   problem = NO_MASTER_YET
+  /** Whether it has ever begun to copy. */
+  hasBegun = false
   readonly #parts: Parts
   readonly #copier: LogCopier
   readonly #confirms: SlicedConfirms
@@ -301,6 +303,7 @@ export class HaSlave implements CopyRule {
   #begun(): void {
     const { host, store } = this.#parts
     this.status = 'copying'
+    this.hasBegun = true
     this.problem = ''
     this.refusal = undefined
     host.log.info({ master: this.master?.address, from: store.log.end }, 'copying the log of the master')

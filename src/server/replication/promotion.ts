@@ -48,6 +48,8 @@ export class Promotion {
   #yieldsTo: string | undefined
   /** Brokers that were registered when this change began. One that starts again is not. */
   #seen: readonly string[] = []
+  /** Ends of the slaves that had more messages at an earlier attempt. One that has ended since is not registered. */
+  readonly #ahead = new Map<string, number>()
 
   constructor(parts: RoleParts, requests: GroupRequests) {
     this.#parts = parts
@@ -171,13 +173,15 @@ export class Promotion {
    */
   async #takeSlaves(master: string | undefined, isForced: boolean): Promise<OtherLog[]> {
     const registered = await this.#others()
-    const all = new Set([...registered, ...this.#seen])
+    const ahead = [...this.#ahead].flatMap(([address, end]) => (end > this.#self.logEnd ? address : []))
+    const expected = new Set([...registered, ...ahead])
+    const all = new Set([...expected, ...this.#seen])
     if (master !== undefined) all.delete(master)
     const found = await Promise.all(
       [...all].map(async (address) => ({ address, end: await this.#endAt(address) })),
     )
     // one that was stopped cleanly is not registered any more
-    const slaves = found.filter(({ address, end }) => end !== undefined || registered.includes(address))
+    const slaves = found.filter(({ address, end }) => end !== undefined || expected.has(address))
     this.#checkEnds(slaves, isForced)
     const { haSecret } = this.#parts.config.values
     const how = { master: master ?? '', secret: haSecret, successor: this.#self }
@@ -218,6 +222,7 @@ export class Promotion {
       }
       const missing = end - this.#parts.store.log.end
       if (missing <= 0) continue
+      this.#ahead.set(address, end)
       const has = Number.isFinite(missing)
         ? `${missing} more bytes of messages`
         : 'messages of a later master, which are missing here'
@@ -267,6 +272,10 @@ export class Promotion {
     if (refusal)
       notes.push(
         `Its master had refused this slave: ${withoutAdvice(refusal.reason)}. Later messages of the master are missing here.`,
+      )
+    else if (!replication.hasReachedMaster)
+      notes.push(
+        'This slave has not reached the old master since it started. Messages that were stored while it was away are missing here.',
       )
     else if (silentMs > SILENT_MS_NOTED)
       notes.push(

@@ -121,6 +121,11 @@ export class SlaveReplication implements Replication {
     return this.#slave.status === 'refused' ? this.refusal?.reason : undefined
   }
 
+  /** Whether a master has accepted this slave since it started. */
+  get hasReachedMaster(): boolean {
+    return this.#slave.hasBegun
+  }
+
   get isRefused(): boolean {
     return this.refusal !== undefined
   }
