@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
@@ -205,6 +206,19 @@ describe('the command line', () => {
       cli.run('topic', 'list', '--context', 'there'),
       /no context there\. .*Existing contexts: here/,
     )
+  })
+
+  it('deletes all expired log files, although the broker deletes ten at a time', async (t) => {
+    const system = await TestSystem.start(t, { settings: { mappedFileSizeCommitLog: '65536' } })
+    const cli = new TestCli(system)
+    const producer = (await system.client()).producer()
+    for (let i = 0; i < 25; i++) await producer.send({ topic: 'orders', body: randomBytes(40_000) })
+    // only files before a checkpoint expire
+    await system.stopBroker()
+    await system.startBroker()
+    await until(async () => (await cli.run('broker', 'set', 'fileReservedTime', '0')).exitCode === 0)
+    assert.match((await cli.run('broker', 'clean-log')).out, /deleted \d+ expired commit log files/)
+    assert.equal(system.broker?.store.log.files.starts.length, 1)
   })
 
   it('shows what was deleted, and the entries of a queue with the filter of a group', async (t) => {

@@ -207,21 +207,31 @@ function clean(name: string, code: number, parts: { about: string; files: string
     async run({ cluster }, input) {
       const masters = await cluster.masters(input)
       const lines: string[] = []
-      for (const { address, brokerName } of masters) {
-        const { extFields } = await cluster.broker(address, code)
-        lines.push(`${brokerName}: ${deletedText(extFields[DELETED_COUNT], parts.files)}`)
-      }
+      for (const { address, brokerName } of masters)
+        lines.push(`${brokerName}: ${deletedText(await deleteAll(cluster, address, code), parts.files)}`)
       return done(lines)
     },
   })
 }
 
-/** @param count undefined for brokers of RocketMQ, which do not return it */
-function deletedText(count: string | undefined, files: string): string {
+/**
+ * Repeats the request until it deletes nothing, because a broker deletes only some log files at a time.
+ * @returns the number of files. Undefined for brokers of RocketMQ, which do not return it
+ */
+async function deleteAll(cluster: Cluster, address: string, code: number): Promise<number | undefined> {
+  for (let sum = 0; ; ) {
+    const count = Number((await cluster.broker(address, code)).extFields[DELETED_COUNT])
+    if (Number.isNaN(count)) return undefined
+    if (count <= 0) return sum
+    sum += count
+  }
+}
+
+function deletedText(count: number | undefined, files: string): string {
   if (count === undefined) return `accepted the request. Its log shows which ${files} files it deletes`
-  return count === '0'
+  return count === 0
     ? `deleted no ${files} files. None has expired, or the broker still needs them`
-    : `deleted ${counted(Number(count), `expired ${files} file`)}`
+    : `deleted ${counted(count, `expired ${files} file`)}`
 }
 
 const cleanQueues = clean('clean-queues', RequestCode.CLEAN_EXPIRED_CONSUMEQUEUE, {
