@@ -1,6 +1,6 @@
 import { isMachine, type Machine } from './machine.ts'
 import { type Recorded, readRecords } from './records.ts'
-import { ReportTarget } from './report.ts'
+import { logProgress, ReportTarget } from './report.ts'
 
 /** Options of each bench that keeps its results in files. */
 export const reportOptions = {
@@ -23,12 +23,17 @@ interface RecordedBench<Result extends Recorded> {
  * @returns the results in the report
  */
 export async function measureAndReport<Result extends Recorded>(
-  options: { readonly write?: string | undefined; readonly from?: readonly string[] | undefined },
+  options: {
+    readonly write?: string | undefined
+    readonly from?: readonly string[] | undefined
+    readonly quick?: boolean
+  },
   { section, measure, isResult, report }: RecordedBench<Result>,
 ): Promise<Result[]> {
   const target = new ReportTarget(options.write, section)
   const files = options.from ?? [await measure()]
   const results = readRecords(files, isResult)
   target.write(report(readRecords(files, isMachine), results))
+  if (options.quick) logProgress('--quick is a trial: its figures and verdicts are no measurement')
   return results
 }

@@ -222,6 +222,8 @@ function noteOf(report: StoreReport, timeText: (ms: number) => string): string {
   const deleted = report.deletedMessages === 0 ? '' : `, ${report.deletedMessages} of them in deleted topics`
   const aside = report.gaps.filter(({ isSetAside }) => isSetAside).length
   const damaged = aside === 0 ? '' : `, ${counted(aside, 'damaged place')} removed to ternmq/cut`
-  const killed = wasKilled ? '. The broker was not stopped cleanly: its next start recovers the store' : ''
+  const killed = wasKilled
+    ? '. The broker was not stopped cleanly: its next start recovers the store. Until then, the newest messages can count as wrongEntries'
+    : ''
   return `${counted(records, 'message')} from ${minOffset} to ${end}, files of ${logFileBytes} bytes${times}${deleted}${damaged}${killed}`
 }

@@ -104,7 +104,11 @@ export class HandOver {
     else if (host.clock.monoMs() - this.#lastMs > PAUSE_MS) {
       const best = this.#bestOf(node)
       if (best && !node.isFit)
-        this.#begin(member, best, 'the disk of this member is full, slow or has failed')
+        this.#begin(
+          member,
+          best,
+          'the disk of this member is full, slow or has failed, or its process was paused',
+        )
       else if (best && this.#isPreferred(best)) this.#begin(member, best, 'preferredLeaderId')
     }
   }

@@ -50,7 +50,7 @@ export class TlsAcceptor {
     const passBytes = siblings ? passBytesIn(first, siblings, ends) : 0
     if (passBytes > 0 || mode === 'permissive' || isOwn()) return first.subarray(passBytes)
     this.#log.warn(
-      { peer: ends.remote },
+      { peer: ends.remote, port: ends.local.port },
       beginsWithProxyHeader(first) ? UNEXPECTED_PROXY_HEADER : WITHOUT_TLS,
     )
     return undefined
