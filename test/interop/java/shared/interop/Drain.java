@@ -15,6 +15,7 @@ import java.util.List;
  * topic.
  */
 final class Drain {
+    private static final long LOOKUP_MS_MAX = 30_000;
     private static DefaultMQPullConsumer consumer;
 
     /** Returns all messages of the topic, once all acknowledged messages are visible. */
@@ -43,6 +44,10 @@ final class Drain {
         if (consumer == null) {
             consumer = Context.configured(new DefaultMQPullConsumer("drain", AclChecks.hook()));
             consumer.start();
+            // Lookups of queues and offsets have their own timeout of 6 s. A new JVM on a busy
+            // machine can need more for its first connection.
+            var client = consumer.getDefaultMQPullConsumerImpl().getRebalanceImpl().getmQClientFactory();
+            client.getMQAdminImpl().setTimeoutMillis(LOOKUP_MS_MAX);
         }
         return consumer;
     }
