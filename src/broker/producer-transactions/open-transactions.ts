@@ -11,8 +11,8 @@ interface Open {
 
 /** Finds the queues and offsets of open transactions quickly, and watches their time. Only in memory. */
 export class OpenTransactions {
-  /** Ids whose decision is on its way to the log. Their transactions accept no more messages. */
-  readonly ending = new Set<string>()
+  /** Ids whose decision is on its way to the log, with its epoch. Their transactions accept no more messages. */
+  readonly ending = new Map<string, number>()
   readonly #clock: Clock
   readonly #onTimeout: (state: TransactionState) => void
   readonly #byId = new Map<string, Open>()

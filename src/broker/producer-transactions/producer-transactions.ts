@@ -96,6 +96,11 @@ export class ProducerTransactions {
     return this.#parts.clock.nowMs() - this.#table.progress.shiftMs
   }
 
+  /** The epoch that a state has, or gets by a decision that is on its way to the log. */
+  newestEpochOf({ epoch, id }: TransactionState): number {
+    return this.#open.ending.get(id) ?? epoch
+  }
+
   /** Whether the open transaction of an id accepts messages for this queue. */
   accepts(id: string, queue: TopicQueue): boolean {
     return this.#open.has(id, queue)
@@ -150,7 +155,7 @@ export class ProducerTransactions {
     const isAtOnce = ended.every((queue) => this.#isKnown(queue))
     const stored = this.#log.append(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
-    if (status !== 'open') this.#open.ending.add(id)
+    if (status !== 'open') this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
     this.#open.countOffsets(offsets, 1)
     const outcome = await stored

@@ -187,6 +187,22 @@ describe('Producer ids', () => {
 })
 
 describe('Kafka transactions', () => {
+  for (const cause of ['a successor', 'a timeout'])
+    it(`report a fenced producer as such while the abort by ${cause} waits for its copies`, async (t) => {
+      const stage = await Stage.open(t)
+      const { broker, clock } = stage.kafka.test
+      const producer = await stage.producer()
+      await fill(producer, 'a', 3)
+      const other = await stage.kafka.connect()
+      broker.store.copyRule = { waits: true, stored: () => undefined }
+      if (cause === 'a timeout') await clock.advance(producer.timeoutMs)
+      else void other.ask(InitProducerId, { transactionalId: 'tx', transactionTimeoutMs: 1000 })
+      await clock.advance(100)
+      assert.equal(await producer.send('out', 0, ['late']), ErrorCode.INVALID_PRODUCER_EPOCH)
+      broker.store.confirm(broker.store.log.end)
+      await stage.expect([], -1)
+    })
+
   it('show records and offsets at a commit, and never after an abort', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()

@@ -30,7 +30,8 @@ export function verifyTransactional(parts: GatewayParts, { header, sent, topic }
       isStreams(caller) ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.INVALID_TXN_STATE,
       'the broker may have lost a part of the transaction: abort it',
     )
-  if (state.epoch !== epoch)
+  // Streams recovers from this error, but stops at the next one
+  if (producerTransactions.newestEpochOf(state) !== epoch)
     throw new Refusal(
       ErrorCode.INVALID_PRODUCER_EPOCH,
       'another producer has taken over the transactional id, or the transaction has timed out',
