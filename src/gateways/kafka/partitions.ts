@@ -52,9 +52,14 @@ export function findTopic(
     parts.watcher?.topicRefused(stored)
     return invalid(problem)
   }
-  return (
-    topic ?? { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
-  )
+  if (topic) return topic
+  // a replica can be behind, and producers give up the records of a topic that does not exist
+  if (!cluster.isLeader)
+    return {
+      errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+      errorMessage: `this broker does not know topic ${name}, and could not ask the leader. Try again`,
+    }
+  return { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: `topic ${name} does not exist` }
 }
 
 function isReserved(stored: string): boolean {

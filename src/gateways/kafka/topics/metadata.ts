@@ -171,10 +171,10 @@ class TopicLists {
 
   /** The rules are those for the first message of a RocketMQ producer. */
   #create(name: string): Topic | undefined {
-    const { broker, cluster, log, settings } = this.#parts
+    const { broker, log, settings } = this.#parts
     const { topics } = broker
     const stored = storedTopicOf(name) as string
-    if (!cluster.isLeader || !broker.settings.autoCreateTopicEnable) return undefined
+    if (!broker.settings.autoCreateTopicEnable) return undefined
     const count = settings.kafkaNumPartitions
     try {
       topics.checkName(stored)

@@ -212,6 +212,17 @@ describe('a broker that is down', () => {
 })
 
 describe('a member that is not the leader', () => {
+  it('lets only the leader say that a topic does not exist', async (t) => {
+    const kafka = await TestKafka.open(t)
+    assert.equal((await described(kafka, 'new')).errorCode, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    Object.assign(kafka.cluster, { isLeader: false, leaderId: -1 })
+    assert.equal((await described(kafka, 'new', true)).errorCode, ErrorCode.LEADER_NOT_AVAILABLE)
+    const { resources } = await kafka.ask(DescribeConfigs, {
+      resources: [{ type: ResourceType.TOPIC, name: 'new' }],
+    })
+    assert.equal(resources[0]?.errorCode, ErrorCode.LEADER_NOT_AVAILABLE)
+  })
+
   it('names the leader, or says that there is none', async (t) => {
     const kafka = await TestKafka.open(t)
     await create(kafka, 't')
