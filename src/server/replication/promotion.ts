@@ -275,7 +275,7 @@ export class Promotion {
       )
     else if (!replication.hasReachedMaster)
       notes.push(
-        'This slave has not reached the old master since it started. Messages that were stored while it was away are missing here.',
+        'This slave has not reached the old master since it started. If messages were stored while it was away, they are missing here.',
       )
     else if (silentMs > SILENT_MS_NOTED)
       notes.push(
