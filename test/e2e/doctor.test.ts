@@ -171,7 +171,7 @@ describe('doctor', () => {
 
   it('finds a backlog that grows without consumers, and one that will expire', async (t) => {
     const clock = new FastClock()
-    const { cli } = await setUp(t, { clock, settings: { fileReservedTime: '72' } })
+    const { cli, system } = await setUp(t, { clock, settings: { fileReservedTime: '72' } })
     cli.clock = clock
     await cli.json('group', 'create', 'g')
     await cli.json('offset', 'reset', 'g', 'orders', '--to', 'now')
@@ -189,5 +189,15 @@ describe('doctor', () => {
       await texts(),
       'will expire unread: 2 messages of orders on broker-a. The oldest is 50 h old, and can be deleted in 22 h',
     )
+    const keep = (name: string, value: string) =>
+      system.broker?.policies.set('orders', new Map([[name, value]]))
+    keep('retention.ms', '-1')
+    assert.match(await texts(), /deleted in 22 h$/, "RocketMQ's consumers get no kept records")
+    system.broker?.kafkaGroups.noteCommit('g')
+    assert.equal(await texts(), '')
+    keep('cleanup.policy', 'compact')
+    assert.equal(await texts(), '')
+    keep('retention.ms', String(60 * 3_600_000))
+    assert.match(await texts(), /deleted in 10 h$/)
   })
 })

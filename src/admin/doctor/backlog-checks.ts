@@ -1,4 +1,4 @@
-import { decodeConsumeTimeSpans } from '../../protocol/body/consume-time-span.ts'
+import { decodeConsumeTimeSpans, OWN_RETENTION } from '../../protocol/body/consume-time-span.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { unreadAgeMs } from '../cluster/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000
 /** A backlog counts as growing if its newest message is younger than this. */
 const GROWING_MS = 10 * 60_000
 
-/** Unread messages are reported when they have reached this share of fileReservedTime. */
+/** Unread messages are reported when they have reached this share of their retention. */
 const EXPIRING_SHARE = 2 / 3
 
 /** Consumers without heartbeats, such as those behind a proxy, move their offsets within this time. */
@@ -23,6 +23,8 @@ interface AgedBacklog extends Backlog {
   /** Ages of the oldest and the newest unread message. */
   readonly oldestMs: number
   readonly newestMs: number
+  /** Undefined if fileReservedTime applies. */
+  readonly retentionMs: number | undefined
 }
 
 /** Finds groups without consumers whose backlog grows, and messages that will expire unread. */
@@ -41,14 +43,19 @@ export async function checkBacklogs(
       `grows, and no consumer is connected: ${counted(lag, 'unread message')} of ${topic} on ${broker.brokerName}, the newest from ${spanText(newestMs)} ago`,
       `start its consumers. If the group is no longer needed, run ${ternmq('group', 'delete', group, '--offsets')}`,
     )
-  const keptMs = Number(broker.config.get('fileReservedTime')) * HOUR_MS
-  for (const { group, lag, oldestMs, topic } of backlogs) {
+  const reservedMs = Number(broker.config.get('fileReservedTime')) * HOUR_MS
+  for (const { group, lag, oldestMs, retentionMs, topic } of backlogs) {
+    const keptMs = retentionMs ?? reservedMs
     if (!(oldestMs >= keptMs * EXPIRING_SHARE)) continue
+    const longer =
+      retentionMs === undefined
+        ? 'ternmq broker set fileReservedTime HOURS'
+        : 'raise retention.ms of the topic'
     const when = oldestMs < keptMs ? `in ${spanText(keptMs - oldestMs)}` : 'now'
     report(
       `backlog of group ${group}`,
       `will expire unread: ${counted(lag, 'message')} of ${topic} on ${broker.brokerName}. The oldest is ${spanText(oldestMs)} old, and can be deleted ${when}`,
-      `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ternmq broker set fileReservedTime HOURS. ` +
+      `${broker.consumers.has(group) ? 'add' : 'start its'} consumers, or keep messages longer: ${longer}. ` +
         `If they are not needed, run ${ternmq('offset', 'skip', group, topic)}`,
     )
   }
@@ -60,7 +67,10 @@ async function withAges(
   backlog: Backlog,
 ): Promise<AgedBacklog> {
   const { group, topic } = backlog
-  const { body } = await cluster.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, { group, topic })
+  const { body, extFields } = await cluster.broker(address, RequestCode.QUERY_CONSUME_TIME_SPAN, {
+    group,
+    topic,
+  })
   const aged = { ...backlog, oldestMs: Number.NEGATIVE_INFINITY, newestMs: Number.POSITIVE_INFINITY }
   for (const span of decodeConsumeTimeSpans(body)) {
     const ageMs = unreadAgeMs(span, clock.nowMs())
@@ -68,7 +78,8 @@ async function withAges(
     aged.oldestMs = Math.max(aged.oldestMs, ageMs)
     aged.newestMs = Math.min(aged.newestMs, Math.max(clock.nowMs() - span.maxTimeStamp, 0))
   }
-  return aged
+  const retention = extFields[OWN_RETENTION]
+  return { ...aged, retentionMs: retention === undefined ? undefined : Number(retention) }
 }
 
 /** Returns the backlogs of which nobody consumes anything for a moment. */

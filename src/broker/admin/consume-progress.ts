@@ -10,6 +10,7 @@ import type { Topic } from '../metadata/topic-table.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 import { continuesAt, isSubscribed } from '../offsets/unread.ts'
+import { hasOwnRetention, ownRetentionMs } from '../retention/kept-records.ts'
 
 /**
  * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's
@@ -180,6 +181,13 @@ export class ConsumeProgress {
       spans.push(existing(queueId) ? await this.#timeSpan(group, messageQueue) : { messageQueue, ...NO_SPAN })
     }
     return spans
+  }
+
+  /** How long a group can read the records of a topic. Undefined: as long as the log has them. */
+  retentionMs(group: string, topic: string): number | undefined {
+    const { kafkaGroups, policies } = this.#broker
+    const policy = policies.of(topic)
+    return hasOwnRetention(policy) && kafkaGroups.isReadByKafka(group) ? ownRetentionMs(policy) : undefined
   }
 
   /**

@@ -32,6 +32,11 @@ export function hasOwnRetention({ isCompacted, retentionMs }: TopicPolicy): bool
   return isCompacted || retentionMs !== undefined
 }
 
+/** The age at which these settings delete records. Infinity for no limit. */
+export function ownRetentionMs({ isDeleting, retentionMs }: TopicPolicy): number {
+  return (isDeleting ? retentionMs : undefined) ?? Number.POSITIVE_INFINITY
+}
+
 /**
  * A queue as Kafka clients see it. It can begin after the first message that the log has, or before it: with
  * the records that were kept when their files were deleted (docs/kafka-retention.md).

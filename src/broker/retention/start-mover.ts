@@ -7,7 +7,7 @@ import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queue
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import { usedQueuesOf } from './kept-queues.ts'
-import { hasOwnRetention, type KeptRecords } from './kept-records.ts'
+import { hasOwnRetention, type KeptRecords, ownRetentionMs } from './kept-records.ts'
 import { settleQueues } from './settle-queues.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
@@ -97,7 +97,7 @@ export class StartMover {
   async #move(name: string, slices: WorkSlices): Promise<void> {
     const { kept, policies, topics } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
-    const retentionMs = (policy.isDeleting ? policy.retentionMs : undefined) ?? Number.POSITIVE_INFINITY
+    const retentionMs = ownRetentionMs(policy)
     const starts = new Map<number, number>()
     for (const queue of usedQueuesOf(this.#parts, name)) {
       starts.set(queue.queueId, await this.#startOf(queue, retentionMs))

@@ -4,6 +4,9 @@ import { JsonFields } from '../json/json-fields.ts'
 import { LazyList, mapped } from '../json/lazy-json.ts'
 import { type MessageQueue, messageQueueJson, readMessageQueue } from '../model/message-queue.ts'
 
+/** Field of TernMQ's response if the Kafka settings of the topic decide how long the group can read: ms, or `Infinity`. */
+export const OWN_RETENTION = 'ternRetentionMs'
+
 /** Age of the messages in a queue, and progress of a group. Times are in ms since 1970. */
 export interface QueueTimeSpan {
   readonly messageQueue: MessageQueue

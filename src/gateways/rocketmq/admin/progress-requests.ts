@@ -5,7 +5,7 @@ import { OffsetReset, type ResetRequest } from '../../../broker/admin/offset-res
 import type { Broker } from '../../../broker/broker.ts'
 import { readsOf } from '../../../broker/offsets/own-commits.ts'
 import { brokerConsumeStatsJson, consumeStatsJson } from '../../../protocol/body/consume-stats.ts'
-import { consumeTimeSpansJson } from '../../../protocol/body/consume-time-span.ts'
+import { consumeTimeSpansJson, OWN_RETENTION } from '../../../protocol/body/consume-time-span.ts'
 import { allOffsetsJson, encodeDelayOffsets } from '../../../protocol/body/consumer-offsets-body.ts'
 import { offsetChangesJson, previewJson } from '../../../protocol/body/offset-moves.ts'
 import {
@@ -57,8 +57,13 @@ export function consumeProgressHandlers(broker: Broker, calls: ClientCalls): Han
       }
     },
     [RequestCode.QUERY_CONSUME_TIME_SPAN]: async (request) => {
-      const spans = await progress.timeSpans(request.text('group'), request.text('topic'))
-      return queuesResponse(broker, consumeTimeSpansJson(spans))
+      const [group, topic] = [request.text('group'), request.text('topic')]
+      const response = await queuesResponse(
+        broker,
+        consumeTimeSpansJson(await progress.timeSpans(group, topic)),
+      )
+      const ms = progress.retentionMs(group, topic)
+      return ms === undefined ? response : { ...response, extFields: { [OWN_RETENTION]: String(ms) } }
     },
     [RequestCode.QUERY_CORRECTION_OFFSET]: inSteps(broker, function* (request) {
       const passedOver = new Set(listOf(request.optionalText('filterGroups'), ','))
