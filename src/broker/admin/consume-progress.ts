@@ -295,12 +295,17 @@ export class ConsumeProgress {
   }
 
   async #timeSpan(group: string, messageQueue: MessageQueue): Promise<QueueTimeSpan> {
-    const { offsets, queries, store } = this.#broker
-    const minTimeStamp = await queries.earliestStoredMs(messageQueue)
+    const { kafkaGroups, kept, offsets, queries, store } = this.#broker
     const maxOffset = queries.max(messageQueue)
     const next =
       offsets.find(group, messageQueue.topic)?.get(messageQueue.queueId) ?? queries.min(messageQueue)
-    const nextMs = next < maxOffset ? await storedMsAt(store, messageQueue, next) : undefined
+    const queue = store.queues.existing(messageQueue.topic, messageQueue.queueId)
+    const keptMsFrom = async (offset: number): Promise<number | undefined> =>
+      queue && kafkaGroups.isReadByKafka(group) ? kept.storedMsFrom(queue, offset) : undefined
+    const minTimeStamp = (await keptMsFrom(0)) ?? (await queries.earliestStoredMs(messageQueue))
+    const nextInLog = Math.max(next, queries.min(messageQueue))
+    const inLogMs = nextInLog < maxOffset ? await storedMsAt(store, messageQueue, nextInLog) : undefined
+    const nextMs = (await keptMsFrom(next)) ?? inLogMs
     return {
       messageQueue,
       minTimeStamp,

@@ -3,7 +3,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import { type Block, BlockReader, recordsIn } from './block-reader.ts'
-import type { Part } from './kept-format.ts'
+import type { Part, Reach } from './kept-format.ts'
 import { KeptParts } from './kept-parts.ts'
 import { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
@@ -118,6 +118,35 @@ export class KeptRecords {
         return { offset: Math.max(queueOffset, start), storedMs: storeTimestampMs }
     // its block is damaged, or the part was replaced meanwhile
     return part && !block ? { offset: Math.max(part.from, start), storedMs: 0 } : undefined
+  }
+
+  /**
+   * Returns the offset after the last kept record that was stored before this time; 0 if there is none.
+   * @throws the disk's error
+   */
+  async endBefore(queue: ConsumeQueue, timeMs: number): Promise<number> {
+    let end = 0
+    // a search always looks at the neighbour before its result
+    const isSince = (reach: Reach): boolean => {
+      if (reach.storedMs < timeMs) end = Math.max(end, reach.end)
+      return reach.storedMs >= timeMs
+    }
+    const part = this.partsOf(queue).find((each) => each.count > 0 && isSince(each))
+    const block = part && (await this.blocks.find(part, isSince))
+    for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
+      if (storeTimestampMs < timeMs) end = queueOffset + 1
+    return end
+  }
+
+  /**
+   * Store time of the first kept record from an offset on. Undefined if there is none below `queue.minOffset`.
+   * @throws the disk's error
+   */
+  async storedMsFrom(queue: ConsumeQueue, offset: number): Promise<number | undefined> {
+    const from = Math.max(offset, this.startOf(queue))
+    if (from >= queue.minOffset) return undefined
+    const [first] = recordsIn((await this.#load(queue, from)).records)
+    return first?.storeTimestampMs
   }
 
   /** Loads one block. From `queue.minOffset` on, readers get all records of the queue instead. */

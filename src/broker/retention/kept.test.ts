@@ -5,6 +5,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
+import { ConsumeProgress } from '../admin/consume-progress.ts'
 import { FILE_BYTES, lastOfKeys, queueOf, readRecords, TestKept, type TestRecord } from './test-kept.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
@@ -177,6 +178,39 @@ describe('records that outlive their log files', () => {
     assert.deepEqual(await next.read('T'), sent)
     await next.expire()
     assert.deepEqual(await next.read('T'), sent)
+  })
+
+  for (const bytes of [10, 3000])
+    it(`keep the offsets of replaced records of ${bytes} bytes in range until a later one expires`, async () => {
+      const kept = new TestKept()
+      const queue = kept.topic('T', { 'cleanup.policy': 'compact,delete', 'retention.ms': '600000' })
+      for (const key of ['early', 'late']) {
+        for (let i = 0; i < 5; i++) kept.put(queue, key, 'x'.repeat(bytes))
+        await kept.clock.advance(100_000)
+      }
+      await kept.expire()
+      const next = restart(kept, 'kill')
+      const starts = []
+      for (const ms of [40_000, 400_000, 100_000]) {
+        await next.clock.advance(ms)
+        starts.push(next.broker.kept.startOf(queueOf(next.broker, 'T')))
+      }
+      assert.deepEqual(starts, [0, 5, 10])
+    })
+
+  it('give the backlog of a Kafka group its age', async () => {
+    const kept = new TestKept()
+    const queue = kept.topic('T', FOREVER)
+    const firstMs = kept.clock.nowMs()
+    for (const value of ['read', 'unread']) {
+      kept.put(queue, undefined, value)
+      await kept.clock.advance(1000)
+    }
+    await kept.expire()
+    kept.broker.kafkaGroups.noteCommit('g')
+    kept.broker.kafkaOffsets.commit('g', queue, { offset: 1, metadata: '' })
+    const [span] = await new ConsumeProgress(kept.broker).timeSpans('g', 'T')
+    assert.deepEqual([span?.minTimeStamp, span?.delayTime], [firstMs, kept.clock.nowMs() - firstMs - 1000])
   })
 
   it('go when the topic no longer asks for them', async () => {

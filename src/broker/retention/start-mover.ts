@@ -117,10 +117,12 @@ export class StartMover {
     const first = await kept.firstSince(queue, limitMs)
     const offset = first?.offset ?? (await store.search.offsetByTime(queue, limitMs, 'LOWER'))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
+    // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
+    const end = offset > minOffset ? offset : Math.min(offset, await kept.endBefore(queue, limitMs))
     // records that have moved from the queue to a part meanwhile were in neither search
     if (queue.minOffset !== minOffset) return start
     this.#firstMs.set(queue, firstMs)
-    return Math.max(start, offset)
+    return Math.max(start, end)
   }
 
   #failed(error: unknown): void {
