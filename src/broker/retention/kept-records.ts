@@ -131,7 +131,11 @@ export class KeptRecords {
       if (reach.storedMs < timeMs) end = Math.max(end, reach.end)
       return reach.storedMs >= timeMs
     }
-    const part = this.partsOf(queue).find((each) => each.count > 0 && isSince(each))
+    const parts = this.partsOf(queue).filter(({ count }) => count > 0)
+    // a part can end with offsets that have no record, so only its blocks tell
+    const before = parts.findLast(({ storedMs }) => storedMs < timeMs)
+    if (before) await this.blocks.find(before, isSince)
+    const part = parts.find(({ storedMs }) => storedMs >= timeMs)
     const block = part && (await this.blocks.find(part, isSince))
     for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
       if (storeTimestampMs < timeMs) end = queueOffset + 1

@@ -6,6 +6,7 @@ import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import { ConsumeProgress } from '../admin/consume-progress.ts'
+import { TestProducers } from '../producers/test-producers.ts'
 import { FILE_BYTES, lastOfKeys, queueOf, readRecords, TestKept, type TestRecord } from './test-kept.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
@@ -197,6 +198,25 @@ describe('records that outlive their log files', () => {
       }
       assert.deepEqual(starts, [0, 5, 10])
     })
+
+  it('keep the offsets of an aborted transaction in range when the record before them expires', async () => {
+    const kept = new TestKept()
+    const queue = kept.topic('orders', { 'retention.ms': '600000' })
+    const producers = new TestProducers(kept.test)
+    kept.put(queue, undefined, 'old')
+    await kept.clock.advance(300_000)
+    await producers.sendOpen(1, 'aborted')
+    await producers.end(1, 'abort')
+    await kept.expire()
+    const live = kept.put(queue, undefined, 'live')
+    await kept.clock.advance(340_000)
+    assert.equal(kept.broker.kept.startOf(queue), 1)
+    await kept.expire()
+    assert.equal(kept.broker.kept.startOf(queue), 1)
+    assert.deepEqual(await kept.read('orders'), [live])
+    await kept.clock.advance(340_000)
+    assert.equal(kept.broker.kept.startOf(queue), 4)
+  })
 
   it('give the backlog of a Kafka group its age', async () => {
     const kept = new TestKept()
