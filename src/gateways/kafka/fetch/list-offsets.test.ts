@@ -4,6 +4,7 @@ import { TestProducers } from '../../../broker/producers/test-producers.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
+import { DeleteRecords } from '../topics/delete-records.ts'
 import { Fetch } from './fetch-api.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
 import { READ_COMMITTED } from './readable.ts'
@@ -72,6 +73,18 @@ describe('ListOffsets', () => {
     assert.equal((await list(kafka, wanted, committed)).join(' '), '1,-1 0,1000 -1,-1 -1,-1')
     await producers.end(1, 'commit')
     assert.equal((await list(kafka, wanted, committed)).join(' '), '4,-1 2,2000 2,2000 -1,-1')
+  })
+
+  it('has no last stable offset before the start, if records of an open transaction are deleted', async (t) => {
+    const kafka = await TestKafka.open(t)
+    kafka.test.topic('orders')
+    await new TestProducers(kafka.test).sendOpen(1, 'a')
+    await sendAt(kafka, [1000, 2000])
+    await kafka.ask(DeleteRecords, { topics: [{ name: 'orders', partitions: [{ offset: 2 }] }] })
+    const committed = { isolationLevel: READ_COMMITTED }
+    assert.equal((await list(kafka, [Wanted.EARLIEST, Wanted.LATEST], committed)).join(' '), '2,-1 2,-1')
+    const [fetched] = partitionsOf(await kafka.ask(Fetch, { ...fetchOf('orders', [2]), ...committed }))
+    assert.deepEqual([fetched?.errorCode, fetched?.lastStableOffset], [0, 2])
   })
 
   it('agrees with a scan while the queue grows and expires, and reads one block for a search', async (t) => {

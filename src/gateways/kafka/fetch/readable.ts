@@ -25,7 +25,10 @@ export function permittedTopic(
 
 /** Returns the offset before which a consumer may read: the high watermark, or the last stable offset. */
 export function readableEndOf(broker: Broker, queue: ConsumeQueue, isolationLevel: number): number {
-  return isolationLevel === READ_COMMITTED ? broker.producers.stableEnd(queue) : queue.maxOffset
+  const { maxOffset } = queue
+  const end = isolationLevel === READ_COMMITTED ? broker.producers.stableEnd(queue) : maxOffset
+  // the first records of an open transaction may have been deleted
+  return end < maxOffset ? Math.min(Math.max(end, broker.kept.starts.of(queue)), maxOffset) : end
 }
 
 /** Returns the code for a queue whose files cannot be read. Clients try again. */
