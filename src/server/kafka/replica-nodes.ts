@@ -13,8 +13,11 @@ import type { NodeList, NodeSource } from './node-source.ts'
 
 const REQUEST_MS_MAX = 2000
 
-/** Java's clients subtract an id from the largest int32 for their connection to a coordinator. */
-const ID_MAX = 999_999_999
+/**
+ * The first of an id's four bytes must be zero. librdkafka 2.3 to 2.10 reads the cluster id up to a zero byte, and in
+ * Metadata the id of the controller follows it.
+ */
+const ID_MAX = 2 ** 24 - 1
 
 interface Parts {
   readonly clock: Pick<Clock, 'monoMs'>
