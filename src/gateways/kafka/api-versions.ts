@@ -1,7 +1,9 @@
 import { type AnyHandler, defineHandler } from './call.ts'
-import { type AnyApi, API_VERSIONS_KEY, defineApi } from './codec/api.ts'
+import { needsTopicIds } from './client-kinds.ts'
+import { type AnyApi, API_VERSIONS_KEY, defineApi, type ResponseOf } from './codec/api.ts'
 import { ErrorCode } from './codec/error-code.ts'
 import { array, int16, int32, since, string, struct } from './codec/schema.ts'
+import type { KafkaConnection } from './kafka-connection.ts'
 
 /** Kafka's rule for the name and the version of a client's library. */
 const SOFTWARE_TEXT = /^[a-zA-Z\d][a-zA-Z\d.-]{0,99}$/
@@ -22,13 +24,13 @@ export const ApiVersions = defineApi({
 
 /** Lists itself and the other calls. */
 export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
-  const apiKeys = [ApiVersions, ...others]
-    .map(({ key, listedVersionMin, listedVersionMax, versionMin, versionMax }) => ({
+  const apis: AnyApi[] = [ApiVersions, ...others].sort((a, b) => a.key - b.key)
+  const listFor = (connection: KafkaConnection): ResponseOf<typeof ApiVersions>['apiKeys'] =>
+    apis.map(({ key, listedVersionMin, versionMin, versionMax, versionMaxWithoutIds = versionMax }) => ({
       key,
       versionMin: listedVersionMin ?? versionMin,
-      versionMax: listedVersionMax ?? versionMax,
+      versionMax: needsTopicIds(connection) ? versionMaxWithoutIds : versionMax,
     }))
-    .sort((a, b) => a.key - b.key)
   return defineHandler({
     api: ApiVersions,
     role: 'any',
@@ -36,8 +38,8 @@ export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
     isUngated: true,
     handle: ({ softwareName: name, softwareVersion: version }, { connection }) => {
       if (SOFTWARE_TEXT.test(name) && SOFTWARE_TEXT.test(version)) connection.software = { name, version }
-      return { errorCode: ErrorCode.NONE, apiKeys }
+      return { errorCode: ErrorCode.NONE, apiKeys: listFor(connection) }
     },
-    refuse: (_, { errorCode }) => ({ errorCode, apiKeys }),
+    refuse: (_, { errorCode }, { connection }) => ({ errorCode, apiKeys: listFor(connection) }),
   })
 }

@@ -18,10 +18,20 @@ describe('a connection of a Kafka client', () => {
     const { apiKeys, errorCode } = await kafka.ask({ ...ApiVersions, response: asOldest }, {}, 99)
     assert.equal(errorCode, ErrorCode.UNSUPPORTED_VERSION)
     assert.deepEqual(apiKeys, (await kafka.ask(ApiVersions, {})).apiKeys)
-    assert.deepEqual(
-      apiKeys.find(({ key }) => key === Metadata.key),
-      { key: 3, versionMin: 0, versionMax: 9 },
-    )
+  })
+
+  it('gets Metadata with the field for ids, unless its client would use them', async (t) => {
+    const kafka = await TestKafka.open(t)
+    for (const [softwareName, versionMax] of [
+      ['librdkafka', 12],
+      ['platformatic-kafka', 9],
+    ] as const) {
+      const { apiKeys } = await kafka.ask(ApiVersions, { softwareName, softwareVersion: '1' })
+      assert.deepEqual(
+        apiKeys.find(({ key }) => key === Metadata.key),
+        { key: 3, versionMin: 0, versionMax },
+      )
+    }
   })
 
   it('has its requests handled in order, however many wait for the commit of the first', async (t) => {

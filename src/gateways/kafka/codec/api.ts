@@ -10,8 +10,8 @@ export interface Api<Request, Response> {
   readonly versionMax: number
   /** The lowest version that ApiVersions lists, if clients need a lower one there. Default: `versionMin`. */
   readonly listedVersionMin?: number
-  /** The highest version that ApiVersions lists. Later ones are for clients that do not ask. Default: `versionMax`. */
-  readonly listedVersionMax?: number
+  /** The highest version for clients that would take the zero id of a topic for a real one. Default: `versionMax`. */
+  readonly versionMaxWithoutIds?: number
   /** First version with compact lengths and tagged fields. Omitted if none has them. */
   readonly flexibleSince?: number
   readonly request: Type<Request>

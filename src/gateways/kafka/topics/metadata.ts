@@ -57,10 +57,9 @@ export const Metadata = defineApi({
   key: 3,
   name: 'Metadata',
   versionMin: 0,
-  // sarama and kafka-python send these if they are set to Kafka 2.8 or later
+  // librdkafka parses a response into four times its size. Before version 10 that is too little for short names
   versionMax: 12,
-  // later ones have ids of topics. @platformatic/kafka would send these to Fetch instead of the names
-  listedVersionMax: 9,
+  versionMaxWithoutIds: 9,
   flexibleSince: 9,
   request: struct({
     topics: nullable(array(struct({ topicId: since(10, uuid), name: nullable(string) }))),

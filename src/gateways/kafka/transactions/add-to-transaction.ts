@@ -1,12 +1,13 @@
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { array, type Draft, int16, int32, string, struct } from '../codec/schema.ts'
 import { requireGroup } from '../groups/group-access.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, hasPartition, isTopic } from '../partitions.ts'
-import { type Coordinator, fencedByVersion, isLibrdkafka, opened, producerFields } from './coordinator.ts'
+import { type Coordinator, fencedByVersion, opened, producerFields } from './coordinator.ts'
 import type { StuckProducers } from './stuck-producers.ts'
 
 /** Later versions are for brokers. */

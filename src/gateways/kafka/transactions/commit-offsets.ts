@@ -1,5 +1,6 @@
 import { offsetKeyOf } from '../../../broker/producer-transactions/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -20,7 +21,7 @@ import { OFFSET_METADATA_LENGTH_MAX } from '../groups/offset-commit.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { queuesOf } from './add-to-transaction.ts'
-import { type Coordinator, fencedByVersion, isLibrdkafka } from './coordinator.ts'
+import { type Coordinator, fencedByVersion } from './coordinator.ts'
 
 export const TxnOffsetCommit = defineApi({
   key: 28,

@@ -8,9 +8,9 @@ import {
   type TransactionState,
 } from '../../../broker/producer-transactions/transaction-state.ts'
 import type { Caller } from '../call.ts'
+import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int64, string } from '../codec/schema.ts'
-import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
@@ -32,19 +32,6 @@ export function fencedByVersion(errorCode: number, { version }: Caller, since: n
   return errorCode === ErrorCode.PRODUCER_FENCED && version < since
     ? ErrorCode.INVALID_PRODUCER_EPOCH
     : errorCode
-}
-
-/** Bindings such as confluent-kafka-python give their own name. */
-export function isLibrdkafka({ software }: KafkaConnection): boolean {
-  return /rdkafka|confluent/i.test(software.name)
-}
-
-/**
- * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
- * It names its producers like this, also if `client.id` is set.
- */
-export function isStreams({ clientId }: Caller): boolean {
-  return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
 }
 
 export function fenced(): Refusal {

@@ -3,12 +3,13 @@ import {
   type TransactionState,
 } from '../../../broker/producer-transactions/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { bool, int16, int32, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
-import { type Coordinator, fenced, fencedByVersion, isLibrdkafka, producerFields } from './coordinator.ts'
+import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
 
 export const EndTxn = defineApi({
   key: 26,

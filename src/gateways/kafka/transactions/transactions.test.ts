@@ -792,7 +792,7 @@ describe('a producer that adds a group to its transaction', () => {
     assert.equal(await (await stage.producer()).addGroup('g'), NONE)
     await stage.restart('kill')
     const { kafka } = stage
-    await kafka.ask(ApiVersions, { softwareName: 'librdkafka', softwareVersion: '1' })
+    await kafka.ask(ApiVersions, { softwareName: 'karafka', softwareVersion: 'v2.5.0-librdkafka-v2.8.0' })
     await kafka.ask(FindCoordinator, { keyType: 1, keys: ['tx'] })
     await kafka.test.clock.advance(OFFSETS_MS_MAX + 100)
     assert.equal(kafka.client.isClosed, true)

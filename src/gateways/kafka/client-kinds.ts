@@ -1,0 +1,21 @@
+// The clients that get other responses than the rest.
+import type { Caller } from './call.ts'
+import type { KafkaConnection } from './kafka-connection.ts'
+
+/** Bindings give their own name. Some, such as Karafka, name the library only in their version. */
+export function isLibrdkafka({ software }: KafkaConnection): boolean {
+  return /rdkafka|confluent/i.test(`${software.name} ${software.version}`)
+}
+
+/**
+ * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
+ * It names its producers like this, also if `client.id` is set.
+ */
+export function isStreams({ clientId }: Caller): boolean {
+  return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
+}
+
+/** If Metadata has the field for a topic's id, `@platformatic/kafka` sends that to Fetch instead of the name. */
+export function needsTopicIds({ software }: KafkaConnection): boolean {
+  return software.name === 'platformatic-kafka'
+}
