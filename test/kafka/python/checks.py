@@ -4,8 +4,8 @@ import os
 import random
 import time
 
-from confluent_kafka import ConsumerGroupState, ConsumerGroupTopicPartitions, TopicPartition
-from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions
+from confluent_kafka import ConsumerGroupState, ConsumerGroupTopicPartitions, TopicCollection, TopicPartition
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 
 from clients import SECONDS_MAX, check, equal, eventually, expect, numbered, refused, result, run_checks, send, take
 
@@ -182,6 +182,32 @@ def admin_topics(clients):
     equal(1, len(admin.describe_cluster().result(SECONDS_MAX).nodes))
     result(admin.delete_topics([topic]))
     eventually(False, lambda: topic in admin.list_topics(timeout=SECONDS_MAX).topics)
+
+
+@check
+def short_topic_names(clients):
+    """librdkafka reserves memory for metadata by the size of the response, which short names make small."""
+    admin = clients.admin()
+    names = [f't{at}' for at in range(40)]
+
+    def errors():
+        futures = admin.describe_topics(TopicCollection(names)).values()
+        return {error and error.args[0].name() for error in (each.exception(SECONDS_MAX) for each in futures)}
+
+    equal({'UNKNOWN_TOPIC_OR_PART'}, errors())
+    admin.create_topics([NewTopic(name, 1, 1) for name in names])
+    eventually({None}, errors)
+    send(clients.producer(), names[-1], [b'a'])
+    consumer = clients.consumer()
+    consumer.subscribe(names)
+    expect(consumer, [b'a'])
+    consumer.close()
+
+
+@check
+def cluster_id(clients):
+    admin = clients.admin()
+    equal(admin.list_topics(timeout=SECONDS_MAX).cluster_id, admin.describe_cluster().result(SECONDS_MAX).cluster_id)
 
 
 @check

@@ -26,6 +26,7 @@ const preparations = {
   java3: (logDir) => buildJava('kafka3', ['clients'], logDir),
   node: (logDir) => installPackages(logDir, inSuite('node')),
   python: (logDir) => installVenv(logDir, inSuite('python')),
+  'python/earlier': (logDir) => installVenv(logDir, inSuite('python/earlier')),
   go: () => requireTools(['go']),
 }
 

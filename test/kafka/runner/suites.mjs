@@ -35,16 +35,8 @@ export const suites = [
     cluster: { settings: { enablePropertyFilter: true, messageDelayLevel: Array(18).fill('1s').join(' ') } },
     isTernmqOnly: true,
   }),
-  programSuite({
-    name: 'librdkafka',
-    needs: ['python'],
-    names: () =>
-      namesIn([inSuite('python/checks.py')], /^@check\ndef (\w+)/gm).map((name) => name.replaceAll('_', '-')),
-    program: (_, args) => ({
-      command: inSuite('python/target/bin/python'),
-      args: ['-B', inSuite('python/checks.py'), ...args],
-    }),
-  }),
+  pythonSuite('librdkafka', 'python'),
+  { ...pythonSuite('librdkafka-earlier', 'python/earlier'), isLong: true },
   nodeSuite('kafkajs'),
   nodeSuite('platformatic'),
   toolsSuite,
@@ -65,6 +57,17 @@ function javaSuite(name, module) {
     names: () => namesIn(javaSources('clients'), JAVA_CHECK),
     // the shared class Expect names exceptions of RocketMQ
     program: (dir, args) => java({ module, main: 'interop.Main', hasRocketmq: true, args, dir }),
+  })
+}
+
+/** @param folder has the list of packages, and their installation */
+function pythonSuite(name, folder) {
+  const file = inSuite('python/checks.py')
+  return programSuite({
+    name,
+    needs: [folder],
+    names: () => namesIn([file], /^@check\ndef (\w+)/gm).map((each) => each.replaceAll('_', '-')),
+    program: (_, args) => ({ command: inSuite(folder, 'target/bin/python'), args: ['-B', file, ...args] }),
   })
 }
 
