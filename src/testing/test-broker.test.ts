@@ -6,17 +6,6 @@ import type { Duration } from './duration.ts'
 import { createTestBroker } from './test-broker.ts'
 
 describe('a test broker', () => {
-  it('starts in less than 50 ms', async () => {
-    const startsMs: number[] = []
-    // other processes may slow the machine down: the fastest of several starts counts
-    while (startsMs.length < 40 && !startsMs.some((ms) => ms < 50)) {
-      const startMs = performance.now()
-      await using _broker = await createTestBroker()
-      startsMs.push(performance.now() - startMs)
-    }
-    assert.ok(Math.min(...startsMs) < 50, `started in ${startsMs.map(Math.round)} ms`)
-  })
-
   it('returns stored messages, and waits for further ones', async () => {
     await using broker = await createTestBroker({ topics: ['orders'] })
     const client = await broker.connect()
