@@ -24,7 +24,6 @@ import { Refusal } from '../refusal.ts'
 import { replicaIdsOf } from './cluster-calls.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
 import { allConfigsOf, checkedConfigs } from './topic-configs.ts'
-import { topicIdOf } from './topic-ids.ts'
 
 const createdTopic = struct({
   name: string,
@@ -157,7 +156,7 @@ function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, call
   // the policy first: a compacted topic must never exist without it
   broker.policies.set(stored, own)
   broker.topics.put(topicConfig(stored, { readQueueNums: partitionCount, writeQueueNums: partitionCount }))
-  return { ...created, topicId: topicIdOf({ name: stored }) }
+  return created
 }
 
 function wantedPartitionCount({ settings }: GatewayParts, { assignments, partitionCount }: Wanted): number {

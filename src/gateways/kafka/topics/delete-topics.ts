@@ -5,7 +5,7 @@ import { array, int16, int32, nullable, since, string, struct, until, uuid } fro
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
 import { requireRight, requireTopic, resultsOf } from './each-item.ts'
-import { namesOf, type TopicReference } from './topic-ids.ts'
+import { nameIn, type TopicReference } from './topic-reference.ts'
 
 export const DeleteTopics = defineApi({
   key: 20,
@@ -42,19 +42,14 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     handle: async (request, call) => {
       const references = referencesOf(request)
-      const names = await namesOf(references, broker.topics, broker.host.clock)
+      const names = references.map(nameIn)
       const errors = await resultsOf(parts, names, async (name): Promise<undefined> => {
-        if (name === undefined) throw new Refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'no topic has this id')
+        if (name === undefined)
+          throw new Refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'topics have no ids here: give the name')
         requireRight(call, name, ['Delete'])
         await broker.deletions.deleteTopicSafely(requireTopic(parts, name).name)
       })
-      return {
-        topics: references.map((reference, index) => ({
-          ...reference,
-          name: names[index] ?? reference.name,
-          ...errors[index],
-        })),
-      }
+      return { topics: references.map((reference, index) => ({ ...reference, ...errors[index] })) }
     },
     refuse: (request, error) => ({
       topics: referencesOf(request).map((reference) => ({ ...reference, ...error })),

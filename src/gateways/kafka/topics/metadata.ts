@@ -27,6 +27,7 @@ import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
 import { authorizedOperations, clusterIdOf, leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
+import { nameIn } from './topic-reference.ts'
 
 /** Any of them lets a user see a topic. */
 export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
@@ -36,7 +37,6 @@ const MAY_CREATE_SINCE = 4
 const topicEntry = struct({
   errorCode: int16,
   name: nullable(string),
-  // always zero, which means that the topic has none. Clients would take a new topic with the id of its name for the old one
   topicId: since(10, uuid),
   isInternal: since(1, bool),
   partitions: array(
@@ -94,7 +94,7 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
       return isForTool(request, call) ? { ...response, brokers: runningNodesOf(parts.cluster) } : response
     },
     refuse: ({ topics }, { errorCode }) =>
-      responseOf(parts, topics?.map(({ name }) => ({ name, errorCode })) ?? []),
+      responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? []),
   })
 }
 
@@ -142,9 +142,11 @@ class TopicLists {
       return entries
     }
     const names = new Set<string>()
-    for (const { name, topicId } of topics)
-      if (name !== null) names.add(name)
-      else await add({ name, topicId, errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    for (const topic of topics) {
+      const name = nameIn(topic)
+      if (name !== undefined) names.add(name)
+      else await add({ ...topic, errorCode: ErrorCode.UNKNOWN_TOPIC_ID })
+    }
     await cluster.lookUp?.(storedTopicsOf([...names]))
     for (const name of names) await add(this.#named(name, mayCreate, caller))
     return entries

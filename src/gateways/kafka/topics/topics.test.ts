@@ -80,17 +80,20 @@ describe('topics of Kafka clients', () => {
     }
   })
 
-  it('have no id in Metadata, and are not found by one', async (t) => {
+  it('have no id, and are neither found nor deleted by one', async (t) => {
     const kafka = await TestKafka.open(t)
-    const { topicId } = await create(kafka, 't', { partitionCount: 1 })
-    const { topics } = await kafka.ask(Metadata, { topics: [{ topicId, name: null }, { name: 't' }] }, 12)
-    assert.deepEqual(
-      topics.map((each) => [each.name, each.topicId, each.errorCode]),
-      [
-        [null, topicId, ErrorCode.UNKNOWN_TOPIC_ID],
-        ['t', Buffer.alloc(16), ErrorCode.NONE],
-      ],
-    )
+    const [none, topicId] = [Buffer.alloc(16), Buffer.alloc(16, 1)]
+    assert.deepEqual((await create(kafka, 't')).topicId, none)
+    const request = { topics: [{ topicId, name: null }, { topicId, name: '' }, { name: 't' }] }
+    for (const { topics } of [await kafka.ask(Metadata, request), await kafka.ask(DeleteTopics, request)])
+      assert.deepEqual(
+        topics.map((each) => [each.name, each.topicId, each.errorCode]),
+        [
+          [null, topicId, ErrorCode.UNKNOWN_TOPIC_ID],
+          ['', topicId, ErrorCode.UNKNOWN_TOPIC_ID],
+          ['t', none, ErrorCode.NONE],
+        ],
+      )
   })
 
   it('are created by Metadata if client and broker allow it', async (t) => {
@@ -167,7 +170,7 @@ describe('topics of Kafka clients', () => {
 
   it('can get more partitions, but not fewer', async (t) => {
     const kafka = await TestKafka.open(t)
-    const { topicId } = await create(kafka, 't', { partitionCount: 2 })
+    await create(kafka, 't', { partitionCount: 2 })
     const { topics } = await kafka.ask(CreatePartitions, {
       topics: [
         { name: 't', count: 5 },
@@ -179,8 +182,6 @@ describe('topics of Kafka clients', () => {
       [0, ErrorCode.INVALID_PARTITIONS],
     )
     assert.equal((await described(kafka, 't')).partitions.length, 5)
-    await kafka.ask(DeleteTopics, { topics: [{ topicId }] })
-    assert.equal(kafka.test.broker.topics.get('t'), undefined)
   })
 })
 
