@@ -211,6 +211,16 @@ def cluster_id(clients):
 
 
 @check
+def authorized_operations(clients):
+    admin = clients.admin()
+    topic = result(admin.describe_topics(TopicCollection([clients.topic()]), include_authorized_operations=True))
+    expected = 'ALTER ALTER_CONFIGS CREATE DELETE DESCRIBE DESCRIBE_CONFIGS READ WRITE'
+    equal(expected.split(), sorted(each.name for each in topic.authorized_operations))
+    cluster = admin.describe_cluster(include_authorized_operations=True).result(SECONDS_MAX)
+    assert 'DESCRIBE' in [each.name for each in cluster.authorized_operations]
+
+
+@check
 def admin_delete_records(clients):
     topic = clients.topic()
     send(clients.producer(), topic, [b'a', b'b', b'c'])

@@ -3,6 +3,12 @@ import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
 import { isRetryTopic, isSystemGroup } from '../../../protocol/model/names.ts'
+import {
+  AclOperation,
+  authorizedOperations,
+  type OperationTable,
+  operationsIn,
+} from '../authorized-operations.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -18,7 +24,6 @@ import {
   string,
   struct,
   type ValueOf,
-  withDefault,
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaGroupOf, kafkaTopicOf } from '../names.ts'
@@ -30,12 +35,11 @@ import type { GroupCoordinator } from './group-coordinator.ts'
 /** What Kafka's tools show as the assignment strategy of RocketMQ's consumers. */
 const ROCKETMQ = 'rocketmq'
 
-/** Kafka's operations on a group, by their bit, and the actions that allow them. */
-const OPERATIONS = [
-  [3, ['Sub']],
-  [6, ['Delete']],
-  [8, READS],
-] as const
+const OPERATIONS: OperationTable = [
+  [AclOperation.READ, ['Sub']],
+  [AclOperation.DELETE, ['Delete']],
+  [AclOperation.DESCRIBE, READS],
+]
 
 const describedMember = struct({
   memberId: string,
@@ -53,7 +57,7 @@ const describedGroup = struct({
   protocolType: string,
   protocol: string,
   members: array(describedMember),
-  authorizedOperations: since(3, withDefault(int32, -(2 ** 31))),
+  authorizedOperations: since(3, authorizedOperations),
 })
 
 type Described = Draft<ValueOf<typeof describedGroup>>
@@ -185,13 +189,14 @@ class GroupAdmin {
       const error = { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `Group ${groupId} not found.` }
       return { groupId, state: 'Dead', ...(caller.version >= 6 && error) }
     }
-    const allowed = OPERATIONS.filter(
-      ([, anyOf]) => withOperations && caller.mayDo(groupAccess(name, anyOf), true),
-    )
     const summary = {
       groupId,
       ...this.#summaryOf(name),
-      ...(withOperations && { authorizedOperations: allowed.reduce((bits, [bit]) => bits | (1 << bit), 0) }),
+      ...(withOperations && {
+        authorizedOperations: operationsIn(OPERATIONS, (anyOf) =>
+          caller.mayDo(groupAccess(name, anyOf), true),
+        ),
+      }),
     }
     const online = clients.consumerGroup(name)
     if (online && !online.isManaged)

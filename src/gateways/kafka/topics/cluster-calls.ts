@@ -1,5 +1,6 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { BrokerSettings } from '../../../broker/broker-settings.ts'
+import { authorizedOperations, CLUSTER_OPERATIONS } from '../authorized-operations.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -21,9 +22,6 @@ import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import type { ErrorFields } from '../refusal.ts'
 import type { StuckProducers } from '../transactions/stuck-producers.ts'
-
-/** The list of operations that a user may do. This value means that the broker does not report it. */
-export const authorizedOperations = withDefault(int32, -(2 ** 31))
 
 const nodeId = withDefault(int32, -1)
 const port = withDefault(int32, -1)
@@ -137,12 +135,13 @@ export function describeClusterHandler({ broker, cluster }: GatewayParts): AnyHa
     api: DescribeCluster,
     role: 'any',
     isUngated: true,
-    handle: ({ endpointType }) =>
+    handle: ({ endpointType, includeOperations }) =>
       endpointType === BROKER_ENDPOINTS
         ? {
             clusterId: clusterIdOf(broker.settings),
             controllerId: leaderIdOf(cluster),
             brokers: cluster.nodes,
+            ...(includeOperations && { authorizedOperations: CLUSTER_OPERATIONS }),
           }
         : {
             errorCode: ErrorCode.MISMATCHED_ENDPOINT_TYPE,

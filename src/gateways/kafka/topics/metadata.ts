@@ -4,6 +4,13 @@ import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import { SystemTopic } from '../../../protocol/model/names.ts'
+import {
+  AclOperation,
+  authorizedOperations,
+  CLUSTER_OPERATIONS,
+  type OperationTable,
+  operationsIn,
+} from '../authorized-operations.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
@@ -26,11 +33,20 @@ import {
 import type { GatewayParts, KafkaCluster } from '../kafka-parts.ts'
 import { kafkaTopicOf, storedTopicOf, storedTopicsOf } from '../names.ts'
 import { findTopic, isTopic, isVisible, partitionCountOf } from '../partitions.ts'
-import { authorizedOperations, clusterIdOf, leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
+import { clusterIdOf, leaderIdOf, replicaIdsOf } from './cluster-calls.ts'
 import { nameIn } from './topic-reference.ts'
 
 /** Any of them lets a user see a topic. */
 export const SEEING: readonly Action[] = ['Pub', 'Sub', 'Get', 'List', 'Create', 'Update', 'Delete']
+
+const OPERATIONS: OperationTable = [
+  [AclOperation.READ, ['Sub']],
+  [AclOperation.WRITE, ['Pub']],
+  [AclOperation.CREATE, ['Create']],
+  [AclOperation.DELETE, ['Delete']],
+  [AclOperation.ALTER | AclOperation.ALTER_CONFIGS, ['Update', 'Create']],
+  [AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS, SEEING],
+]
 
 const MAY_CREATE_SINCE = 4
 
@@ -89,10 +105,11 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
     isUngated: true,
     // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
     prefersLeader: () => true,
-    handle: async (request, call) => {
-      const response = responseOf(parts, await lists.entriesOf(request, call))
-      return isForTool(request, call) ? { ...response, brokers: runningNodesOf(parts.cluster) } : response
-    },
+    handle: async (request, call) => ({
+      ...responseOf(parts, await lists.entriesOf(request, call)),
+      ...(isForTool(request, call) && { brokers: runningNodesOf(parts.cluster) }),
+      ...(request.includeClusterOperations && { authorizedOperations: CLUSTER_OPERATIONS }),
+    }),
     refuse: ({ topics }, { errorCode }) =>
       responseOf(parts, topics?.map((topic) => ({ ...topic, errorCode })) ?? []),
   })
@@ -115,6 +132,15 @@ function runningNodesOf({ downIds = [], nodes }: KafkaCluster): KafkaNode[] {
   return nodes.filter(({ id }) => !downIds.includes(id))
 }
 
+function withOperations(entry: Entry, caller: Caller): Entry {
+  const { errorCode, name } = entry
+  if (errorCode || !name) return entry
+  return {
+    ...entry,
+    authorizedOperations: operationsIn(OPERATIONS, (anyOf) => caller.mayUseTopic(name, anyOf, true)),
+  }
+}
+
 function* visibleNames(topics: Iterable<Topic>): Iterable<string> {
   for (const topic of topics) if (isVisible(topic)) yield topic.name
 }
@@ -127,13 +153,17 @@ class TopicLists {
     this.#parts = parts
   }
 
-  async entriesOf({ mayCreate, topics }: Request, caller: Caller): Promise<Encoded[]> {
+  async entriesOf(
+    { includeTopicOperations, mayCreate, topics }: Request,
+    caller: Caller,
+  ): Promise<Encoded[]> {
     const { broker, cluster } = this.#parts
     const { clock } = broker.host
     const slices = new WorkSlices(clock)
     const entries: Encoded[] = []
     const add = async (entry: Entry | undefined): Promise<void> => {
-      if (entry) entries.push(encode(Metadata, caller.version, topicEntry, entry))
+      const shown = entry && includeTopicOperations ? withOperations(entry, caller) : entry
+      if (shown) entries.push(encode(Metadata, caller.version, topicEntry, shown))
       if (slices.isDue(1 + (entry?.partitions?.length ?? 0))) await slices.pause()
     }
     if (topics === null || (topics.length === 0 && caller.version === 0)) {

@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import type { Principal } from '../../../auth/authority.ts'
+import { AclOperation } from '../authorized-operations.ts'
 import { ErrorCode } from '../codec/error-code.ts'
+import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { AlterConfigs, IncrementalAlterConfigs, Operation } from './alter-configs.ts'
 import { DescribeCluster, FindCoordinator } from './cluster-calls.ts'
@@ -94,6 +97,23 @@ describe('topics of Kafka clients', () => {
           ['t', none, ErrorCode.NONE],
         ],
       )
+  })
+
+  it('show a user on request which operations it may do', async (t) => {
+    const user: Principal = {
+      ...{ name: 'app', secret: 'pw', isSuper: false },
+      mayDo: ({ anyOf }) => anyOf.includes('Sub'),
+      verdict: () => assert.fail('only for people'),
+      refusal: () => undefined,
+    }
+    const kafka = await TestKafka.open(t, { authority: { principal: () => user } })
+    await kafka.ask(SaslHandshake, { mechanism: 'PLAIN' })
+    await kafka.ask(SaslAuthenticate, { authBytes: Buffer.from('\0app\0pw') })
+    kafka.test.topic('t')
+    const shown = async (includeTopicOperations: boolean) =>
+      (await kafka.ask(Metadata, { topics: null, includeTopicOperations })).topics[0]?.authorizedOperations
+    assert.equal(await shown(true), AclOperation.READ | AclOperation.DESCRIBE | AclOperation.DESCRIBE_CONFIGS)
+    assert.equal(await shown(false), -(2 ** 31))
   })
 
   it('are created by Metadata if client and broker allow it', async (t) => {
