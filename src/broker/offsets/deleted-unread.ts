@@ -3,6 +3,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { Producers } from '../producers/producers.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 import { groupExists, type StartParts, startFor } from './unread.ts'
 
@@ -11,6 +12,7 @@ interface Parts extends StartParts {
   readonly groups: SubscriptionGroupTable
   readonly log: Logger
   readonly offsets: ConsumerOffsets
+  readonly producers: Producers
   readonly store: MessageStore
 }
 
@@ -35,7 +37,7 @@ export class DeletedUnread {
         if (slices.isDue()) await slices.pause()
         const committed = state.get(queueId)
         const min = committed === undefined || state.isDeleted ? 0 : this.#min(state, queueId)
-        messages += Math.max(0, min - (committed ?? 0))
+        messages += this.#missed(state, queueId, min)
         minSum += min
       }
       if (messages === 0 || !groupExists(this.#parts, group) || this.#warnedAt.get(state) === minSum) continue
@@ -46,6 +48,14 @@ export class DeletedUnread {
           'Start its consumers or raise fileReservedTime. Delete the group if it is no longer used',
       )
     }
+  }
+
+  /** Markers and aborted records after a group's last message are no loss. */
+  #missed(state: GroupTopicState, queueId: number, min: number): number {
+    const { producers, store } = this.#parts
+    const committed = state.get(queueId) ?? min
+    const queue = committed < min && store.queues.existing(state.topic, queueId)
+    return queue ? Math.max(0, min - producers.afterSkipped(queue, committed)) : 0
   }
 
   /** 0 for a queue that cannot be read, which the store has logged. */

@@ -218,6 +218,25 @@ describe('records that outlive their log files', () => {
     assert.equal(kept.broker.kept.startOf(queue), 4)
   })
 
+  it('are not reported as missed if a group has left only markers and aborted records', async () => {
+    const kept = new TestKept()
+    const queue = kept.topic('orders', {})
+    const producers = new TestProducers(kept.test)
+    for (const end of ['commit', 'abort'] as const) {
+      await producers.sendOpen(1, end)
+      await producers.end(1, end)
+    }
+    for (const [offset, group] of ['behind', 'done'].entries()) {
+      kept.broker.groups.forUse(group)
+      kept.broker.kafkaOffsets.commit(group, queue, { offset, metadata: '' })
+    }
+    for (let round = 0; round < 2; round++) {
+      await kept.expire()
+      await kept.clock.advance(600_000)
+    }
+    assert.deepEqual(kept.problems.join().match(/group \w+ has missed/g), ['group behind has missed'])
+  })
+
   it('give the backlog of a Kafka group its age', async () => {
     const kept = new TestKept()
     const queue = kept.topic('T', FOREVER)
