@@ -201,7 +201,7 @@ describe('a Kafka transaction whose records have expired', () => {
     }
     send(brokerOf(master), 5, 5)
     await until(() => queueOf(brokerOf(master), 'state').maxOffset === 5)
-    const offsets = [{ ...place, offset: 3, metadata: '' }]
+    const offsets = [{ ...place, offset: 3, metadata: '', sentAt: 0 }]
     await transactions.exclusive('tx', () => transactions.change({ ...state, status: 'committed', offsets }))
     send(brokerOf(master), 1, 1)
     await master.stop()

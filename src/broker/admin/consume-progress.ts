@@ -217,7 +217,7 @@ export class ConsumeProgress {
    *   created
    */
   *cloning(source: string, target: string, topic: string | undefined, isOffline: boolean): Steps {
-    const { groups, kafkaGroups, offsetChanges, offsets, topics } = this.#broker
+    const { groups, kafkaGroups, offsetChanges, offsets, producerTransactions, topics } = this.#broker
     kafkaGroups.refuseChange(target, 'copy offsets to')
     groups.forUse(target)
     if (kafkaGroups.isReadByKafka(source)) kafkaGroups.noteCommit(target)
@@ -229,7 +229,9 @@ export class ConsumeProgress {
       const moves: QueueMove[] = []
       yield* forEachInSteps(from.offsets.keys(), (queueId) => {
         const [before, after] = [to.get(queueId), from.get(queueId)]
-        if (after !== undefined && after !== before) moves.push({ queueId, before, after })
+        if (after === undefined) return
+        producerTransactions.pendingOffsets.cancel(target, { topic: name, queueId })
+        if (after !== before) moves.push({ queueId, before, after })
       })
       offsetChanges.note({ kind: 'clone', group: target, topic: name, moves })
       yield* forEachInSteps(moves, ({ queueId, after = 0 }) => {

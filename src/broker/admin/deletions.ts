@@ -4,6 +4,7 @@ import { type AbandonedParts, AbandonedTopics } from '../leftovers/abandoned-top
 import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
 import type { KafkaOffsets } from '../offsets/kafka-offsets.ts'
 import type { MessageRequestModes } from '../pop/message-request-modes.ts'
+import type { ProducerTransactions } from '../producer-transactions/producer-transactions.ts'
 import type { Replication } from '../replication/replication.ts'
 import type { KeptRecords } from '../retention/kept-records.ts'
 import type { TopicPolicies } from '../retention/topic-policies.ts'
@@ -15,6 +16,7 @@ interface Broker extends AbandonedParts {
   readonly policies: TopicPolicies
   readonly kafkaGroups: KafkaGroups
   readonly kafkaOffsets: KafkaOffsets
+  readonly producerTransactions: ProducerTransactions
   readonly kept: KeptRecords
   readonly requestModes: MessageRequestModes
   readonly announcedDeletions: AnnouncedDeletions
@@ -121,6 +123,7 @@ export class Deletions {
     if (isOffsetsToo) {
       offsets.deleteGroup(group)
       kafkaOffsets.groupDeleted(group)
+      this.#broker.producerTransactions.pendingOffsets.cancelGroup(group)
       clients.lastSubscriptions.forget(group)
     } else offsets.outdateGroup(group)
     this.#onGroupDeleted()

@@ -85,7 +85,7 @@ export class OffsetReset {
    * @throws MqError topicNotExist, groupNotExist if it is deleted meanwhile
    */
   *applying(request: ResetRequest, table: OffsetTable): Steps {
-    const { closingQueues, kafkaGroups, offsets, queries, topics } = this.#broker
+    const { closingQueues, kafkaGroups, offsets, producerTransactions, queries, topics } = this.#broker
     const { group, isForced } = request
     const known = topics.require(request.topic)
     this.checkMovable(group)
@@ -96,6 +96,7 @@ export class OffsetReset {
       // the group may have committed since the plan
       if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
+      producerTransactions.pendingOffsets.cancel(group, queue)
       // only Kafka's consumers get kept records
       if (offset < queries.min(queue) && offset >= queries.minFor(undefined, queue))
         kafkaGroups.noteCommit(group)
@@ -124,7 +125,7 @@ export class OffsetReset {
    * @throws MqError notFound, topicNotExist
    */
   *undoing(id: number): Steps<OffsetChange> {
-    const { closingQueues, offsetChanges, offsets, queries, topics } = this.#broker
+    const { closingQueues, offsetChanges, offsets, producerTransactions, queries, topics } = this.#broker
     const change = offsetChanges.find(id)
     if (!change) throw new MqError('notFound', `there is no offset change ${id}`)
     const { group, topic } = change
@@ -140,6 +141,7 @@ export class OffsetReset {
       this.#requireTopic(known)
       if (after === undefined) offsets.forget(group, topic, queueId)
       else offsets.reset(group, topic, queueId, after)
+      producerTransactions.pendingOffsets.cancel(group, { topic, queueId })
     })
     closingQueues.reopen(this.#requireTopic(known))
     return noted

@@ -11,8 +11,10 @@ const KEPT_MS = 600_000
 
 const NO_OFFSET = -1
 
+type GroupOffset = Omit<PendingOffset, 'metadata' | 'sentAt'>
+
 /** Commits of transactions that follow each other in one queue of a group. */
-export interface Run extends Omit<PendingOffset, 'metadata'> {
+export interface Run extends GroupOffset {
   /** Records of the first and the last commit. */
   readonly since: number
   readonly at: number
@@ -112,7 +114,7 @@ export class CommittedOffsets {
   }
 
   /** The log has decided, so the group gets the offset also if its queue cannot be read. */
-  #give(place: Omit<PendingOffset, 'metadata'>, commit: KafkaCommit): void {
+  #give(place: GroupOffset, commit: KafkaCommit): void {
     const { kafkaOffsets, log, offsets } = this.#parts
     const { group, queueId, topic } = place
     try {
@@ -126,7 +128,7 @@ export class CommittedOffsets {
     }
   }
 
-  #offsetOf(place: Omit<PendingOffset, 'metadata'>): number {
+  #offsetOf(place: GroupOffset): number {
     return this.#parts.kafkaOffsets.committed(place.group, place)?.offset ?? NO_OFFSET
   }
 }

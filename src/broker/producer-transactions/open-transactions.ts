@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../base/host.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { offsetKeyOf, type PendingOffset, type TransactionState } from './transaction-state.ts'
+import type { PendingOffsets } from './pending-offsets.ts'
+import type { TransactionState } from './transaction-state.ts'
 
 interface Open {
   state: TransactionState
@@ -16,12 +17,12 @@ export class OpenTransactions {
   readonly #clock: Clock
   readonly #onTimeout: (state: TransactionState) => void
   readonly #byId = new Map<string, Open>()
-  /** Number of transactions with an offset, by `offsetKeyOf`. */
-  readonly #offsetCounts = new Map<string, number>()
+  readonly #offsets: PendingOffsets
   #weight = 0
 
-  constructor(clock: Clock, onTimeout: (state: TransactionState) => void) {
+  constructor(clock: Clock, offsets: PendingOffsets, onTimeout: (state: TransactionState) => void) {
     this.#clock = clock
+    this.#offsets = offsets
     this.#onTimeout = onTimeout
   }
 
@@ -32,10 +33,6 @@ export class OpenTransactions {
 
   has(id: string, { queueId, topic }: TopicQueue): boolean {
     return this.#byId.get(id)?.queues.get(topic)?.has(queueId) === true && !this.ending.has(id)
-  }
-
-  hasOffset(group: string, topic: string, queueId: number): boolean {
-    return this.#offsetCounts.size > 0 && this.#offsetCounts.has(offsetKeyOf({ group, topic, queueId }))
   }
 
   /** @param leftMs until the timeout, if this state begins a transaction */
@@ -62,18 +59,9 @@ export class OpenTransactions {
     open.timer = this.#clock.after(delayMs, () => this.#onTimeout(open.state))
   }
 
-  /** Returns the ids of the transactions that have offsets in a topic. */
-  withOffsetsIn(topic: string): string[] {
+  idsWhere(matches: (state: TransactionState) => boolean): string[] {
     const states = Array.from(this.#byId.values(), ({ state }) => state)
-    return states.filter(({ offsets }) => offsets.some((each) => each.topic === topic)).map(({ id }) => id)
-  }
-
-  countOffsets(offsets: readonly PendingOffset[], by: 1 | -1): void {
-    for (const key of offsets.map(offsetKeyOf)) {
-      const count = (this.#offsetCounts.get(key) ?? 0) + by
-      if (count > 0) this.#offsetCounts.set(key, count)
-      else this.#offsetCounts.delete(key)
-    }
+    return states.filter(matches).map(({ id }) => id)
   }
 
   stop(): void {
@@ -84,6 +72,7 @@ export class OpenTransactions {
   #count({ groups, offsets, queues }: TransactionState, by: 1 | -1): void {
     const metadata = offsets.reduce((sum, each) => sum + each.metadata.length, 0)
     this.#weight += by * (metadata + 200 * (queues.length + groups.length + offsets.length))
-    this.countOffsets(offsets, by)
+    if (by > 0) this.#offsets.add(offsets)
+    else this.#offsets.remove(offsets)
   }
 }

@@ -6,6 +6,7 @@ import type { StoredTable } from '../metadata/metadata.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
+import { PendingOffsets } from './pending-offsets.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import { StateLog, type StateLogParts } from './state-log.ts'
 import { StateTable, type StateTableParts } from './state-table.ts'
@@ -59,6 +60,7 @@ export interface LogEnd {
  * The gateway decides what a producer may do. Timeouts and recovery are here, because they must work without it.
  */
 export class ProducerTransactions {
+  readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
   readonly #parts: Parts
   readonly #table: StateTable
   readonly #log: StateLog
@@ -70,6 +72,7 @@ export class ProducerTransactions {
   readonly #outdated = new WeakSet<TransactionState>()
   #sweeper: Timer | undefined
   #isActive = false
+  #hasCancelledOffsets = false
   /** Pending until it is known which markers the last master has left unwritten. */
   #starting: Promise<void> | undefined
 
@@ -78,7 +81,7 @@ export class ProducerTransactions {
     this.#table = new StateTable(parts)
     this.#log = new StateLog(parts, (state) => this.#stored(state))
     this.#markers = new Markers(parts)
-    this.#open = new OpenTransactions(parts.clock, (state) => this.#timeOut(state))
+    this.#open = new OpenTransactions(parts.clock, this.pendingOffsets, (state) => this.#timeOut(state))
     parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
   }
 
@@ -96,6 +99,11 @@ export class ProducerTransactions {
     return this.#parts.clock.nowMs() - this.#table.progress.shiftMs
   }
 
+  /** Grows with each stored state. */
+  get position(): number {
+    return this.#log.end
+  }
+
   /** The epoch that a state has, or gets by a decision that is on its way to the log. */
   newestEpochOf({ epoch, id }: TransactionState): number {
     return this.#open.ending.get(id) ?? epoch
@@ -104,11 +112,6 @@ export class ProducerTransactions {
   /** Whether the open transaction of an id accepts messages for this queue. */
   accepts(id: string, queue: TopicQueue): boolean {
     return this.#open.has(id, queue)
-  }
-
-  /** Whether a transaction may still change the offset of a group. */
-  hasPendingOffset(group: string, topic: string, queueId: number): boolean {
-    return this.#open.hasOffset(group, topic, queueId)
   }
 
   /**
@@ -143,7 +146,7 @@ export class ProducerTransactions {
    *   messageIllegal, refused
    */
   async change(given: Omit<TransactionState, 'changedMs'>): Promise<TransactionState> {
-    const state = { ...given, changedMs: this.nowMs }
+    const state = { ...given, offsets: this.pendingOffsets.validOf(given.offsets), changedMs: this.nowMs }
     const { epoch, id, offsets, producerId, status } = state
     const known = this.all.get(id)
     if (status === 'open' && known?.status === 'committed') this.#outdated.add(known)
@@ -157,9 +160,9 @@ export class ProducerTransactions {
     const marking = isAtOnce ? this.#markers.write(markers) : markers
     if (status !== 'open') this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
-    this.#open.countOffsets(offsets, 1)
+    this.pendingOffsets.add(offsets)
     const outcome = await stored
-    this.#open.countOffsets(offsets, -1)
+    this.pendingOffsets.remove(offsets)
     this.#open.ending.delete(id)
     const missing = await marking
     // a failed write takes all later records with it
@@ -268,10 +271,35 @@ export class ProducerTransactions {
     return !queue || this.#parts.producers.isKnown(queue)
   }
 
-  #stored(state: LoggedState): void {
+  #stored(logged: LoggedState): void {
+    const state = { ...logged, offsets: this.pendingOffsets.validOf(logged.offsets) }
     this.#table.apply(state, this.#log.lastRecordAt)
     this.#open.set(state, state.timeoutMs)
+    if (state.status === 'committed')
+      for (const offset of state.offsets) this.pendingOffsets.cancel(offset.group, offset, offset.sentAt)
     this.#noteUse()
+  }
+
+  #offsetCancelled(): void {
+    if (!this.#hasCancelledOffsets) this.#parts.addWork(() => this.#storeCancellations())
+    this.#hasCancelledOffsets = true
+  }
+
+  /** A restart or the next leader must not bring cancelled offsets back. */
+  #storeCancellations(): void {
+    this.#hasCancelledOffsets = false
+    const hasAny = ({ offsets }: TransactionState): boolean =>
+      this.pendingOffsets.validOf(offsets).length < offsets.length
+    const store = async (state: TransactionState | undefined): Promise<void> => {
+      if (state && hasAny(state)) await this.change(state)
+    }
+    for (const id of this.#open.idsWhere(hasAny))
+      this.exclusive(id, store).catch((error) =>
+        this.#parts.log.warn(
+          { transactionalId: id, error: messageOf(error) },
+          'could not store that offsets of a Kafka transaction are cancelled: they count again if the broker restarts before its end',
+        ),
+      )
   }
 
   #noteUse(): void {
@@ -310,7 +338,7 @@ export class ProducerTransactions {
 
   /** Offsets that are pending in a topic would apply to a new one of that name. */
   #topicDeleted(topic: string): void {
-    for (const id of this.#open.withOffsetsIn(topic)) {
+    for (const id of this.#open.idsWhere(({ offsets }) => offsets.some((each) => each.topic === topic))) {
       this.#parts.log.warn(
         { transactionalId: id, topic },
         'a Kafka transaction times out now: it has offsets in a deleted topic',

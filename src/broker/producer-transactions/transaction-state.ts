@@ -20,6 +20,8 @@ export interface PendingOffset extends TopicQueue {
   readonly group: string
   readonly offset: number
   readonly metadata: string
+  /** `ProducerTransactions.position` at its arrival. It orders the offsets of different transactions. */
+  readonly sentAt: number
 }
 
 /** All that is known of one transactional id. Times are those of `ProducerTransactions.nowMs`. */
@@ -74,6 +76,7 @@ export function readState(fields: JsonFields, at: number): LoggedState {
       group: each.text('group'),
       offset: each.integer('offset'),
       metadata: each.text('metadata'),
+      sentAt: each.integer('sentAt', 0),
     })),
     beganMs: fields.integer('beganMs'),
     changedMs: fields.integer('changedMs'),

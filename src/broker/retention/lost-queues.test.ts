@@ -176,7 +176,7 @@ describe('Kafka transactions keep their state', () => {
 
   async function commit({ broker, clock }: TestKept, offset: number): Promise<void> {
     const { producerTransactions: transactions } = broker
-    const next = { ...state, epoch: offset, offsets: [{ ...place, offset, metadata: '' }] }
+    const next = { ...state, epoch: offset, offsets: [{ ...place, offset, metadata: '', sentAt: 0 }] }
     const change = transactions.exclusive('tx', () => transactions.change({ ...next, status: 'committed' }))
     await clock.advanceUntilSettled(change, 5000)
   }

@@ -4,7 +4,7 @@ import os
 import random
 import time
 
-from confluent_kafka import ConsumerGroupState, ConsumerGroupTopicPartitions, TopicCollection, TopicPartition
+from confluent_kafka import OFFSET_INVALID, ConsumerGroupState, ConsumerGroupTopicPartitions, TopicCollection, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
 
 from clients import SECONDS_MAX, check, equal, eventually, expect, numbered, refused, result, run_checks, send, take
@@ -293,6 +293,36 @@ def transaction_offsets(clients):
         producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), SECONDS_MAX)
         end(SECONDS_MAX)
         equal(1, consumer.committed([TopicPartition(topic, 0)], SECONDS_MAX)[0].offset)
+
+
+@check
+def last_sent_offset_wins(clients):
+    topic = clients.topic()
+    send(clients.producer(), topic, [b'a'] * 9)
+    consumer = clients.consumer()
+    first, second = clients.transactional(), clients.transactional({'transactional.id': f'{topic}-2'})
+
+    def begin(producer, offset):
+        producer.begin_transaction()
+        offsets = [TopicPartition(topic, 0, offset)]
+        producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), SECONDS_MAX)
+
+    def commit(*producers):
+        for producer in producers:
+            producer.commit_transaction(SECONDS_MAX)
+        return consumer.committed([TopicPartition(topic, 0)], SECONDS_MAX)[0].offset
+
+    begin(first, 2)
+    consumer.commit(offsets=[TopicPartition(topic, 0, 5)], asynchronous=False)
+    equal(5, commit(first))
+    for offset, order in [(6, [second, first]), (1, [first, second])]:
+        begin(first, 3)
+        begin(second, offset)
+        equal(offset, commit(*order))
+    begin(first, 4)
+    admin = clients.admin()
+    result(admin.delete_consumer_groups([topic]))
+    equal(OFFSET_INVALID, commit(first))
 
 
 @check

@@ -85,6 +85,7 @@ interface Outcome {
 }
 
 export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
+  const { kafkaOffsets, producerTransactions } = parts.broker
   return defineHandler({
     api: OffsetCommit,
     role: 'coordinator',
@@ -98,11 +99,9 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
         request.topics,
         ({ name: topic }, { metadata, offset, partition }) => {
           if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
-          parts.broker.kafkaOffsets.commit(
-            group,
-            { topic, queueId: partition },
-            { offset, metadata: metadata ?? '' },
-          )
+          const queue = { topic, queueId: partition }
+          kafkaOffsets.commit(group, queue, { offset, metadata: metadata ?? '' })
+          producerTransactions.pendingOffsets.cancel(group, queue)
           return ErrorCode.NONE
         },
       )
@@ -118,7 +117,7 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
 }
 
 export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
-  const { groups, kafkaOffsets } = parts.broker
+  const { groups, kafkaOffsets, producerTransactions } = parts.broker
   return defineHandler({
     api: OffsetDelete,
     role: 'coordinator',
@@ -131,7 +130,9 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
       const subscribed = new Set(group?.members.all.flatMap(({ declared }) => declared.topics))
       const topics = changeEach(parts, call, request.topics, ({ name: topic }, { partition }) => {
         if (subscribed.has(topic)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
-        kafkaOffsets.forget(name, { topic, queueId: partition })
+        const queue = { topic, queueId: partition }
+        kafkaOffsets.forget(name, queue)
+        producerTransactions.pendingOffsets.cancel(name, queue)
         return ErrorCode.NONE
       })
       return { topics }

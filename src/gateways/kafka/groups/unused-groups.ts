@@ -39,9 +39,11 @@ export class UnusedGroups {
   }
 
   *#deleting(): Steps {
-    const { deletions, kafkaGroups } = this.#parts.broker
+    const { deletions, kafkaGroups, producerTransactions } = this.#parts.broker
     for (const [name, stored] of kafkaGroups.table.all) {
-      if (this.#isUnused(name, stored)) deletions.deleteGroup(name, true)?.catch(this.#failed)
+      // an open transaction may give the group its first offset
+      if (producerTransactions.pendingOffsets.hasGroup(name)) this.watch()
+      else if (this.#isUnused(name, stored)) deletions.deleteGroup(name, true)?.catch(this.#failed)
       yield
     }
   }

@@ -81,6 +81,7 @@ export function txnOffsetCommit(
         if (error !== 'NONE')
           throw new Refusal(ErrorCode[error], `group ${group} refuses the offsets: ${error}`)
         const offsets = new Map(state.offsets.map((each) => [offsetKeyOf(each), each]))
+        const sentAt = parts.broker.producerTransactions.position
         const response = responseOf(request, (name) => {
           const queueOf = queuesOf(parts, call, name, 'Sub')
           return ({ metadata, offset: given, partition }) => {
@@ -89,7 +90,7 @@ export function txnOffsetCommit(
             if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX)
               return ErrorCode.OFFSET_METADATA_TOO_LARGE
             const offset = Math.min(Math.max(given, -1), Number.MAX_SAFE_INTEGER)
-            const pending = { ...queue, group, offset, metadata: metadata ?? '' }
+            const pending = { ...queue, group, offset, metadata: metadata ?? '', sentAt }
             offsets.set(offsetKeyOf(pending), pending)
             return ErrorCode.NONE
           }
