@@ -230,7 +230,7 @@ export class ConsumeProgress {
       yield* forEachInSteps(from.offsets.keys(), (queueId) => {
         const [before, after] = [to.get(queueId), from.get(queueId)]
         if (after === undefined) return
-        producerTransactions.pendingOffsets.cancel(target, { topic: name, queueId })
+        producerTransactions.offsetReplaced(target, { topic: name, queueId })
         if (after !== before) moves.push({ queueId, before, after })
       })
       offsetChanges.note({ kind: 'clone', group: target, topic: name, moves })

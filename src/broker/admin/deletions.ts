@@ -123,7 +123,7 @@ export class Deletions {
     if (isOffsetsToo) {
       offsets.deleteGroup(group)
       kafkaOffsets.groupDeleted(group)
-      this.#broker.producerTransactions.pendingOffsets.cancelGroup(group)
+      this.#broker.producerTransactions.groupDeleted(group)
       clients.lastSubscriptions.forget(group)
     } else offsets.outdateGroup(group)
     this.#onGroupDeleted()

@@ -96,7 +96,7 @@ export class OffsetReset {
       // the group may have committed since the plan
       if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
-      producerTransactions.pendingOffsets.cancel(group, queue)
+      producerTransactions.offsetReplaced(group, queue)
       // only Kafka's consumers get kept records
       if (offset < queries.min(queue) && offset >= queries.minFor(undefined, queue))
         kafkaGroups.noteCommit(group)
@@ -141,7 +141,7 @@ export class OffsetReset {
       this.#requireTopic(known)
       if (after === undefined) offsets.forget(group, topic, queueId)
       else offsets.reset(group, topic, queueId, after)
-      producerTransactions.pendingOffsets.cancel(group, { topic, queueId })
+      producerTransactions.offsetReplaced(group, { topic, queueId })
     })
     closingQueues.reopen(this.#requireTopic(known))
     return noted

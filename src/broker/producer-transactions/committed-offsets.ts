@@ -22,6 +22,8 @@ export interface Run extends GroupOffset {
   readonly before: number
   /** The offset before the last. */
   readonly previous: number
+  /** Whether a client or an admin has set or deleted the offset since. */
+  readonly isReplaced: boolean
   readonly changedMs: number
 }
 
@@ -49,6 +51,7 @@ export class CommittedOffsets {
       at: fields.integer('at'),
       before: fields.integer('before'),
       previous: fields.integer('previous', NO_OFFSET),
+      isReplaced: fields.flag('isReplaced', false),
       changedMs: fields.integer('changedMs'),
     }),
     write: (run) => ({ ...run }),
@@ -68,8 +71,19 @@ export class CommittedOffsets {
     for (const pending of state.offsets) {
       const run = this.table.get(offsetKeyOf(pending))
       if (!run || run.at < state.at) this.#commit(state, pending)
-      else if (run.at === state.at && run.previous === this.#offsetOf(pending)) this.#give(pending, pending)
+      else if (run.at === state.at && !run.isReplaced && run.previous === this.#offsetOf(pending))
+        this.#give(pending, pending)
     }
+  }
+
+  /** Without this, a start would take a rewind to the previous offset for a lost commit. */
+  noteReplaced(key: string): void {
+    const run = this.table.get(key)
+    if (run && !run.isReplaced) this.table.set(key, { ...run, isReplaced: true })
+  }
+
+  noteDeleted(isMeant: (run: Run) => boolean): void {
+    for (const [key, run] of this.table.all) if (isMeant(run)) this.noteReplaced(key)
   }
 
   /** Returns the runs whose last commit is not before this record. */
@@ -87,11 +101,8 @@ export class CommittedOffsets {
       for (const pending of state?.status === 'committed' ? state.offsets : [])
         if (sought.delete(offsetKeyOf(pending))) found.set(offsetKeyOf(pending), pending)
     }
-    for (const run of runs) {
-      const last = found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' }
-      // the group may have been deleted
-      if (this.#offsetOf(run) !== NO_OFFSET) this.#give(run, last)
-    }
+    for (const run of runs)
+      this.#goBack(run, found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' })
   }
 
   forget(runs: readonly Run[]): void {
@@ -109,8 +120,25 @@ export class CommittedOffsets {
     const run = this.table.get(key)
     const { since, before } = run?.offset === previous ? run : { since: at, before: previous }
     // first, so that no journal has the offset without it
-    this.table.set(key, { group, topic, queueId, offset, since, at, before, previous, changedMs })
+    this.table.set(key, {
+      group,
+      topic,
+      queueId,
+      offset,
+      since,
+      at,
+      before,
+      previous,
+      isReplaced: false,
+      changedMs,
+    })
     this.#give(pending, pending)
+  }
+
+  #goBack(run: Run, last: KafkaCommit): void {
+    const present = this.#offsetOf(run)
+    // the group may have been deleted or rewound
+    if (present !== NO_OFFSET && !(run.isReplaced && present < last.offset)) this.#give(run, last)
   }
 
   /** The log has decided, so the group gets the offset also if its queue cannot be read. */

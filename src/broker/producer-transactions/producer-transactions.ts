@@ -14,6 +14,7 @@ import {
   EPOCH_MAX,
   type LoggedState,
   NOTHING_OPEN,
+  offsetKeyOf,
   type ProducerEpoch,
   type TransactionState,
 } from './transaction-state.ts'
@@ -187,6 +188,20 @@ export class ProducerTransactions {
     })
   }
 
+  /** Called when a client or an admin sets or deletes an offset. No earlier one of a transaction may replace that. */
+  offsetReplaced(group: string, queue: TopicQueue): void {
+    if (!this.#isActive || this.all.size === 0) return
+    this.pendingOffsets.cancel(group, queue)
+    this.#table.committed.noteReplaced(offsetKeyOf({ ...queue, group }))
+  }
+
+  /** Like `offsetReplaced`, for all offsets of a group. */
+  groupDeleted(group: string): void {
+    if (!this.#isActive) return
+    this.pendingOffsets.cancelGroup(group)
+    this.#table.committed.noteDeleted((run) => run.group === group)
+  }
+
   /** Completes or aborts what the last master has left. */
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
@@ -336,8 +351,9 @@ export class ProducerTransactions {
     })
   }
 
-  /** Offsets that are pending in a topic would apply to a new one of that name. */
+  /** Offsets in a topic would apply to a new one of that name. */
   #topicDeleted(topic: string): void {
+    if (this.#isActive) this.#table.committed.noteDeleted((run) => run.topic === topic)
     for (const id of this.#open.idsWhere(({ offsets }) => offsets.some((each) => each.topic === topic))) {
       this.#parts.log.warn(
         { transactionalId: id, topic },

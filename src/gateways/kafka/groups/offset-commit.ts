@@ -101,7 +101,7 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
           if ((metadata?.length ?? 0) > OFFSET_METADATA_LENGTH_MAX) return ErrorCode.OFFSET_METADATA_TOO_LARGE
           const queue = { topic, queueId: partition }
           kafkaOffsets.commit(group, queue, { offset, metadata: metadata ?? '' })
-          producerTransactions.pendingOffsets.cancel(group, queue)
+          producerTransactions.offsetReplaced(group, queue)
           return ErrorCode.NONE
         },
       )
@@ -132,7 +132,7 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
         if (subscribed.has(topic)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
         const queue = { topic, queueId: partition }
         kafkaOffsets.forget(name, queue)
-        producerTransactions.pendingOffsets.cancel(name, queue)
+        producerTransactions.offsetReplaced(name, queue)
         return ErrorCode.NONE
       })
       return { topics }

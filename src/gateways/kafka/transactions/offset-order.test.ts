@@ -101,6 +101,44 @@ for (const isKilled of [false, true])
     })
   })
 
+describe('a start after a crash', () => {
+  for (const [event, offset, happen] of EVENTS)
+    it(`keeps the offset ${offset} if ${event} came after a transaction`, async (t) => {
+      const stage = await Stage.open(t)
+      await plainCommit(stage, 1)
+      await reset(stage, 2)
+      // the same offset before and after the transaction looks like a lost commit
+      await plainCommit(stage, offset)
+      await commit(await stage.producer(), 'a', 3)
+      await happen(stage)
+      await stage.kafka.test.clock.settle()
+      await stage.restart('kill')
+      await stage.expect(['a'], offset)
+    })
+
+  it('gives a new topic no offset of the deleted one with its name', async (t) => {
+    const stage = await Stage.open(t)
+    await commit(await stage.producer(), 'a', 3)
+    stage.kafka.test.broker.deletions.deleteTopic('in')
+    stage.kafka.test.topic('in', 1)
+    await stage.kafka.test.clock.advance(5)
+    await stage.restart('kill')
+    await stage.expect(['a'], -1)
+  })
+
+  it('keeps a rewind that came after a lost commit', async (t) => {
+    const stage = await Stage.open(t)
+    const producer = await stage.producer()
+    await commit(producer, 'a', 3)
+    stage.sync('/store/commitlog')
+    await commit(producer, 'b', 5)
+    await plainCommit(stage, 1)
+    stage.sync('/store/ternmq/journal')
+    await stage.restart('lost')
+    await stage.expect(['a'], 1)
+  })
+})
+
 describe('a pending offset', () => {
   it('is cancelled on a full disk too', async (t) => {
     const stage = await Stage.open(t)
