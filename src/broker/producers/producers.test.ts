@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
+import { testSettings } from '../../store/test-kit/test-store.ts'
 import { ConsumeProgress } from '../admin/consume-progress.ts'
 import { firstUnread } from '../offsets/unread.ts'
 import { TestPops } from '../pop/test-pops.ts'
@@ -45,6 +46,23 @@ describe('idempotent producers', () => {
     assert.equal(await kindOf({ firstSequence: 13 }), 'outOfOrder')
     assert.equal(await kindOf({ firstSequence: 10, count: 2, queueId: 1 }), 'new')
     assert.equal(kafka.queue().maxOffset, 13)
+  })
+
+  it('continue after a kill if the records after their saved state are deleted', async (t) => {
+    const { test, broker, clock, kafka, killed, producers } = setUp(t, {
+      retention: { ...testSettings().retention, fileReservedHours: 0 },
+    })
+    await kafka.send()
+    await clock.advance(125_000)
+    await kafka.send({ firstSequence: 1 })
+    for (let count = 0; count < 60; count++) await test.send({ topic: TEST_TOPIC, queueId: 1 })
+    await clock.advance(11_000)
+    await clock.advanceUntilSettled(broker.store.deleteExpired(), 20_000)
+    assert.deepEqual([producers.table.get(QUEUE)?.next, kafka.queue().minOffset], [1, 2])
+    const next = killed()
+    await next.clock.advance(100)
+    assert.equal(await next.kindOf({ firstSequence: 2 }), 'new')
+    assert.equal(await next.kindOf({ firstSequence: 2 }), 'duplicate')
   })
 
   it('may have the id 0, also after a restart', async (t) => {

@@ -116,8 +116,11 @@ export class QueueProducers {
   }
 
   replayed({ next, runs }: ReplayedPart): void {
-    // the markers of open transactions may have been among deleted records
-    if (this.#next < this.queue.minOffset) this.#ledger.forgetBefore(this.queue.minOffset)
+    // deleted records may have had markers, and newer sequences of any producer
+    if (this.#next < this.queue.minOffset) {
+      this.#ledger.forgetBefore(this.queue.minOffset)
+      this.#ledger.forgetSilent(Number.POSITIVE_INFINITY)
+    }
     for (const run of runs) this.#ledger.apply(run)
     this.#next = next
     this.#follow()
