@@ -3,6 +3,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 import { describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { verbs } from '#ternmq/admin/verbs.ts'
+import { flagName } from '#ternmq/server/config/config.ts'
 import { clientOptionsDoc } from '../scripts/docs/client-options-doc.ts'
 import { compatibilityDoc } from '../scripts/docs/compatibility-doc.ts'
 import { errorsDoc, settingsDoc } from '../scripts/docs/reference-docs.ts'
@@ -98,6 +100,29 @@ describe('all pages', () => {
         .map(([, command = '']) => command)
         .filter((command) => !commands.includes(command))
         .map((command) => `${page}: npm run ${command}`),
+    )
+    assert.deepEqual(unknown, [])
+  })
+
+  it('and all messages give commands only options that they have', () => {
+    const common = ['namesrv', 'context', 'json', 'yes', 'help']
+    const flags = new Map(
+      verbs.map(({ name, noun, options }) => [
+        `${noun} ${name}`.trim(),
+        [...common, ...Object.keys(options).map(flagName)],
+      ]),
+    )
+    const unknown = [...pages, ...filesIn('src', /(?<!\.test)\.ts$/)].flatMap((file) =>
+      // a command ends with its code span, clause or line
+      [
+        ...read(file).matchAll(
+          /(?:\bternmq |`(?!ternmq ))([a-z-]+)( [a-z][a-z-]*)?((?:(?![.,:;] |ternmq )[^`|\n])*)/g,
+        ),
+      ].flatMap(([text, first = '', second, rest = '']) => {
+        const known = flags.get(first + second) ?? flags.get(first)
+        const given = [...rest.matchAll(/ --([a-z][a-z-]*)/g)]
+        return known && given.some(([, flag = '']) => !known.includes(flag)) ? [`${file}: ${text}`] : []
+      }),
     )
     assert.deepEqual(unknown, [])
   })

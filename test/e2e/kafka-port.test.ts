@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { createTestBroker } from 'ternmq/testing'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import type { ResponseOf } from '#ternmq/gateways/kafka/codec/api.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
@@ -16,7 +17,8 @@ import { decodeKafkaNodes } from '#ternmq/protocol/body/kafka-nodes.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
 import type { System } from '#ternmq/server/system/system.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
+import { freePorts } from '../free-ports.ts'
+import { GroupBroker, groupOf } from './broker-group.ts'
 import { RaftGroup } from './raft-group.ts'
 import { TestCli } from './test-cli.ts'
 import { FaultLog, TestSystem, until } from './test-system.ts'
@@ -160,6 +162,21 @@ describe('the port for Kafka clients of a single broker', () => {
     ])
   })
 
+  it('gets no plain connection from a doctor with TLS', async (t) => {
+    const ports = await freePorts()
+    const broker = new GroupBroker({
+      ...{ listenPort: String(ports.broker), namesrvPort: String(ports.namesrv), storePathRootDir: '/store' },
+      ...{ tlsServerCertPath: testPemPath('server.pem'), tlsServerKeyPath: testPemPath('server.key') },
+      ...{ tlsServerMode: 'enforcing', tlsEnable: 'true', tlsClientTrustCertPath: testPemPath('ca.pem') },
+    })
+    t.after(() => broker.stop())
+    await broker.start(KAFKA)
+    const cli = new TestCli({ namesrv: `127.0.0.1:${ports.namesrv}` })
+    cli.tls = { ca: testPem('ca.pem') }
+    assert.match((await kafkaRows(cli))[0]?.finding ?? '', /leads to this broker/)
+    assert.doesNotMatch(broker.log.join(), /connection without TLS/)
+  })
+
   it('is an option of the test broker', async (t) => {
     const broker = await createTestBroker({ kafka: true, topics: ['orders'] })
     t.after(() => broker.close())
@@ -196,6 +213,29 @@ describe('Kafka clients beside a broker of another name', () => {
     assert.equal(other.topics.get('ours'), undefined)
     await cli.json('topic', 'create', 'ours', '--cluster', other.settings.brokerClusterName)
     assert.ok(other.topics.get('ours'))
+  })
+
+  it('can use a topic after the command that the doctor gives', async (t) => {
+    const test = await TestSystem.start(t)
+    const [broker] = (await groupOf(t, test, 1)) as [GroupBroker]
+    await broker.start(KAFKA)
+    const cli = new TestCli(test)
+    const { admin } = await test.client()
+    const routed = async () =>
+      (await admin.route('orders').catch(() => undefined))?.queueDatas.map(({ brokerName }) => brokerName)
+    const errorOf = async () => (await metadataAt(t, broker))?.topics[0]?.errorCode
+    await cli.json('topic', 'create', 'orders', '--order', 'true')
+    await until(async () => (await routed())?.length === 2)
+    assert.equal(await errorOf(), ErrorCode.INVALID_TOPIC_EXCEPTION)
+    const advice = (await kafkaRows(cli)).find(({ ok }) => ok === 'NO')?.todo ?? ''
+    const { out } = await cli.run(...advice.replace(/.*: ternmq /, '').split(' '), '--yes')
+    assert.match(out, /ternmq topic order orders --method put --value group:8/)
+    assert.deepEqual([await routed(), test.broker?.topics.get('orders')], [['group'], undefined])
+    await until(async () => (await errorOf()) === ErrorCode.NONE, WAIT_MS_MAX)
+
+    await cli.json('topic', 'delete', 'orders', '--broker', broker.address, '--yes')
+    assert.equal(await routed(), undefined)
+    assert.doesNotMatch((await cli.run('topic', 'order', 'orders')).out, /group:8/)
   })
 })
 

@@ -8,7 +8,7 @@ import { clientCountsOf, clientCountsText } from '../cluster/client-counts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
 import { directAddressOf } from './address-checks.ts'
-import { NOT_THIS_BROKER, problemAt, remedyFor, withTls } from './probe.ts'
+import { firstProblemAt, NOT_THIS_BROKER, problemAt, remedyFor, withTls } from './probe.ts'
 import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
 
 /** A broker that has responded, with its runtime information. */
@@ -68,7 +68,7 @@ async function verdictOf(
   const connects = `${gets}, which connects from here`
   const success = { finding: info.has(GRPC_MARKS_INFO) ? `${connects} and leads to this broker` : connects }
   const unknown = { finding: `not tested: ${connects}, but it is not known who answers`, isSkipped: true }
-  let problem = await problemAt(context, port)
+  let problem = await firstProblemAt(context, port)
   if (problem === undefined) return success
   if (problem === NOT_THIS_BROKER && lacksLeader)
     return { ...unknown, todo: 'run ternmq doctor again when the group has a leader' }

@@ -1,4 +1,3 @@
-import { ClientError } from '../../client/client-error.ts'
 import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/body/cluster-info.ts'
 import { PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -8,12 +7,13 @@ import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { CONSUMERS_WAIT, SEE_PENDING } from '../cluster/held-queues.ts'
 import { kafkaTransactionsAt } from '../cluster/kafka-transactions.ts'
+import { routeOf } from '../cluster/topic-part.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { shellWord } from '../output/shell-words.ts'
 import type { VerbContext } from '../verb.ts'
 import { directAddressOf } from './address-checks.ts'
 import type { InformedBroker } from './grpc-checks.ts'
-import { NOT_THIS_BROKER, type ProbedPort, problemAt, remedyFor, withTls } from './probe.ts'
+import { firstProblemAt, NOT_THIS_BROKER, type ProbedPort, problemAt, remedyFor, withTls } from './probe.ts'
 import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
 
 /** Kafka's default of transaction.timeout.ms. */
@@ -78,7 +78,7 @@ async function checkPort(
 ): Promise<void> {
   const { cluster } = context
   const [what, gets] = [`Kafka of ${name}`, `Kafka clients get ${port.address}`]
-  let problem = await problemAt(context, port)
+  let problem = await firstProblemAt(context, port)
   if (problem === NOT_THIS_BROKER && (await enforcesTls(cluster, port.broker))) {
     const secured = withTls(context)
     if (!secured) {
@@ -100,10 +100,7 @@ async function enforcesTls(cluster: Cluster, address: string): Promise<boolean> 
 
 /** Reports nothing for a topic that has been repaired or deleted since. */
 async function checkRefused(cluster: Cluster, own: string, topic: string, report: Report): Promise<void> {
-  const route = await cluster.client.admin.route(topic).catch((error) => {
-    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
-    throw error
-  })
+  const route = await routeOf(cluster, topic)
   const what = `topic ${topic} for Kafka clients`
   const others = route?.queueDatas.map(({ brokerName }) => brokerName).filter((name) => name !== own) ?? []
   if (routedQueues(topic, route?.topicQueueMappingByBroker).length > 0)

@@ -49,6 +49,12 @@ export async function problemAt(
   return marks === undefined || marks.includes(mark) ? undefined : NOT_THIS_BROKER
 }
 
+/** Like `problemAt`, but begins with TLS if the command has it. A broker that enforces TLS warns of a plain probe. */
+export async function firstProblemAt(context: VerbContext, port: ProbedPort): Promise<string | undefined> {
+  const secured = withTls(context)
+  return secured && (await problemAt(secured, port)) === undefined ? undefined : problemAt(context, port)
+}
+
 /** The context for a probe with TLS. Undefined if the command has none. */
 export function withTls({ clock, cluster, signal }: VerbContext): ProbeContext | undefined {
   const net = toolTlsNets.get(cluster.client)

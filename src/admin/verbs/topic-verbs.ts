@@ -25,6 +25,7 @@ import {
 } from '../cluster/queue-lists.ts'
 import { refuseStaticQueues } from '../cluster/static-mappings.ts'
 import { groupsOfTopic } from '../cluster/topic-groups.ts'
+import { leftoversOf, partOf } from '../cluster/topic-part.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import {
   flag,
@@ -177,29 +178,39 @@ const createMany = verb('topic', 'create-many', {
   },
 })
 
-function deletionText({ topic }: { readonly topic: string }): string {
-  return `This deletes topic ${topic} and its messages.`
+function deletionText({
+  broker,
+  topic,
+}: {
+  readonly topic: string
+  readonly broker?: string | undefined
+}): string {
+  return `This deletes topic ${topic} and its messages${broker === undefined ? '' : ` on ${broker}`}.`
 }
 
 const remove = verb('topic', 'delete', {
   about: 'delete a topic with its messages, its route and its fixed queue list',
-  options: { topic: required('topic', 'name of the topic'), cluster: choice.cluster },
+  options: { topic: required('topic', 'name of the topic'), ...choice },
   positional: ['topic'],
   destroys: ({ topic }) => topic,
   effect: deletionText,
   question: async (context, input) => `${deletionText(input)} ${await topicLosses(context, input)}`,
   mqadmin: { name: 'deleteTopic', flags: { 't,topic': 'topic', 'c,clusterName': 'cluster' } },
-  async run({ cluster }, { topic, cluster: name }) {
-    const masters = await cluster.masters({ cluster: name })
+  async run(context, { topic, cluster: name, broker }) {
+    const { cluster } = context
+    const masters = await cluster.masters({ cluster: name, broker })
+    const part = broker === undefined ? undefined : await partOf(cluster, topic, broker)
     let isKnown = false
     for (const { address } of masters) {
       isKnown ||= (await cluster.topicConfig(address, topic)) !== undefined
       await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
     }
-    const notes = await cluster.cleanNamesrvs([
-      [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic, clusterName: name }],
-      [RequestCode.DELETE_KV_CONFIG, { namespace: ORDER_NAMESPACE, key: topic }],
-    ])
+    const notes = part
+      ? await leftoversOf(context, part)
+      : await cluster.cleanNamesrvs([
+          [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic, clusterName: name }],
+          [RequestCode.DELETE_KV_CONFIG, { namespace: ORDER_NAMESPACE, key: topic }],
+        ])
     // NameServers may still have had a route to it
     if (!isKnown)
       throw new NothingDeletedError('topicNotExist', `topic ${topic} does not exist on ${namesOf(masters)}`)
