@@ -18,10 +18,10 @@ export const errorKinds = {
   noMessage:
     'the queue has no message at the offset that was acknowledged or whose invisible time was changed',
   subscriptionNotExist: 'no consumer of the group has sent a heartbeat with this subscription',
-  subscriptionNotLatest: 'the group has a newer subscription than the one in the request',
+  subscriptionNotLatest: 'the group has an older subscription than the one in the request',
   subscriptionParseFailed: 'the filter expression cannot be parsed',
   filterDataNotExist: 'the broker has no valid filter expression of the group for this topic',
-  filterDataNotLatest: 'the group has a newer filter expression than the one in the request',
+  filterDataNotLatest: 'the group has an older filter expression than the one in the request',
   filterNotSupported:
     'only filtering by tag is available: enablePropertyFilter is off, or the expression type is unknown',
   consumerNotOnline: 'no consumer of the group is connected',
