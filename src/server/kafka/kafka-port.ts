@@ -236,7 +236,7 @@ export class KafkaPort implements KafkaFigures {
 
   #refresh({ cluster, gateway, source, topics }: Serving): void {
     source.tick()
-    if (gateway.connectionCount > 0) topics.tick()
+    topics.tick(gateway.connectionCount > 0)
     this.#leaderlessTicks = cluster.leaderId < 0 ? this.#leaderlessTicks + 1 : 0
     if (this.#leaderlessTicks % (LEADERLESS_TICKS_MAX + 1) === LEADERLESS_TICKS_MAX) gateway.disconnect()
   }

@@ -34,7 +34,7 @@ class Scene {
   async round(): Promise<boolean> {
     this.topics.isElsewhere('orders')
     await this.clock.advance(10_000)
-    this.topics.tick()
+    this.topics.tick(true)
     await nextTurn()
     return this.topics.isElsewhere('orders')
   }
@@ -50,6 +50,25 @@ describe('SpreadTopics', () => {
     await scene.clock.advance(1000)
     for (let call = 0; call < 5; call++) await scene.topics.lookUp(['orders'])
     assert.equal(scene.routeCount, 1)
+  })
+
+  it('keeps neither an old result nor a failure for clients that leave between its ticks', async () => {
+    const scene = new Scene()
+    scene.names = ['own', 'other']
+    const visit = async (brokers: string[], isDown = false) => {
+      scene.brokersByTopic.set('orders', brokers)
+      scene.isDown = isDown
+      for (let round = 0; round < 2; round++) {
+        await scene.clock.advance(10_000)
+        scene.topics.tick(false)
+        await nextTurn()
+      }
+      await scene.topics.lookUp(['orders'])
+      return scene.topics.isElsewhere('orders')
+    }
+    assert.equal(await visit(['own'], true), false)
+    assert.equal(await visit(['own', 'other']), true)
+    assert.equal(await visit(['own']), false)
   })
 
   it('notices that a topic in use is spread and repaired, and keeps its result while the NameServers are down', async () => {

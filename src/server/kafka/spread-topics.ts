@@ -70,8 +70,9 @@ export class SpreadTopics {
     await inTime(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
   }
 
-  /** Called once per second. */
-  tick(): void {
+  /** Called once per second. Without clients, rounds go on until no result is left that could get old. */
+  tick(hasClients: boolean): void {
+    if (!hasClients && this.#known.size === 0 && !this.#isSilent) return
     const nowMs = this.#parts.host.clock.monoMs()
     if (this.#isInRound || nowMs - this.#roundMs < ROUND_MS) return
     this.#roundMs = nowMs
