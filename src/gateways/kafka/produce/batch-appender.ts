@@ -219,9 +219,10 @@ export class BatchAppender {
   #checkSize(): true {
     const bytesMax = Math.min(this.#sender.bytesMax, STORED_BYTES_MAX)
     if (this.#bytesMax <= bytesMax) return true
+    const advice = bytesMax < STORED_BYTES_MAX ? ', or use a store with a larger mappedFileSizeCommitLog' : ''
     throw new Refusal(
       ErrorCode.MESSAGE_TOO_LARGE,
-      `the batch may take ${this.#bytesMax} bytes of the log, more than ${bytesMax}: send it in parts`,
+      `the batch may take ${this.#bytesMax} bytes of the log, more than ${bytesMax}: send it in parts${advice}`,
     )
   }
 }

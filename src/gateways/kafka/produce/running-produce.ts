@@ -170,6 +170,12 @@ export class RunningProduce implements BatchOwner {
         { err: error, topic: sent.topicName },
         'could not store a batch of a Kafka client',
       )
+    // librdkafka shows only the code, which does not say which limit applies
+    if (error instanceof Refusal && error.code === ErrorCode.MESSAGE_TOO_LARGE)
+      this.#parts.log.warn(
+        { topic: sent.topicName, reason: error.message },
+        'refused a batch of a Kafka client as too large',
+      )
     this.#parts.firstBatches.refused(sent)
     sent.refuse(errorFieldsOf(error, 'leader'))
   }
