@@ -207,6 +207,8 @@ describe('Kafka clients beside a broker of another name', () => {
     assert.equal(broker.system?.broker?.topics.get('theirs'), undefined)
     const refused = (await kafkaRows(cli)).filter(({ ok }) => ok === 'NO').map(({ what }) => what)
     assert.deepEqual(refused, ['topic both for Kafka clients', 'topic theirs for Kafka clients'])
+    const advice = (await kafkaRows(cli)).find(({ what }) => what.includes('theirs'))?.todo ?? ''
+    assert.match(advice, /^connect its Kafka clients to(?!.*delete)/)
 
     assert.equal(await errorOf('ours'), ErrorCode.NONE)
     assert.match((await cli.run('topic', 'create', 'ours', '--queues', '2')).out, /stays on group alone/)

@@ -14,6 +14,8 @@ const POLL_MS = 100
 export interface TopicPart {
   readonly topic: string
   readonly brokerName: string
+  /** The other brokers of its route. */
+  readonly others: readonly string[]
   /** The fixed queue list of the whole topic. */
   readonly queueList: string | undefined
 }
@@ -38,29 +40,30 @@ export async function partOf(
 ): Promise<TopicPart | undefined> {
   const brokerName = (await cluster.brokers()).find(({ address }) => address === broker)?.brokerName ?? broker
   const route = await routeOf(cluster, topic)
-  if (!route?.queueDatas.some((each) => each.brokerName !== brokerName)) return undefined
+  const others = route?.queueDatas.map((each) => each.brokerName).filter((name) => name !== brokerName) ?? []
+  if (!route || others.length === 0) return undefined
   if (routedQueues(topic, route.topicQueueMappingByBroker).length > 0)
     throw new ClientError(
       'invalidParameter',
       `topic ${topic} is static, so it cannot be deleted on one broker. Leave out --broker to delete all of it`,
     )
-  return { topic, brokerName, queueList: await queueListOf(cluster, topic) }
+  return { topic, brokerName, others, queueList: await queueListOf(cluster, topic) }
 }
 
 /** Returns notes about what still sends clients to a deleted part. No request removes one broker from a route. */
 export async function leftoversOf(context: VerbContext, part: TopicPart): Promise<string[]> {
-  const { brokerName, queueList, topic } = part
+  const { brokerName, others, queueList, topic } = part
   const notes: string[] = []
   if (await staysInRoute(context, part))
     notes.push(
       `Its route still has ${brokerName}, as with RocketMQ's brokers and NameServers. Restart the NameServers one after the other.`,
     )
   const items = queueList?.split(';') ?? []
-  const left = items.filter((item) => !item.startsWith(`${brokerName}:`))
+  const left = items.filter((item) => others.some((name) => item.startsWith(`${name}:`)))
   const method = left.length > 0 ? `put --value ${shellWord(left.join(';'))}` : 'delete'
   if (left.length < items.length)
     notes.push(
-      `Its fixed queue list still has ${brokerName}. To change it, which moves keys to other queues: ternmq topic order ${shellWord(topic)} --method ${method}`,
+      `Its fixed queue list is still ${queueList}. To change it, which moves keys to other queues: ternmq topic order ${shellWord(topic)} --method ${method}`,
     )
   return notes
 }

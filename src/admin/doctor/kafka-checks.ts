@@ -1,3 +1,4 @@
+import { ClientError } from '../../client/client-error.ts'
 import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/body/cluster-info.ts'
 import { PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -109,6 +110,36 @@ async function checkRefused(cluster: Cluster, own: string, topic: string, report
     report(
       what,
       `is refused by ${own}, because it has queues on ${others.join(', ')}`,
-      `use a topic that only ${own} has, or let consumers read the messages of the others, and delete it there: ternmq topic delete ${topic} --broker ${others[0]}`,
+      await remedyForSpread(cluster, topic, own, others),
     )
+}
+
+/** Never proposes to delete the only part of a topic. */
+async function remedyForSpread(
+  cluster: Cluster,
+  topic: string,
+  own: string,
+  routed: readonly string[],
+): Promise<string> {
+  const others: string[] = []
+  for (const name of routed) if ((await hasTopic(cluster, name, topic)) !== false) others.push(name)
+  if (others.length === 0)
+    return 'these queues are deleted, but the route still has them. Restart the NameServers one after the other'
+  const alone = `use a topic that only ${own} has`
+  if (!(await hasTopic(cluster, own, topic)))
+    return routed.length === 1
+      ? `connect its Kafka clients to the kafkaListenPort of ${others[0]}, or ${alone}`
+      : alone
+  const commands = others.map((name) => `ternmq topic delete ${shellWord(topic)} --broker ${shellWord(name)}`)
+  return `${alone}, or let consumers read the messages of the others, and delete it there: ${commands.join('; ')}`
+}
+
+/** Undefined if the broker does not tell. Other checks report why. */
+async function hasTopic(cluster: Cluster, broker: string, topic: string): Promise<boolean | undefined> {
+  try {
+    return (await cluster.topicConfig((await cluster.firstMaster({ broker })).address, topic)) !== undefined
+  } catch (error) {
+    if (error instanceof ClientError) return undefined
+    throw error
+  }
 }
