@@ -208,13 +208,37 @@ describe('Kafka clients beside a broker of another name', () => {
     const refused = (await kafkaRows(cli)).filter(({ ok }) => ok === 'NO').map(({ what }) => what)
     assert.deepEqual(refused, ['topic both for Kafka clients', 'topic theirs for Kafka clients'])
     const advice = (await kafkaRows(cli)).find(({ what }) => what.includes('theirs'))?.todo ?? ''
-    assert.match(advice, /^connect its Kafka clients to(?!.*delete)/)
+    assert.match(advice, /ternmq topic delete theirs --broker/)
 
     assert.equal(await errorOf('ours'), ErrorCode.NONE)
     assert.match((await cli.run('topic', 'create', 'ours', '--queues', '2')).out, /stays on group alone/)
     assert.equal(other.topics.get('ours'), undefined)
-    await cli.json('topic', 'create', 'ours', '--cluster', other.settings.brokerClusterName)
+    const spread = await cli.run('topic', 'create', 'ours', '--cluster', other.settings.brokerClusterName)
+    assert.match(spread.out, /Kafka clients can no longer use it/)
     assert.ok(other.topics.get('ours'))
+  })
+
+  it('are sent to its port by the doctor, who also finds a route without a topic', async (t) => {
+    const [test, broker, other] = await brokersOf(t, 2)
+    await broker.start(KAFKA)
+    await other.start({ ...KAFKA, brokerName: 'other', brokerId: '0', brokerRole: 'ASYNC_MASTER' })
+    const cli = new TestCli(test)
+    const { admin } = await test.client()
+    const advice = async () => (await kafkaRows(cli)).find(({ ok }) => ok === 'NO')?.todo ?? ''
+    await cli.json('topic', 'create', 'orders', '--broker', 'other')
+    await until(async () => (await admin.route('orders').catch(() => undefined)) !== undefined)
+    await metadataAt(t, broker)
+    assert.match(await advice(), /^connect its Kafka clients to the kafkaListenPort of other(?!.*delete)/)
+    const extFields = { topic: 'orders' }
+    const { body } = await admin.ask(test.namesrv, { code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
+    assert.match((await cli.run('topic', 'delete', 'orders', '--yes')).out, /Deleted topic orders on other\./)
+    // as RocketMQ's NameServer leaves it. The broker's report of the deletion may still come
+    await until(async () => {
+      await admin.ask(test.namesrv, { code: RequestCode.REGISTER_TOPIC_IN_NAMESRV, extFields, body })
+      return (await advice()).endsWith('Remove it with ternmq topic delete orders')
+    }, WAIT_MS_MAX)
+    assert.match((await cli.run('topic', 'delete', 'orders', '--yes')).out, /^Removed the route/)
+    assert.equal(await advice(), '')
   })
 
   it('can use a topic after the command that the doctor gives', async (t) => {

@@ -19,18 +19,20 @@ export async function mastersForTopic(
 ): Promise<Places> {
   const { topic } = input
   const masters = await cluster.masters(input)
-  if (masters.length < 2 || input.cluster !== undefined) return { masters, notes: [] }
+  if (masters.length < 2) return { masters, notes: [] }
   const having: BrokerAddress[] = []
   for (const master of masters)
     if (having.length < 2 && (await cluster.topicConfig(master.address, topic))) having.push(master)
   const [only, second] = having
   if (!only || second || !(await servesKafka(cluster, only))) return { masters, notes: [] }
+  if (input.cluster !== undefined)
+    return { masters, notes: ['Kafka clients can no longer use it, because it is on several brokers.'] }
   const note = `It stays on ${only.brokerName} alone, because Kafka clients could not use it otherwise. To put it on all brokers, add --cluster ${only.cluster}.`
   return { masters: [only], notes: [note] }
 }
 
 /** False also for a broker that does not know the request, or refuses it. */
-async function servesKafka(cluster: Cluster, { address }: BrokerAddress): Promise<boolean> {
+export async function servesKafka(cluster: Cluster, { address }: BrokerAddress): Promise<boolean> {
   try {
     return decodeKafkaNodes((await cluster.broker(address, RequestCode.TERN_GET_KAFKA_NODES)).body).ownId >= 0
   } catch (error) {

@@ -7,6 +7,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { CONSUMERS_WAIT, SEE_PENDING } from '../cluster/held-queues.ts'
+import { servesKafka } from '../cluster/kafka-topics.ts'
 import { kafkaTransactionsAt } from '../cluster/kafka-transactions.ts'
 import { routeOf } from '../cluster/topic-part.ts'
 import { counted, spanText } from '../output/rows.ts'
@@ -114,7 +115,7 @@ async function checkRefused(cluster: Cluster, own: string, topic: string, report
     )
 }
 
-/** Never proposes to delete the only part of a topic. */
+/** Never proposes to delete a topic that Kafka clients can use at another broker. */
 async function remedyForSpread(
   cluster: Cluster,
   topic: string,
@@ -123,14 +124,18 @@ async function remedyForSpread(
 ): Promise<string> {
   const others: string[] = []
   for (const name of routed) if ((await hasTopic(cluster, name, topic)) !== false) others.push(name)
+  const isHere = (await hasTopic(cluster, own, topic)) !== false
+  const deletion = `ternmq topic delete ${shellWord(topic)}`
   if (others.length === 0)
-    return 'these queues are deleted, but the route still has them. Restart the NameServers one after the other'
+    return `these queues are deleted, but the route still has them. ${isHere ? 'Restart the NameServers one after the other' : `Remove it with ${deletion}`}`
   const alone = `use a topic that only ${own} has`
-  if (!(await hasTopic(cluster, own, topic)))
-    return routed.length === 1
-      ? `connect its Kafka clients to the kafkaListenPort of ${others[0]}, or ${alone}`
-      : alone
-  const commands = others.map((name) => `ternmq topic delete ${shellWord(topic)} --broker ${shellWord(name)}`)
+  const only =
+    !isHere &&
+    others.length === 1 &&
+    (await cluster.brokers()).find(({ brokerName }) => brokerName === others[0])
+  if (only && (await servesKafka(cluster, only)))
+    return `connect its Kafka clients to the kafkaListenPort of ${only.brokerName}, or ${alone}`
+  const commands = others.map((name) => `${deletion} --broker ${shellWord(name)}`)
   return `${alone}, or let consumers read the messages of the others, and delete it there: ${commands.join('; ')}`
 }
 

@@ -11,7 +11,7 @@ import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { mastersForTopic } from '../cluster/kafka-topics.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
@@ -25,7 +25,7 @@ import {
 } from '../cluster/queue-lists.ts'
 import { refuseStaticQueues } from '../cluster/static-mappings.ts'
 import { groupsOfTopic } from '../cluster/topic-groups.ts'
-import { leftoversOf, partOf } from '../cluster/topic-part.ts'
+import { leftoversOf, partOf, routeOf } from '../cluster/topic-part.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
 import {
   flag,
@@ -200,23 +200,28 @@ const remove = verb('topic', 'delete', {
     const { cluster } = context
     const masters = await cluster.masters({ cluster: name, broker })
     const part = broker === undefined ? undefined : await partOf(cluster, topic, broker)
-    let isKnown = false
-    for (const { address } of masters) {
-      isKnown ||= (await cluster.topicConfig(address, topic)) !== undefined
-      await cluster.broker(address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
+    const having: BrokerAddress[] = []
+    for (const master of masters) {
+      if (await cluster.topicConfig(master.address, topic)) having.push(master)
+      await cluster.broker(master.address, RequestCode.DELETE_TOPIC_IN_BROKER, { topic })
     }
+    const hadOnlyRoute = having.length === 0 && !part && (await routeOf(cluster, topic)) !== undefined
     const notes = part
       ? await leftoversOf(context, part)
       : await cluster.cleanNamesrvs([
           [RequestCode.DELETE_TOPIC_IN_NAMESRV, { topic, clusterName: name }],
           [RequestCode.DELETE_KV_CONFIG, { namespace: ORDER_NAMESPACE, key: topic }],
         ])
-    // NameServers may still have had a route to it
-    if (!isKnown)
+    if (hadOnlyRoute && !(await routeOf(cluster, topic)))
+      return done(
+        [`Removed the route of topic ${topic}, which does not exist on ${namesOf(masters)}.`, ...notes],
+        { topic, brokers: 0 },
+      )
+    if (having.length === 0)
       throw new NothingDeletedError('topicNotExist', `topic ${topic} does not exist on ${namesOf(masters)}`)
-    return done([`Deleted topic ${topic} on ${namesOf(masters)}.`, ...notes], {
+    return done([`Deleted topic ${topic} on ${namesOf(having)}.`, ...notes], {
       topic,
-      brokers: masters.length,
+      brokers: having.length,
       ...(notes.length > 0 && { notes: notes.join('; ') }),
     })
   },

@@ -47,7 +47,7 @@ export function findTopic(
   if (topic ? !isVisible(topic) : isReserved(stored)) return invalid(reservation(name))
   if (broker.mappings.get(stored) || cluster.isElsewhere(stored)) {
     const why = broker.mappings.get(stored) ? 'is static' : 'has queues on other brokers'
-    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. Create it on ${broker.settings.brokerName} alone`
+    const problem = `topic ${name} ${why}, so Kafka clients would not see all of it. It must be on ${broker.settings.brokerName} alone: ternmq doctor says what to do`
     log.warn({ topic: stored, reason: problem }, 'refused a topic to a Kafka client')
     parts.watcher?.topicRefused(stored)
     return invalid(problem)
