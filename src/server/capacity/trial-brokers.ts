@@ -1,5 +1,5 @@
 import type { TrialBrokers, TrialShape, Usage } from '../../admin/capacity/machine.ts'
-import { Cluster } from '../../admin/cluster/cluster.ts'
+import { Cluster, isMaster } from '../../admin/cluster/cluster.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
@@ -89,7 +89,9 @@ async function whenUsable(
     const states = await Promise.all(brokers.map((broker) => broker.ask()))
     const leader = brokers[states.findIndex(({ isLeader }) => isLeader)]
     const problem = states.find((state) => state.problem !== '')?.problem
-    if (leader && !problem && (await cluster.brokers()).length === brokers.length) return leader
+    const listed = await cluster.brokers()
+    // a new leader can still be listed as a follower, and then no topic has a route to it
+    if (leader && !problem && listed.length === brokers.length && listed.some(isMaster)) return leader
     if (clock.monoMs() > untilMs)
       throw new MqError(
         'timeout',
