@@ -348,8 +348,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'the new owner of a partition does not wait for pending offsets',
     part: 'kafka',
     seed: 4,
-    file: 'broker/producer-transactions/producer-transactions.js',
-    find: 'return this.#open.hasOffset(group, topic, queueId);',
+    file: 'broker/producer-transactions/pending-offsets.js',
+    find: 'return this.#listOf(group, queue) !== undefined;',
     replace: 'return false;',
   },
 ]
