@@ -17,6 +17,9 @@ const STOP_MS_MAX = 15_000
 const WINE_DIRS = [...(process.env.PATH ?? '').split(delimiter), '/usr/lib/wine']
 const BASE = join(tmpdir(), 'windows-node')
 
+/** Wine reports reserved blocks as used, so a disk with much free space can seem full. */
+const NO_DISK_LIMITS = ['--disk-space-clean-forcibly-ratio', '100', '--disk-space-warning-level-ratio', '100']
+
 /** Sends a message and receives it. Its argument is the address of the NameServer. */
 const SENDER = `
 import { connect } from 'ternmq/client'
@@ -47,7 +50,8 @@ export async function sendOnWindows(packageFolder) {
     new WindowsProcess([wine, node, ...args], { cwd: packageFolder, log: join(dir, name) })
   const main = 'node_modules/ternmq/dist/program/main.js'
   const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
-  const server = start('server.log', [main, 'start', ...ports, '--store-path-root-dir', join(dir, 'store')])
+  const store = ['--store-path-root-dir', join(dir, 'store'), ...NO_DISK_LIMITS]
+  const server = start('server.log', [main, 'start', ...ports, ...store])
   try {
     const [, namesrv] = await server.printed(/NAMESRV_ADDR=([\d.:]+)/, START_MS_MAX)
     const program = join(dir, 'send.mjs')
