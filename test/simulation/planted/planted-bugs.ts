@@ -323,7 +323,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a group keeps the offsets of Kafka transactions that the log has lost',
     part: 'kafka',
-    seed: 14,
+    seed: 22,
     file: 'broker/producer-transactions/state-table.js',
     find: 'this.committed.takeBack(runs, log);',
     replace: '',
@@ -339,7 +339,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a late EndTxn ends the next transaction',
     part: 'kafka',
-    seed: 4,
+    seed: 8,
     file: 'gateways/kafka/transactions/end-transaction.js',
     find: "coordinator.refuseOvertaken('end', request, call);",
     replace: '',
