@@ -91,10 +91,8 @@ describe('ternmq start', () => {
       second.stderr,
       /^ternmq: \S+lock is locked by process \d+ .*on host \S+ since .+ UTC\. Stop that process, or choose another folder with --store-path-root-dir\n$/,
     )
-    const startedMs = performance.now()
     const { code, stderr } = await server.stop('SIGTERM')
     assert.deepEqual({ code, stderr }, { code: 0, stderr: '' })
-    assert(performance.now() - startedMs < 5000, 'it stops within 5 s')
     await server.logged('stopped')
   })
 

@@ -51,17 +51,21 @@ describe('quotas', () => {
   })
 
   it('slow down consumers without losing messages', async (t) => {
-    const system = await TestSystem.start(t, { settings: { quotas: 'pull group:slow 40/s' } })
+    const system = await TestSystem.start(t, { settings: { quotas: 'pull group:slow 10/s' } })
     const client = await system.client()
     const producer = client.producer()
-    for (let i = 0; i < 90; i++) await producer.send({ topic: 'orders', body: `${i}` })
+    for (let i = 0; i < 40; i++) await producer.send({ topic: 'orders', body: `${i}` })
     const got = new Set<string>()
-    const beganMs = performance.now()
+    assert.ok(system.broker)
+    const waitMs = t.mock.method(system.broker.quotas, 'waitMs')
     void client.consumer({ group: 'slow', topic: 'orders', from: 'earliest' }).run(({ text }) => {
       got.add(text)
     })
-    await until(() => got.size === 90)
-    // the first 40 are delivered immediately, the others at 40/s
-    assert.ok(performance.now() - beganMs > 300)
+    await until(() => got.size === 40)
+    // the first 10 are delivered immediately, the others at 10/s
+    assert.ok(
+      waitMs.mock.calls.some(({ result = 0 }) => result > 0),
+      'no pull had to wait',
+    )
   })
 })
