@@ -123,8 +123,8 @@ async function remedyForSpread(
   routed: readonly string[],
 ): Promise<string> {
   const others: string[] = []
-  for (const name of routed) if ((await hasTopic(cluster, name, topic)) !== false) others.push(name)
-  const isHere = (await hasTopic(cluster, own, topic)) !== false
+  for (const name of routed) if (await mayHaveTopic(cluster, name, topic)) others.push(name)
+  const isHere = await mayHaveTopic(cluster, own, topic)
   const deletion = `ternmq topic delete ${shellWord(topic)}`
   if (others.length === 0)
     return `these queues are deleted, but the route still has them. ${isHere ? 'Restart the NameServers one after the other' : `Remove it with ${deletion}`}`
@@ -139,12 +139,12 @@ async function remedyForSpread(
   return `${alone}, or let consumers read the messages of the others, and delete it there: ${commands.join('; ')}`
 }
 
-/** Undefined if the broker does not tell. Other checks report why. */
-async function hasTopic(cluster: Cluster, broker: string, topic: string): Promise<boolean | undefined> {
+/** True also if the broker does not tell. Other checks report why. */
+async function mayHaveTopic(cluster: Cluster, broker: string, topic: string): Promise<boolean> {
   try {
     return (await cluster.topicConfig((await cluster.firstMaster({ broker })).address, topic)) !== undefined
   } catch (error) {
-    if (error instanceof ClientError) return undefined
+    if (error instanceof ClientError) return true
     throw error
   }
 }
