@@ -14,11 +14,11 @@ else if (name !== undefined) {
   process.stderr.write(`There are no docs ${name}. Names: api; without a name, the pages of docs/.\n`)
   process.exitCode = 2
 } else {
-  writeFileSync('docs/settings.md', settingsDoc())
-  writeFileSync('docs/errors.md', errorsDoc())
-  writeFileSync('docs/compatibility.md', compatibilityDoc(await supportedRequests()))
-  writeFileSync('docs/verbs.md', verbsDoc())
-  writeFileSync('docs/client-options.md', clientOptionsDoc())
+  writeFileSync('docs/reference/settings.md', settingsDoc())
+  writeFileSync('docs/reference/errors.md', errorsDoc())
+  writeFileSync('docs/reference/compatibility.md', compatibilityDoc(await supportedRequests()))
+  writeFileSync('docs/reference/verbs.md', verbsDoc())
+  writeFileSync('docs/reference/client-options.md', clientOptionsDoc())
   // what has been published since: test/public/published.test.ts fails when any of it disappears
   await extendLists()
 }

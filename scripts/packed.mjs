@@ -2,7 +2,7 @@
 // - first-message, git-url: README's first steps, with the packed file and with a git URL
 // - windows: the packed file with Node.js for Windows, if Wine is installed (test/windows/wine.mjs)
 // - types: TypeScript programs with `import` and with `require`
-// - node-test, vitest, jest: the code of docs/testing.md; nest-11, nest-12: the tests of
+// - node-test, vitest, jest: the code of docs/clients/testing.md; nest-11, nest-12: the tests of
 //   test/nestjs
 // Arguments choose: `npm run test:packed -- git-url`. Runs two projects at a time. Requires git and
 // the npm registry. The last line is: N passed, N failed.
@@ -20,9 +20,10 @@ const INSTALL_MS_MAX = 300_000
 const RUN_MS_MAX = 120_000
 const run = promisify(execFile)
 
-/** The example of docs/testing.md for vitest and jest. */
-const [, snippet] = /^```js\n(import [^`]*)^```$/ms.exec(readFileSync('docs/testing.md', 'utf8')) ?? []
-if (!snippet) throw new Error('docs/testing.md has no example for vitest and jest')
+/** The example of docs/clients/testing.md for vitest and jest. */
+const [, snippet] =
+  /^```js\n(import [^`]*)^```$/ms.exec(readFileSync('docs/clients/testing.md', 'utf8')) ?? []
+if (!snippet) throw new Error('docs/clients/testing.md has no example for vitest and jest')
 
 const projects = {
   'git-url': { packages: [], isFromGit: true, use: sendFirstMessage },

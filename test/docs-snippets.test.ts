@@ -36,7 +36,9 @@ function snippetsOf(page: string): string[] {
   return [...text.matchAll(fences)].map(([, snippet]) => snippet ?? '')
 }
 
-const pages = readdirSync(join(root, 'docs')).filter((name) => name.endsWith('.md'))
+const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' }).filter(
+  (name) => name.endsWith('.md') && !name.startsWith('api'),
+)
 
 describe('the code in README.md and docs/', () => {
   for (const page of ['README.md', ...pages.map((name) => `docs/${name}`)]) {
@@ -79,14 +81,14 @@ describe('the checks of ternmq/client in test/interop/README.md', () => {
   })
 })
 
-describe('the settings in docs/connectors.md', () => {
+describe('the settings in docs/clients/connectors.md', () => {
   it('are those with which test/connectors runs', () => {
     const folder = join(root, 'test/connectors')
     const used = readdirSync(folder, { recursive: true, encoding: 'utf8' })
       .filter((name) => /\.(properties|yml|xml|java|mjs)$/.test(name))
       .map((name) => withoutIndent(readFileSync(join(folder, name), 'utf8')))
       .join('\n')
-    const page = readFileSync(join(root, 'docs/connectors.md'), 'utf8')
+    const page = readFileSync(join(root, 'docs/clients/connectors.md'), 'utf8')
     const blocks = [...page.matchAll(/^```(?:properties|yaml|xml|java|sql)\n(.*?)^```$/gms)]
     assert.ok(blocks.length > 0)
     assert.deepEqual(

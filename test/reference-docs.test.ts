@@ -17,26 +17,29 @@ function findRoot(from: string): string {
   return existsSync(join(from, 'package.json')) ? from : findRoot(dirname(from))
 }
 
-const pages = [
-  'README.md',
-  'CONTRIBUTING.md',
-  'CHANGELOG.md',
-  'bench/README.md',
-  'examples/README.md',
-  // docs/api is generated
-  ...filesIn('docs', /(?<!^docs\/api\/.*)\.md$/),
-  ...filesIn('test', /^(?!.*node_modules).*\/README\.md$/),
+/** Folders that tools write. `docs/api` is generated too. */
+const BUILT = /(^|\/)(node_modules|target|dist|\.\w+)$|^docs\/api$/
+
+const files = [
+  ...readdirSync(root).filter((name) => name.endsWith('.md')),
+  ...['.ci', 'bench', 'dashboard', 'deploy', 'docs', 'engine', 'examples', 'scripts', 'src', 'test'].flatMap(
+    filesIn,
+  ),
 ]
 
+const pages = files.filter((path) => path.endsWith('.md'))
+
 /** Pages that name source files and functions. */
-const codePages = pages.filter((page) => /^(CONTRIBUTING|docs\/(architecture|internals\/.*))\.md$/.test(page))
+const codePages = pages.filter((page) => /^(CONTRIBUTING|docs\/internals\/.*)\.md$/.test(page))
 
 const commands = Object.keys(JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).scripts)
 
-function filesIn(folder: string, name: RegExp): string[] {
-  return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-    .map((path) => `${folder}/${path.replaceAll('\\', '/')}`)
-    .filter((path) => name.test(path))
+function filesIn(folder: string): string[] {
+  return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = `${folder}/${entry.name}`
+    if (entry.isFile()) return [path]
+    return entry.isDirectory() && !BUILT.test(path) ? filesIn(path) : []
+  })
 }
 
 function read(page: string): string {
@@ -50,7 +53,8 @@ function isThere(path: string, heading: string | undefined): boolean {
 
 /** Returns the anchors of a page's headings, as GitHub makes them. */
 function headingsOf(page: string): string[] {
-  return [...read(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
+  const text = read(page).replace(/^```.*?^```/gms, '')
+  return [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = '']) =>
     heading
       .toLowerCase()
       .replace(/[^\p{L}\p{N}\s_-]/gu, '')
@@ -69,11 +73,11 @@ function findFile(page: string, name: string): string | undefined {
 
 describe('generated pages', () => {
   it('match the code (npm run docs updates them)', async () => {
-    assert.equal(read('docs/settings.md'), settingsDoc())
-    assert.equal(read('docs/errors.md'), errorsDoc())
-    assert.equal(read('docs/verbs.md'), verbsDoc())
-    assert.equal(read('docs/client-options.md'), clientOptionsDoc())
-    assert.equal(read('docs/compatibility.md'), compatibilityDoc(await supportedRequests()))
+    assert.equal(read('docs/reference/settings.md'), settingsDoc())
+    assert.equal(read('docs/reference/errors.md'), errorsDoc())
+    assert.equal(read('docs/reference/verbs.md'), verbsDoc())
+    assert.equal(read('docs/reference/client-options.md'), clientOptionsDoc())
+    assert.equal(read('docs/reference/compatibility.md'), compatibilityDoc(await supportedRequests()))
   })
 })
 
@@ -88,9 +92,11 @@ describe('all pages', () => {
     assert.deepEqual(broken, [])
   })
 
-  it('are linked from the README', () => {
-    const readme = read('README.md')
-    const lost = pages.filter((page) => /^docs\/[^/]+$/.test(page) && !readme.includes(`](${page})`))
+  it('are in the index of the manual', () => {
+    const index = read('docs/README.md')
+    const lost = pages
+      .filter((page) => /^docs\/(?!README|(decisions|internals|performance|protocol)\/)/.test(page))
+      .filter((page) => !index.includes(`](${page.slice('docs/'.length)})`))
     assert.deepEqual(lost, [])
   })
 
@@ -112,17 +118,18 @@ describe('all pages', () => {
         [...common, ...Object.keys(options).map(flagName)],
       ]),
     )
-    const unknown = [...pages, ...filesIn('src', /(?<!\.test)\.ts$/)].flatMap((file) =>
-      // a command ends with its code span, clause or line
-      [
-        ...read(file).matchAll(
-          /(?:\bternmq |`(?!ternmq ))([a-z-]+)( [a-z][a-z-]*)?((?:(?![.,:;] |ternmq )[^`|\n])*)/g,
-        ),
-      ].flatMap(([text, first = '', second, rest = '']) => {
-        const known = flags.get(first + second) ?? flags.get(first)
-        const given = [...rest.matchAll(/ --([a-z][a-z-]*)/g)]
-        return known && given.some(([, flag = '']) => !known.includes(flag)) ? [`${file}: ${text}`] : []
-      }),
+    const unknown = [...pages, ...files.filter((path) => /^src\/.*(?<!\.test)\.ts$/.test(path))].flatMap(
+      (file) =>
+        // a command ends with its code span, clause or line
+        [
+          ...read(file).matchAll(
+            /(?:\bternmq |`(?!ternmq ))([a-z-]+)( [a-z][a-z-]*)?((?:(?![.,:;] |ternmq )[^`|\n])*)/g,
+          ),
+        ].flatMap(([text, first = '', second, rest = '']) => {
+          const known = flags.get(first + second) ?? flags.get(first)
+          const given = [...rest.matchAll(/ --([a-z][a-z-]*)/g)]
+          return known && given.some(([, flag = '']) => !known.includes(flag)) ? [`${file}: ${text}`] : []
+        }),
     )
     assert.deepEqual(unknown, [])
   })
@@ -178,17 +185,19 @@ describe('all pages', () => {
   })
 })
 
-describe('comments', () => {
+describe('comments, messages and recipes', () => {
   it('refer to existing pages and headings', () => {
-    const references = ['src', 'test', 'bench', 'scripts', 'examples']
-      .flatMap((folder) => filesIn(folder, /^(?!.*node_modules).*\.(ts|mjs)$/))
+    const references = files
+      .filter((path) => !/^test\/(fixtures|vectors)\/.*(?<!\.md|\.ts)$/.test(path))
       .flatMap((path) =>
-        [...read(path).matchAll(/\bdocs\/([\w/-]+\.md)(?:#([\w-]+))?/g)].map(([link, page, heading]) => ({
-          path,
-          link,
-          page,
-          heading,
-        })),
+        [...read(path).matchAll(/\bdocs\/((?!\S*NAME)[\w/-]+\.md)(?:#([\w-]+))?/g)].map(
+          ([link, page, heading]) => ({
+            path,
+            link,
+            page,
+            heading,
+          }),
+        ),
       )
     assert.ok(references.length > 80, `${references.length} references`)
     const broken = references

@@ -1,4 +1,4 @@
-# One broker with its NameServer (docs/install.md):
+# One broker with its NameServer (docs/operations/install.md):
 #
 #     docker compose -f deploy/compose/compose.yaml up
 #

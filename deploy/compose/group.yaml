@@ -1,4 +1,4 @@
-# A Raft group of three on one machine, each member with a NameServer (docs/install.md):
+# A Raft group of three on one machine, each member with a NameServer (docs/operations/install.md):
 #
 #     docker compose -f deploy/compose/group.yaml up
 #

@@ -1,4 +1,4 @@
-# TernMQ in a container (docs/install.md). In a clone, or in node_modules/ternmq:
+# TernMQ in a container (docs/operations/install.md). In a clone, or in node_modules/ternmq:
 #
 #     docker build -f deploy/container/Dockerfile -t ternmq .
 
@@ -19,7 +19,7 @@ RUN npm pkg delete scripts devDependencies peerDependencies peerDependenciesMeta
 
 FROM ${NODE_IMAGE}
 COPY --from=build --chown=0:0 /home/node/image /opt/ternmq
-# a new volume gets the owner of its mount point. /backups is for an optional one (docs/backup.md)
+# a new volume gets the owner of its mount point. /backups is for an optional one (docs/operations/backup.md)
 RUN chmod 755 /opt/ternmq/dist/program/main.js \
  && ln -s /opt/ternmq/dist/program/main.js /usr/local/bin/ternmq \
  && install -d -o 10001 -g 10001 -m 0700 /data /backups

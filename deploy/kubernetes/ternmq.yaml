@@ -1,4 +1,4 @@
-# A Raft group of three, each member with a NameServer, for Kubernetes 1.28 or newer (docs/install.md).
+# A Raft group of three, each member with a NameServer, for Kubernetes 1.28 or newer (docs/operations/install.md).
 # Set `image` below to the one that you have built, and create the Secret first:
 #
 #     node deploy/new-secrets.mjs secrets.conf
@@ -53,7 +53,7 @@ metadata:
   labels: { app.kubernetes.io/name: ternmq }
 spec:
   serviceName: ternmq-members
-  # the same as in TERNMQ_DLEGER_PEERS. docs/raft.md describes how to change the members
+  # the same as in TERNMQ_DLEGER_PEERS. docs/operations/raft.md describes how to change the members
   replicas: 3
   # a member alone never becomes ready, so the others must not wait for it
   podManagementPolicy: Parallel

@@ -1,4 +1,4 @@
-# Alerts for TernMQ. docs/metrics.md explains them, and rules.test.yml tests them. Adapt the limits to your load.
+# Alerts for TernMQ. docs/tools/metrics.md explains them, and rules.test.yml tests them. Adapt the limits to your load.
 # Slaves and followers report the lag of their copies, so the rules for consumers select the masters.
 groups:
   - name: ternmq-brokers

@@ -1,4 +1,4 @@
-// Runs the code of docs/client.md against a test broker.
+// Runs the code of docs/clients/client.md against a test broker.
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'

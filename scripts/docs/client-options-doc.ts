@@ -60,7 +60,7 @@ const sections: readonly Section[] = [
   { title: 'New topic', types: ['NewTopic'], text: 'Options of `client.admin.createTopic(options)`.' },
 ]
 
-/** Returns docs/client-options.md, generated from the types and comments of `ternmq/client`. */
+/** Returns docs/reference/client-options.md, generated from the types and comments of `ternmq/client`. */
 export function clientOptionsDoc(): string {
   const shown = new Set(sections.flatMap(({ types }) => types))
   const file = join(root, 'dist/client/index.d.ts')
@@ -78,7 +78,7 @@ export function clientOptionsDoc(): string {
   return [
     '# Client options',
     '',
-    'All options of `ternmq/client`. [The client](client.md) shows how to use them. Generated from `src/client` by `npm run docs`.',
+    'All options of `ternmq/client`. [The client](../clients/client.md) shows how to use them. Generated from `src/client` by `npm run docs`.',
     ...tables.flat(),
     '',
   ].join('\n')

@@ -27,7 +27,7 @@ const features = `
   .trim()
   .split('\n')
 
-/** The sections of docs/compatibility.md about clients. */
+/** The sections of docs/reference/compatibility.md about clients. */
 export const clientsDoc: readonly string[] = [
   '## Clients',
   '',
@@ -43,16 +43,16 @@ export const clientsDoc: readonly string[] = [
   '| Python, `rocketmq` (C++ client `librocketmq` 1.2) | 0.4.4 | works |',
   '| Rust, `rocketmq-client-rust` | 1.0.0 | sends and push consumers work; the rest was not tested |',
   '| `mqadmin`, `rocketmq-tools` | 5.5.0 | works, see [below](#mqadmin) |',
-  '| | 4.9.8 | works, except `updateGlobalWhiteAddr` ([security](security.md#acl-10)) |',
-  '| [gRPC](grpc.md): Java, `rocketmq-client-java` | 5.2.2 | works |',
+  '| | 4.9.8 | works, except `updateGlobalWhiteAddr` ([security](../operations/security.md#acl-10)) |',
+  '| [gRPC](../clients/grpc.md): Java, `rocketmq-client-java` | 5.2.2 | works |',
   '| gRPC: Go, `rocketmq-clients/golang` | 5.1.4 | works |',
   '| gRPC: Python, `rocketmq-python-client` | 5.1.2 | works |',
   '| gRPC: Node.js, `rocketmq-client-nodejs` | 1.0.8 | works |',
   '| gRPC: Rust, `rocketmq` | 5.0.0 | works |',
   '| gRPC: C++, C#, PHP; `rocketmqpy`, `dpyrocketmq` | | not tested |',
-  "| [Kafka's clients](kafka.md) | [versions](../test/kafka/README.md#suites) | work |",
+  "| [Kafka's clients](../kafka/README.md) | [versions](../../test/kafka/README.md#suites) | work |",
   '| `rocketmq-client-python`, `apache-rocketmq` (npm) | 2.0.0 | not tested: they require a `librocketmq` that must be installed separately |',
-  '| [connectors](connectors.md): Debezium Server, Canal, Flink, Loggie, `rocketmq-logappender` | see there | work, with the limits on that page |',
+  '| [connectors](../clients/connectors.md): Debezium Server, Canal, Flink, Loggie, `rocketmq-logappender` | see there | work, with the limits on that page |',
   '| connectors: Spark, Storm, Filebeat, Logstash, Fluentd and others | | not tested. TernMQ has none of its own |',
   '',
   'Limits:',

@@ -83,7 +83,7 @@ const missingReasons: Readonly<Partial<Record<RequestCodeName, string>>> = {
 const replicationDoc: readonly string[] = [
   '## Masters and slaves',
   '',
-  '[Masters and slaves](replication.md) of TernMQ and RocketMQ can copy each other. RocketMQ accepts the following, and TernMQ refuses it:',
+  '[Masters and slaves](../operations/replication.md) of TernMQ and RocketMQ can copy each other. RocketMQ accepts the following, and TernMQ refuses it:',
   '',
   '- `enableControllerMode` and `enableSlaveActingMaster`: the broker does not start.',
   '- A slave whose `mappedFileSizeCommitLog` differs from that of its master: it copies nothing.',
@@ -103,7 +103,7 @@ const toClients: readonly RequestCodeName[] = [
 ]
 
 /**
- * Returns docs/compatibility.md, made from the request codes that a running broker and NameServer
+ * Returns docs/reference/compatibility.md, made from the request codes that a running broker and NameServer
  * support.
  */
 export function compatibilityDoc(supported: SupportedRequests): string {

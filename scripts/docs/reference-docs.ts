@@ -13,7 +13,7 @@ import {
 
 const SETTINGS_HEAD = ['| setting | default | values | at run time | effect |', '|---|---|---|---|---|']
 
-/** Returns docs/settings.md: the main settings first, then all others by heading. */
+/** Returns docs/reference/settings.md: the main settings first, then all others by heading. */
 export function settingsDoc(): string {
   const example = 'mappedFileSizeCommitLog'
   return [
@@ -88,7 +88,7 @@ function settingRow(name: SettingName): string {
   return `| \`${name}\` | ${initial} | ${cell(bounds)} | ${isDynamic ? 'yes' : ''} | ${cell(about)} |`
 }
 
-/** Returns docs/errors.md: each kind of error with its response code. */
+/** Returns docs/reference/errors.md: each kind of error with its response code. */
 export function errorsDoc(): string {
   const rows = Object.entries(errorKinds).map(([kind, about]) => {
     const code = responseCodeOf(kind as ErrorKind)

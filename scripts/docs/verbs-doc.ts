@@ -18,7 +18,7 @@ const mainCommands: Readonly<Record<string, string>> = {
   'dlq redrive': 'ternmq dlq redrive billing --dry-run',
 }
 
-/** Returns docs/verbs.md: all commands with their options. */
+/** Returns docs/reference/verbs.md: all commands with their options. */
 export function verbsDoc(): string {
   const alone = verbs.filter(({ noun }) => noun === '')
   return [
@@ -30,7 +30,7 @@ export function verbsDoc(): string {
     '|---|---|',
     ...Object.entries(mainCommands).map(([name, example]) => `| \`${example}\` | ${aboutOf(name)} |`),
     '',
-    'The tables below list all commands. Each accepts `-n`, `--context` and `--json` too. Commands marked with ! ask for confirmation, or require `--yes`. [Command line](cli.md) describes these options.',
+    'The tables below list all commands. Each accepts `-n`, `--context` and `--json` too. Commands marked with ! ask for confirmation, or require `--yes`. [Command line](../tools/cli.md) describes these options.',
     '',
     '## Without a noun',
     '',

@@ -1,7 +1,7 @@
 /**
  * All kinds of expected errors, independent of protocols. Every gateway maps each kind to a code of
  * its protocol in an exhaustive table, so a new kind does not compile until every gateway has a
- * code for it. `docs/errors.md` lists them.
+ * code for it. `docs/reference/errors.md` lists them.
  */
 export const errorKinds = {
   badFrame: 'the received bytes are not a valid frame; the connection is closed',

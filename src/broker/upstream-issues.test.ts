@@ -14,7 +14,7 @@ function newDisk(): FaultyDisk {
   return new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
 }
 
-// problems reported by users of RocketMQ; docs/reliability.md lists the resulting rules and their
+// problems reported by users of RocketMQ; docs/operations/reliability.md lists the resulting rules and their
 // tests
 describe('A broker in the situation of a RocketMQ issue', () => {
   it('apache/rocketmq#1094, #1440, #7790, #9711: loses no committed offset in a kill, whenever the files were written', async () => {

@@ -2,7 +2,7 @@ import { type ErrorKind, MqError, messageOf } from '../base/errors.ts'
 import { LEADER_LOST } from '../protocol/frame/leader-lost.ts'
 import { ResponseCode, responseCodeName } from '../protocol/frame/response-code.ts'
 
-/** Error codes for programs to compare. They are listed in docs/errors.md. */
+/** Error codes for programs to compare. They are listed in docs/reference/errors.md. */
 export type ClientErrorCode = ErrorKind
 
 /** Errors after which the same call may succeed later. */

@@ -27,7 +27,7 @@ describe('the tools', () => {
   })
 
   it('are those of the docs', () => {
-    const page = readFileSync(new URL('../../docs/mcp.md', import.meta.url), 'utf8')
+    const page = readFileSync(new URL('../../docs/tools/mcp.md', import.meta.url), 'utf8')
     const [table = ''] = /^\| subject .*?\n\n/ms.exec(page) ?? []
     assert.deepEqual(table.match(/(?<=`)\w+(?=`)/g)?.sort(), all.map(({ name }) => name).sort())
   })

@@ -72,7 +72,7 @@ export interface TestBrokerOptions {
   readonly grpc?: boolean
   /** Serves Kafka clients too, at `kafkaBrokers`. Default: false. */
   readonly kafka?: boolean
-  /** Broker settings with RocketMQ's names (docs/settings.md). Default: none. */
+  /** Broker settings with RocketMQ's names (docs/reference/settings.md). Default: none. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Logger for the broker and the NameServer, with pino's methods. Default: none. */
   readonly log?: Logger

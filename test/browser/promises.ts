@@ -1,4 +1,4 @@
-// What docs/dashboard.md promises beyond the ten tasks.
+// What docs/tools/dashboard.md promises beyond the ten tasks.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { type Checks, eventually } from './check.ts'

@@ -13,7 +13,7 @@ import { createTopic, rootIn, Traffic, ternmq, untilSuccess } from './traffic.ts
 
 const PACKAGE = 'opt/ternmq/node_modules/ternmq'
 
-/** deploy/systemd, installed into an empty root as docs/install.md describes. */
+/** deploy/systemd, installed into an empty root as docs/operations/install.md describes. */
 export async function checkSystemd(scene: Scene): Promise<void> {
   const { lab, site } = scene
   const root = lab.newDir('machine')

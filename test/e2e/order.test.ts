@@ -52,7 +52,7 @@ describe('messages in order', () => {
       if (number === 5) await consume('second')
       if (number === 15) {
         await until(() => handlers.size === 2)
-        // as in RocketMQ, locks do not survive a restart of the broker (docs/order.md): messages
+        // as in RocketMQ, locks do not survive a restart of the broker (docs/messaging/order.md): messages
         // that are being processed at that time may also be delivered to the other consumer
         await until(() => KEYS.every((each) => last.get(each) === number))
         await system.stopBroker()

@@ -41,7 +41,7 @@ export class Orders {
   }
 }
 
-it('the example of docs/nestjs.md works', async () => {
+it('the example of docs/clients/nestjs.md works', async () => {
   await using broker = await createTestBroker({ topics: ['orders', 'prices'] })
   const { namesrv } = broker
   @Module({ imports: [RocketModule.forRoot({ namesrv })], providers: [Orders] })

@@ -1,7 +1,7 @@
 /** Options of a verb. Empty ones are not sent. */
 export type Input = Readonly<Record<string, string | number | boolean | undefined>>
 
-/** The response to a call of a verb (docs/http-api.md). */
+/** The response to a call of a verb (docs/reference/http-api.md). */
 export interface Result<Row = never, Fields = never> {
   readonly rows?: readonly Row[]
   readonly record?: Fields

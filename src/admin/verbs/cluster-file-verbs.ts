@@ -133,7 +133,7 @@ async function plansOf(
 type ShownPlan = Pick<BrokerPlan, 'broker' | 'changes'> &
   Partial<Pick<BrokerPlan, 'keptPasswords' | 'keepsCaller' | 'keptInitialUser' | 'kafkaTopics'>>
 
-/** See docs/kafka-clusters.md#several-broker-names. */
+/** See docs/kafka/clusters.md#several-broker-names. */
 function spreadNote(plans: readonly ShownPlan[]): string {
   const topics = new Set(plans.flatMap(({ kafkaTopics }) => kafkaTopics ?? []))
   if (plans.length < 2 || topics.size === 0) return ''

@@ -104,7 +104,7 @@ const createMany = verb('group', 'create-many', {
   options: {
     file: required(
       'file',
-      'JSON list with the keys of RocketMQ: groupName, consumeEnable, retryMaxTimes and more (docs/files.md)',
+      'JSON list with the keys of RocketMQ: groupName, consumeEnable, retryMaxTimes and more (docs/reference/files.md)',
     ),
     ...choice,
   },

@@ -145,5 +145,5 @@ function layoutTable({ queues }: StaticLayout, note: Lines | undefined): Output 
   return table(rows, undefined, note)
 }
 
-/** Verbs for static topics (docs/static-topics.md). */
+/** Verbs for static topics (docs/operations/static-topics.md). */
 export const staticTopicVerbs: readonly Verb[] = [makeStatic, remap]

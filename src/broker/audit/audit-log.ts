@@ -40,7 +40,7 @@ export interface AuditQuery extends AuditFilter {
   readonly shownOf?: (entry: AuditEntry) => AuditEntry
 }
 
-/** Records the changes, reads and refusals of a server with their users (docs/audit-log.md). */
+/** Records the changes, reads and refusals of a server with their users (docs/tools/audit-log.md). */
 export class AuditLog {
   readonly #parts: Readonly<Record<AuditPart, Part>>
   readonly #clock: Clock

@@ -35,7 +35,7 @@ interface Stored {
 const UNRELATED = { preparedTransactionOffset: 0, transaction: 0, waitsForDisk: true } as const
 
 /**
- * Stores the records of another cluster (docs/import.md#continuation). Only the import that
+ * Stores the records of another cluster (docs/migration/import.md#continuation). Only the import that
  * has begun last may write, so that no two of them copy the same message.
  */
 export class ImportedRecords {

@@ -27,7 +27,7 @@ export interface OpenTransaction extends TopicQueue, OpenRecords {
 }
 
 /**
- * Idempotent and transactional Kafka producers, for each queue (docs/kafka-idempotence.md). All of it follows
+ * Idempotent and transactional Kafka producers, for each queue (docs/kafka/idempotence.md). All of it follows
  * from the marks of the records. A queue without marks has no state.
  */
 export class Producers {

@@ -39,7 +39,7 @@ export function ownRetentionMs({ isDeleting, retentionMs }: TopicPolicy): number
 
 /**
  * A queue as Kafka clients see it. It can begin after the first message that the log has, or before it: with
- * the records that were kept when their files were deleted (docs/kafka-retention.md).
+ * the records that were kept when their files were deleted (docs/kafka/retention.md).
  */
 export class KeptRecords {
   readonly starts = new StartOffsets()

@@ -6,7 +6,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 
 const TIMEOUT_MS = 3000
 
-/** The origin that a tool sends to each server (docs/audit-log.md#addresses). */
+/** The origin that a tool sends to each server (docs/tools/audit-log.md#addresses). */
 export interface ToolOrigin {
   /** `ternmq`, `dashboard`, `mcp` */
   readonly via: string

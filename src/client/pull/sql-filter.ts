@@ -4,7 +4,7 @@ import { ClientError } from '../client-error.ts'
 /** Values for an `sql` template: literals, lists of strings for IN, and other filters. */
 export type SqlValue = string | number | bigint | boolean | readonly string[] | SqlFilter
 
-/** A filter by message properties, in the broker's SQL92 (docs/client.md). Created by `sql`. */
+/** A filter by message properties, in the broker's SQL92 (docs/clients/client.md). Created by `sql`. */
 export class SqlFilter {
   readonly expression: string
 

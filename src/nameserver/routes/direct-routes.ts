@@ -15,7 +15,7 @@ interface Parts {
   readonly directPort: number
 }
 
-/** Decides who gets the direct addresses of brokers (docs/addresses.md). */
+/** Decides who gets the direct addresses of brokers (docs/operations/addresses.md). */
 export class DirectRoutes {
   readonly #parts: Parts
 

@@ -1,4 +1,4 @@
-// Alerts as brokers store them, and the response to TERN_GET_ALERTS (docs/alerts.md).
+// Alerts as brokers store them, and the response to TERN_GET_ALERTS (docs/tools/alerts.md).
 
 import { JsonFields } from '../json/json-fields.ts'
 

@@ -1,4 +1,4 @@
-// Entries of the audit log, and TERN_GET_AUDIT_LOG (docs/audit-log.md).
+// Entries of the audit log, and TERN_GET_AUDIT_LOG (docs/tools/audit-log.md).
 
 import { JsonFields } from '../json/json-fields.ts'
 

@@ -1,5 +1,5 @@
 // Header fields with which brokers and tools of TernMQ learn from a NameServer how to reach brokers within
-// their network (docs/addresses.md). Servers of RocketMQ ignore them.
+// their network (docs/operations/addresses.md). Servers of RocketMQ ignore them.
 
 import type { Endpoint } from '../../base/host.ts'
 import { JsonFields } from '../json/json-fields.ts'

@@ -1,4 +1,4 @@
-// What a record of Kafka has, and KEYS, properties and body cannot express (docs/kafka-records.md):
+// What a record of Kafka has, and KEYS, properties and body cannot express (docs/kafka/records.md):
 //
 //     property   flags:digit  [base64 of the extras | their size in decimal, if they precede the value in the body]
 //     extras     keyLength:varint  key  count:varint  count x (position:varint  header)

@@ -7,7 +7,7 @@ export interface PlainRefusal {
 
 /** What to do about a diverged slave of RocketMQ. */
 export const SAVE_OR_DELETE =
-  'Delete its store. If it was the master, save its last messages first: see docs/replication.md#move-from-rocketmq'
+  'Delete its store. If it was the master, save its last messages first: see docs/operations/replication.md#move-from-rocketmq'
 
 /**
  * Decides where the log begins for slaves of RocketMQ. They have no epochs and send no checksum. That

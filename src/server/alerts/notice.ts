@@ -6,7 +6,7 @@ export interface Origin {
   readonly broker: string
 }
 
-/** The start or the end of an alert, as the log and the webhook get it (docs/alerts.md). */
+/** The start or the end of an alert, as the log and the webhook get it (docs/tools/alerts.md). */
 export interface Notice extends Origin, Omit<Alert, 'slaveId' | 'sinceMs' | 'isSent' | 'endedMs' | 'end'> {
   /** The same for start and end, and for each occurrence of the problem. */
   readonly id: string

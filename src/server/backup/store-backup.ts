@@ -44,7 +44,7 @@ interface Cut {
 
 /**
  * Backs up one store without the help of its broker, and changes nothing in it. The result is a state that a
- * kill could have left, because the end of the log is read after the tables (docs/backup.md#the-cut).
+ * kill could have left, because the end of the log is read after the tables (docs/operations/backup.md#the-cut).
  */
 export class StoreBackup {
   /** What is wrong with the store, besides damaged records. */

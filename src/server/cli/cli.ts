@@ -6,7 +6,7 @@ import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { terminalMessage, terminalText } from '../../base/written/terminal-text.ts'
 import { packageVersion } from '../version.ts'
 
-/** Exit code for a wrong command line, the same as that of the verbs (docs/cli.md). */
+/** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
 const USAGE = 2
 
 /** Columns for a text beside the longest flag. With fewer, the text is printed below its flag. */

@@ -186,7 +186,7 @@ function unknownVerb(command: Command, verb: string): string {
 }
 
 /**
- * Adds an option for each setting, under the headings of docs/settings.md. Help shows all, or the
+ * Adds an option for each setting, under the headings of docs/reference/settings.md. Help shows all, or the
  * main ones.
  */
 function addSettings(command: Command, shown: 'all' | 'main', { hasBroker, hasNamesrv }: Parts): void {

@@ -5,7 +5,7 @@ import { dynamic, integer, type Setting, secret, text, word } from './setting.ts
 const DAY_MS = 86_400_000
 const count = { min: 0, max: 1_000_000_000_000 }
 
-/** The settings of docs/alerts.md. */
+/** The settings of docs/tools/alerts.md. */
 export const alertSettings = {
   alertWebhookUrl: webhookUrl('URL to which alerts are posted. Without it, they are only logged'),
   alertFormat: word(

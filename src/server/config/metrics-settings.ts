@@ -19,7 +19,7 @@ const OWN_HEADERS =
 
 const PAIRS = 'name:value, joined by ","'
 
-/** The settings of docs/metrics.md. Their names are RocketMQ's, also those that begin with `metric`. */
+/** The settings of docs/tools/metrics.md. Their names are RocketMQ's, also those that begin with `metric`. */
 export const metricsSettings = {
   metricsExporterType: word(
     'DISABLE',

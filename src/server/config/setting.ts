@@ -4,7 +4,7 @@ import { addressesOf, endpointOf, isWildcard } from '../../base/written/address.
 import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
 import { booleanOf, wordOf } from '../../base/written/values.ts'
 
-/** A setting. `docs/settings.md`, `--help` and all readers of settings are based on these. */
+/** A setting. `docs/reference/settings.md`, `--help` and all readers of settings are based on these. */
 export interface Setting<Value> {
   readonly fallback: Value
   readonly about: string

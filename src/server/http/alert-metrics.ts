@@ -7,7 +7,7 @@ interface Source {
   readonly broker: Broker
 }
 
-/** Metrics of the built-in alerts (docs/alerts.md). */
+/** Metrics of the built-in alerts (docs/tools/alerts.md). */
 export const alertMetrics: readonly Metric<Source>[] = [
   gauge('ternmq_alerts_open', 'Open alerts that this broker reports', ['kind'], ({ broker }) => {
     const open = broker.alerting?.counts.open

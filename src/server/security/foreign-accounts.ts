@@ -38,7 +38,7 @@ export async function warnOfForeignAccounts(
     log.warn(
       {},
       `the users of RocketMQ in ${usersDir} are not read. Copy them from a running broker of RocketMQ: ` +
-        'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl (docs/from-rocketmq.md)',
+        'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl (docs/migration/from-rocketmq.md)',
     )
 }
 

@@ -67,7 +67,7 @@ function itemsOf({ text, keys, tag }) {
   return [change]
 }
 
-/** The limit that docs/connectors.md states: after a failed send, Debezium is healthy and sends nothing. */
+/** The limit that docs/clients/connectors.md states: after a failed send, Debezium is healthy and sends nothing. */
 async function expectStuck(flow) {
   const { length } = await flow.stored()
   await pause(STUCK_MS)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { mqadminSteps } from './check-names.mjs'
 import { projectDir } from './places.mjs'
 
-/** Sub-commands of 4.9.8 that 5.5.0 no longer has, and that TernMQ refuses (docs/security.md). */
+/** Sub-commands of 4.9.8 that 5.5.0 no longer has, and that TernMQ refuses (docs/operations/security.md). */
 const REFUSED_OLD = ['updateGlobalWhiteAddr']
 
 /**
@@ -15,7 +15,7 @@ const REFUSED_OLD = ['updateGlobalWhiteAddr']
 export function uncovered(help, folders) {
   const commands = help.flatMap((line) => /^(?!The |See )([a-z]\w+) \S/.exec(line)?.[1] ?? [])
   if (commands.length === 0) return [`mqadmin has listed no sub-commands: ${help[0]}`]
-  const manual = readFileSync(join(projectDir, 'docs/compatibility.md'), 'utf8')
+  const manual = readFileSync(join(projectDir, 'docs/reference/compatibility.md'), 'utf8')
   const steps = folders.flatMap(mqadminSteps)
   // the suite interrupts endless ones, which they report as a failure
   const works = ({ rocketmq, ternmq = rocketmq }) =>

@@ -8,7 +8,7 @@ const START_MS_MAX = 240_000
 const PROVIDERS = 'org.apache.rocketmq.proxy.auth'
 
 /**
- * The configuration follows docs/grpc.md. The proxy has no setting for its address: it listens on all.
+ * The configuration follows docs/clients/grpc.md. The proxy has no setting for its address: it listens on all.
  * @param signer the super user of the proxy, if the broker requires signatures
  * @param settings further entries of its configuration
  * @returns the process, when it is ready

@@ -26,7 +26,7 @@ export function storedBytesMax({ bytes, valueBytes }: RecordWalk): number {
 }
 
 /**
- * The body and the properties of the message for a record (docs/kafka-records.md). `RecordContent` is the reverse.
+ * The body and the properties of the message for a record (docs/kafka/records.md). `RecordContent` is the reverse.
  * One instance is reused.
  */
 export class StoredForm {

@@ -11,7 +11,7 @@ import {
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
-/** Requests of `ternmq import` to its source and its target (docs/import.md#requests). */
+/** Requests of `ternmq import` to its source and its target (docs/migration/import.md#requests). */
 export function importHandlers(broker: Broker): HandlerFamily {
   const records = new ImportedRecords(broker)
   const committed = new CommittedRecords(broker)

@@ -13,7 +13,7 @@ export interface Source {
   readonly claimed?: string | undefined
 }
 
-/** Decides whether a connection counts as the address that it has stated (docs/audit-log.md#addresses). */
+/** Decides whether a connection counts as the address that it has stated (docs/tools/audit-log.md#addresses). */
 export class Sources {
   readonly #key: string | undefined
   readonly #known = new WeakMap<StatedOrigin, Source>()

@@ -21,7 +21,7 @@ interface Parts {
   readonly dispatcher: RequestDispatcher
 }
 
-/** What the handlers of this gateway need for static topics (docs/static-topics.md). */
+/** What the handlers of this gateway need for static topics (docs/operations/static-topics.md). */
 export class StaticTopics {
   readonly offsets: LogicalOffsets
   readonly #cleaner: MappingCleaner
