@@ -1,6 +1,7 @@
 // The dashboard of a broker without settings, and in read-only mode.
 import assert from 'node:assert/strict'
-import { FREE_PORTS, ServerProcess, testFolder } from '../e2e/server-process.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { DESKTOP, type Visitor } from './visitor.ts'
 

@@ -1,6 +1,6 @@
 // A cluster with the problems of a web shop, for the browser tests and their screenshots.
 import { type Client, connect } from '#ternmq/client/index.ts'
-import { TestCli } from '../e2e/test-cli.ts'
+import { TestCli } from '../harness/test-cli.ts'
 import { Brokers, ROOT } from './scene/brokers.ts'
 import { addManyTopics } from './scene/many-topics.ts'
 import { addOddText } from './scene/odd-text.ts'

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { freePorts } from '../free-ports.ts'
+import { freePorts } from '../harness/free-ports.ts'
 
 export type FlushMode = 'async' | 'sync'
 

@@ -7,8 +7,8 @@ import type { Endpoint } from '#ternmq/base/host.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { signedBy, TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
 import { assertStatus, message } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
-import { FaultLog } from '../e2e/test-system.ts'
 import type { Lab } from '../faults/lab.ts'
+import { FaultLog } from '../harness/test-system.ts'
 import {
   eventually,
   PATIENCE_MS,

@@ -7,12 +7,14 @@ import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
 import { adviceFor, adviceForSilent, checkAddress } from '#ternmq/admin/doctor/address-checks.ts'
 import { testPem } from '#ternmq/base/host/test-pem.ts'
 import { encodeGrpcProbe } from '#ternmq/protocol/bytes/grpc-probe.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED } from './guarded.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 /** A published port of a container. Until it has a target, it closes each connection, as Docker's proxy does. */
 interface Mapping {

@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { testPem } from '#ternmq/base/host/test-pem.ts'
 import type { Notice } from '#ternmq/server/alerts/notice.ts'
-import type { TestEnd } from './server-process.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import type { TestEnd } from '../harness/test-end.ts'
 
 /** The part of the URL that no output may have. */
 export const TOKEN = 't0ken-of-the-hook'

@@ -3,11 +3,13 @@ import { writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { type Client, connect, Reject } from '#ternmq/client/index.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { AlertReceiver, TOKEN } from './alert-receiver.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 type Settings = Readonly<Record<string, string>>
 

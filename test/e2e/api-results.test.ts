@@ -8,9 +8,10 @@ import type { Client } from '#ternmq/client/index.ts'
 import type { Fields, Schema } from '#ternmq/dashboard/api/fields.ts'
 import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
 import { results } from '#ternmq/dashboard/api/results.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 type Json = Readonly<Record<string, unknown>>
 

@@ -12,11 +12,12 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { type Credentials, RequestSigner } from '#ternmq/protocol/frame/signature.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
-import { freePorts } from '../free-ports.ts'
-import { GroupBroker } from './broker-group.ts'
+import { GroupBroker } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { type CliRun, TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
-import { type CliRun, TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
 
 /** Sends requests with or without a signature, like an admin tool. */
 class Tool {

@@ -4,7 +4,8 @@ import { connect as openSocket, type Socket } from 'node:net'
 import { describe, it } from 'node:test'
 import { connect } from '#ternmq/client/index.ts'
 import { decodeCommand, encodeCommand } from '#ternmq/protocol/frame/remoting-command.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const topic = 'orders'
 

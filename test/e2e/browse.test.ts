@@ -7,9 +7,10 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, ClientError } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { offsetMessageIdText } from '#ternmq/protocol/message/message-id.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 interface Shown {
   readonly broker: string

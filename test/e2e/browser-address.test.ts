@@ -2,9 +2,10 @@ import assert from 'node:assert/strict'
 import { request } from 'node:http'
 import { json } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { GUARDED, ROOT } from './guarded.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
 
 interface Answer {
   readonly rows?: readonly Readonly<Record<string, string>>[]

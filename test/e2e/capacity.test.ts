@@ -3,8 +3,9 @@ import { readdirSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { ServerProcess, testFolder } from './server-process.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 const SHORT = ['bench', '--capacity', '--seconds', '1', '--warm-seconds', '0', '--producers', '4']
 

@@ -5,8 +5,9 @@ import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { mqadminNeeds } from '../../scripts/docs/mqadmin-needs.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 interface QueueRow {
   readonly broker: string

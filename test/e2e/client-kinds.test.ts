@@ -8,8 +8,9 @@ import { Language } from '#ternmq/protocol/frame/language.ts'
 import { tagSubscription } from '#ternmq/protocol/model/subscription-data.ts'
 import { parseTagExpression } from '#ternmq/protocol/model/tag-expression.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 interface Finding {
   readonly isOk: boolean

@@ -7,8 +7,8 @@ import {
   subscriptionGroupConfig,
 } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { decodeTopicConfigTable, topicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('ternmq cold-read show', () => {
   it('prints a row per group, and the fields of the broker as JSON', async (t) => {

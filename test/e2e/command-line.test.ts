@@ -7,9 +7,10 @@ import { nouns } from '#ternmq/admin/verb-files.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { flagName } from '#ternmq/server/config/config.ts'
 import { settingNames, settingOf } from '#ternmq/server/config/settings.ts'
-import { freePorts } from '../free-ports.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 /** Returns a port that is in use until the end of the test. */
 async function takenPort(t: TestContext): Promise<string> {

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
-import { testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 /** Programs that return the completions of a line, as the shell itself finds them. */
 const shells: Readonly<Record<string, (script: string, line: string) => readonly string[]>> = {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Message } from '#ternmq/client/index.ts'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 describe('messages with the same deduplication key', () => {
   it('are stored once and get the same response, also after a restart of the broker', async (t) => {

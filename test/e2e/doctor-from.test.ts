@@ -9,8 +9,9 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { unpackStore } from '../store-format/store-archive.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 
 const fixtures = new URL('test/fixtures/', import.meta.resolve('ternmq/package.json'))
 

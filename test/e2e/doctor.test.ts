@@ -2,11 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, type TestSystemOptions, untilTopic } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
-import { RaftGroup } from './raft-group.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, type TestSystemOptions, until, untilTopic } from './test-system.ts'
 
 interface Finding {
   readonly isOk: boolean

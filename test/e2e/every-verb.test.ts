@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { verbs } from '#ternmq/admin/verbs.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { wordsFor } from './verb-samples.ts'
 
 function isJsonDocument(text: string): boolean {

@@ -5,8 +5,9 @@ import { type Client, ClientError, sql } from '#ternmq/client/index.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
 import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem, untilTopic } from '../harness/test-system.ts'
 
 interface Fate {
   readonly group: string
@@ -51,11 +52,14 @@ async function scene(
       group,
       '--json',
     ]
-    await until(async () => {
-      const { out, error } = await cli.run(...words)
-      last = out + error
-      return out.includes(`"state": "${state}"`)
-    }, 20_000).catch(() => assert.fail(`${group} is not ${state} at ${offset}: ${last}`))
+    await until(
+      async () => {
+        const { out, error } = await cli.run(...words)
+        last = out + error
+        return out.includes(`"state": "${state}"`)
+      },
+      { withinMs: 20_000 },
+    ).catch(() => assert.fail(`${group} is not ${state} at ${offset}: ${last}`))
     return JSON.parse(last)[0]
   }
   return { system, client, cli, reaches }

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('a topic with fewer queues than before', () => {
   it('reports which messages new groups do not receive; an offset reset delivers them to one group', async (t) => {

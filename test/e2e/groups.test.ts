@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client, Consumer } from '#ternmq/client/index.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 const topic = 'orders'
 

@@ -9,8 +9,9 @@ import { FLOODS } from '#ternmq/gateways/grpc/test-kit/floods.ts'
 import { prefixOf } from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
 import { assertStatus, message } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { FaultLog } from './test-system.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { FaultLog } from '../harness/test-system.ts'
 
 it('a process closes gRPC connections with bad input, plain and TLS, and serves a client beside them', async (t) => {
   const server = new ServerProcess(t, ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t)])

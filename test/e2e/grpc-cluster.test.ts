@@ -11,9 +11,10 @@ import {
   receiveRequest,
 } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
-import { RaftGroup } from './raft-group.ts'
-import type { RaftMember } from './raft-member.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import type { RaftMember } from '../harness/raft-member.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 const topic = { name: 'orders' }
 const GRPC = { grpcServerPort: '0' }

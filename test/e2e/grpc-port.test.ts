@@ -9,11 +9,13 @@ import { pathToFileURL } from 'node:url'
 import { createTestBroker } from 'ternmq/testing'
 import { endpointOf } from '#ternmq/base/written/address.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { freePorts } from '../free-ports.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 /** The preface of an HTTP/2 client, and an empty SETTINGS frame. */
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0', 'latin1')

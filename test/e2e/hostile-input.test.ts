@@ -8,7 +8,8 @@ import {
   type RemotingCommand,
 } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 /** A client that sends and receives bytes. */
 class RawPeer {

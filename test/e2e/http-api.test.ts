@@ -8,9 +8,10 @@ import { text } from 'node:stream/consumers'
 import { it, type TestContext } from 'node:test'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { environmentName } from '#ternmq/server/config/config.ts'
+import { until } from '../harness/eventually.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { basic, GUARDED } from './guarded.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { until } from './test-system.ts'
 
 const USERS = Object.fromEntries(
   Object.entries(GUARDED).map(([name, value]) => [environmentName(name), value]),

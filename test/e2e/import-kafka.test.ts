@@ -17,8 +17,9 @@ import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DeleteRecords } from '#ternmq/gateways/kafka/topics/delete-records.ts'
 import { RequestCode, WITH_KAFKA } from '#ternmq/protocol/frame/request-code.ts'
 import { encodeTopicConfigList, topicConfig } from '#ternmq/protocol/model/topic-config.ts'
+import { until } from '../harness/eventually.ts'
+import { FaultLog } from '../harness/test-system.ts'
 import { notTakenText, numbered, Side } from './import-pair.ts'
-import { FaultLog, until } from './test-system.ts'
 
 const EXPIRING = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
 const QUEUE = { topic: 'orders', queueId: 0 }

@@ -7,8 +7,9 @@ import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
 import type { MessageQueue } from '#ternmq/protocol/model/message-queue.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, type TestSystemOptions, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, type TestSystemOptions } from '../harness/test-system.ts'
 
 /** What `ternmq import --json` prints at its end. */
 export interface Imported

@@ -6,12 +6,13 @@ import { decodeGroupReports } from '#ternmq/protocol/body/reports.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { IMPORTED } from '#ternmq/protocol/message/import-mark.ts'
 import type { MessageExt } from '#ternmq/protocol/message/message-codec.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
 import { GUARDED, ROOT } from './guarded.ts'
 import { notTakenText, numbered, Side, startPair } from './import-pair.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
 
 const HOUR_MS = 3_600_000
 

@@ -8,22 +8,23 @@ import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DescribeConfigs, ResourceType } from '#ternmq/gateways/kafka/topics/describe-configs.ts'
 import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
 import type { System } from '#ternmq/server/system/system.ts'
-import { groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
+import { groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 const KAFKA = { kafkaListenPort: '0' }
 const WAIT_MS_MAX = 30_000
 
 /** Uses only the follower, as a client does that has connected to it first. */
 async function manageTopics(t: TestContext, follower: System | undefined, leader: System | undefined) {
-  await until(() => (follower?.kafkaPort?.nodes.leaderId ?? -1) >= 0, WAIT_MS_MAX)
+  await until(() => (follower?.kafkaPort?.nodes.leaderId ?? -1) >= 0, { withinMs: WAIT_MS_MAX })
   const at = endpointOf(follower?.kafkaPort?.address ?? '')
   const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(at, WAIT_MS_MAX))
   t.after(() => client.close())
   await until(
     async () => (await client.ask(Metadata, { topics: [{ name: 'auto' }] })).topics[0]?.errorCode === 0,
-    WAIT_MS_MAX,
+    { withinMs: WAIT_MS_MAX },
   )
   const created = await client.ask(CreateTopics, { topics: [{ name: 'made', partitionCount: 3 }] })
   assert.equal(created.topics[0]?.errorCode, 0)

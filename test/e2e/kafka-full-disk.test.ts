@@ -9,9 +9,10 @@ import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 const KAFKA = { kafkaListenPort: '0' }
 const WAIT_MS_MAX = 30_000
@@ -31,7 +32,7 @@ async function openTransaction(t: TestContext, { system }: Machine): Promise<Tes
     async (api, request, codeOf) => codeOf(await client.ask(api, request)),
     'tx',
   )
-  await until(async () => (await producer.init()) === NONE, WAIT_MS_MAX)
+  await until(async () => (await producer.init()) === NONE, { withinMs: WAIT_MS_MAX })
   assert.deepEqual([await producer.add('out', [0]), await producer.send('out', 0, ['a'])], [NONE, NONE])
   return producer
 }
@@ -46,15 +47,18 @@ async function squeeze(machines: readonly Machine[], leftBytes: number): Promise
     const reserveBytes = leftBytes < 1024 ** 2 ? (disk.statSync('/store/ternmq/reserve')?.sizeBytes ?? 0) : 0
     disk.capacityBytes = totalBytes - freeBytes - reserveBytes + leftBytes
   }
-  await until(() => machines.every(({ system }) => system?.broker?.refusal), WAIT_MS_MAX)
+  await until(() => machines.every(({ system }) => system?.broker?.refusal), { withinMs: WAIT_MS_MAX })
 }
 
 /** Waits until consumers of this broker get the record and its marker. */
 function untilCommitted({ system }: Machine): Promise<void> {
-  return until(() => {
-    const queue = system?.broker?.store.queues.existing('out', 0)
-    return queue !== undefined && system?.broker?.producers.stableEnd(queue) === 2
-  }, WAIT_MS_MAX)
+  return until(
+    () => {
+      const queue = system?.broker?.store.queues.existing('out', 0)
+      return queue !== undefined && system?.broker?.producers.stableEnd(queue) === 2
+    },
+    { withinMs: WAIT_MS_MAX },
+  )
 }
 
 describe('a Kafka transaction', () => {
@@ -63,10 +67,10 @@ describe('a Kafka transaction', () => {
     const leader = await group.settled()
     const producer = await openTransaction(t, leader)
     await squeeze(group.followers, 100_000)
-    await until(() => /no majority/.test(leader.broker?.refusal ?? ''), WAIT_MS_MAX)
+    await until(() => /no majority/.test(leader.broker?.refusal ?? ''), { withinMs: WAIT_MS_MAX })
     assert.equal(await producer.end(true), COORDINATOR_NOT_AVAILABLE)
     await squeeze(group.members, 2_000_000)
-    await until(async () => (await producer.end(true)) === NONE, WAIT_MS_MAX)
+    await until(async () => (await producer.end(true)) === NONE, { withinMs: WAIT_MS_MAX })
     for (const member of group.members) await untilCommitted(member)
     assert.equal(await producer.add('out', [0]), COORDINATOR_NOT_AVAILABLE)
     for (const member of group.members) {

@@ -10,10 +10,11 @@ import { OffsetFetch } from '#ternmq/gateways/kafka/groups/offset-fetch.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import type { System } from '#ternmq/server/system/system.ts'
-import { groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
+import { groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 const KAFKA = { kafkaListenPort: '0', kafkaInitialRebalanceDelayMs: '0' }
 const WAIT_MS_MAX = 30_000
@@ -55,13 +56,16 @@ async function commit(client: TestKafkaClient, claim: Claim, metadata: string): 
 }
 
 async function assertContinues(t: TestContext, leader: Running, claim: Claim): Promise<void> {
-  await until(async () => {
-    // a change of role closes connections
-    const response = await (await clientOf(t, leader)).ask(Heartbeat, claim).catch(() => undefined)
-    if (!response || response.errorCode === ErrorCode.NOT_COORDINATOR) return false
-    assert.equal(response.errorCode, ErrorCode.NONE)
-    return true
-  }, WAIT_MS_MAX)
+  await until(
+    async () => {
+      // a change of role closes connections
+      const response = await (await clientOf(t, leader)).ask(Heartbeat, claim).catch(() => undefined)
+      if (!response || response.errorCode === ErrorCode.NOT_COORDINATOR) return false
+      assert.equal(response.errorCode, ErrorCode.NONE)
+      return true
+    },
+    { withinMs: WAIT_MS_MAX },
+  )
   const client = await clientOf(t, leader)
   const { topics } = await client.ask(OffsetFetch, { groupId }, 7)
   assert.equal(topics[0]?.partitions[0]?.metadata, 'before')
@@ -86,7 +90,7 @@ describe('a member of a Kafka group', () => {
     const claim = await joinAndCommit(await clientOf(t, master))
     await slave.start(KAFKA)
     const cli = new TestCli(test)
-    await until(() => master.status?.slaves[0]?.isInSync === true, WAIT_MS_MAX)
+    await until(() => master.status?.slaves[0]?.isInSync === true, { withinMs: WAIT_MS_MAX })
     await cli.json('broker', 'promote', slave.address, '--force')
     await assertContinues(t, slave, claim)
     assert.match((await cli.run('group', 'status', groupId)).out, new RegExp(`${claim.memberId} +orders`))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
 

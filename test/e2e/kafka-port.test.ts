@@ -17,11 +17,12 @@ import { decodeKafkaNodes } from '#ternmq/protocol/body/kafka-nodes.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
 import type { System } from '#ternmq/server/system/system.ts'
-import { freePorts } from '../free-ports.ts'
-import { GroupBroker, groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
+import { GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 const KAFKA = { kafkaListenPort: '0' }
 const WAIT_MS_MAX = 30_000
@@ -63,17 +64,20 @@ async function metadataAt(
 /** Waits until a broker names this leader of `orders`, and exactly these brokers in sync. @returns their ids */
 async function untilLed(t: TestContext, at: Running, leader: Running, inSync: Running[]): Promise<number[]> {
   let ids: number[] = []
-  await until(async () => {
-    const { brokers = [], topics = [] } = (await metadataAt(t, at)) ?? {}
-    const idOf = (each: Running): number =>
-      brokers.find(({ host, port }) => `${host}:${port}` === addressOf(each))?.id ?? Number.NaN
-    const partition = topics[0]?.partitions[0]
-    ids = inSync.map(idOf)
-    return (
-      partition?.leaderId === idOf(leader) &&
-      partition.inSyncReplicas.toSorted().join() === ids.toSorted().join()
-    )
-  }, WAIT_MS_MAX)
+  await until(
+    async () => {
+      const { brokers = [], topics = [] } = (await metadataAt(t, at)) ?? {}
+      const idOf = (each: Running): number =>
+        brokers.find(({ host, port }) => `${host}:${port}` === addressOf(each))?.id ?? Number.NaN
+      const partition = topics[0]?.partitions[0]
+      ids = inSync.map(idOf)
+      return (
+        partition?.leaderId === idOf(leader) &&
+        partition.inSyncReplicas.toSorted().join() === ids.toSorted().join()
+      )
+    },
+    { withinMs: WAIT_MS_MAX },
+  )
   return ids
 }
 
@@ -233,10 +237,13 @@ describe('Kafka clients beside a broker of another name', () => {
     const { body } = await admin.ask(test.namesrv, { code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields })
     assert.match((await cli.run('topic', 'delete', 'orders', '--yes')).out, /Deleted topic orders on other\./)
     // as RocketMQ's NameServer leaves it. The broker's report of the deletion may still come
-    await until(async () => {
-      await admin.ask(test.namesrv, { code: RequestCode.REGISTER_TOPIC_IN_NAMESRV, extFields, body })
-      return (await advice()).endsWith('Remove it with ternmq topic delete orders')
-    }, WAIT_MS_MAX)
+    await until(
+      async () => {
+        await admin.ask(test.namesrv, { code: RequestCode.REGISTER_TOPIC_IN_NAMESRV, extFields, body })
+        return (await advice()).endsWith('Remove it with ternmq topic delete orders')
+      },
+      { withinMs: WAIT_MS_MAX },
+    )
     assert.match((await cli.run('topic', 'delete', 'orders', '--yes')).out, /^Removed the route/)
     assert.equal(await advice(), '')
   })
@@ -257,7 +264,7 @@ describe('Kafka clients beside a broker of another name', () => {
     const { out } = await cli.run(...advice.replace(/.*: ternmq /, '').split(' '), '--yes')
     assert.match(out, /ternmq topic order orders --method put --value group:8/)
     assert.deepEqual([await routed(), test.broker?.topics.get('orders')], [['group'], undefined])
-    await until(async () => (await errorOf()) === ErrorCode.NONE, WAIT_MS_MAX)
+    await until(async () => (await errorOf()) === ErrorCode.NONE, { withinMs: WAIT_MS_MAX })
 
     await cli.json('topic', 'delete', 'orders', '--broker', broker.address, '--yes')
     assert.equal(await routed(), undefined)
@@ -286,10 +293,13 @@ describe('Kafka clients of a master and its slave', () => {
     await slave.start(KAFKA)
     const [masterId, slaveId] = await untilLed(t, master, master, [master, slave])
     await slave.stop()
-    await until(async () => {
-      const partition = (await metadataAt(t, master))?.topics[0]?.partitions[0]
-      return partition?.offlineReplicas[0] === slaveId
-    }, WAIT_MS_MAX)
+    await until(
+      async () => {
+        const partition = (await metadataAt(t, master))?.topics[0]?.partitions[0]
+        return partition?.offlineReplicas[0] === slaveId
+      },
+      { withinMs: WAIT_MS_MAX },
+    )
     const { brokers } = await (await clientOf(t, master)).ask(Metadata, { topics: [], mayCreate: true })
     assert.deepEqual(
       brokers.map(({ id }) => id),
@@ -303,7 +313,7 @@ describe('Kafka clients of a master and its slave', () => {
     await slave.start(KAFKA)
     await untilLed(t, master, master, [master, slave])
     await produceAt(t, master)
-    await until(() => (slave.status?.self.logEnd ?? 0) > 0, WAIT_MS_MAX)
+    await until(() => (slave.status?.self.logEnd ?? 0) > 0, { withinMs: WAIT_MS_MAX })
     await master.stop()
     await master.start(KAFKA)
     const { brokers = [] } = (await metadataAt(t, master)) ?? {}
@@ -328,13 +338,16 @@ describe('Kafka clients of a master and its slave', () => {
     const [, master, slave] = await brokersOf(t, 2)
     await master.start(KAFKA)
     await slave.start(KAFKA)
-    await until(async () => {
-      const ofSlave = await metadataAt(t, slave)
-      if (!ofSlave || ofSlave.controllerId < 0) return false
-      const { brokers = [] } = (await metadataAt(t, master)) ?? {}
-      for (const { port } of ofSlave.brokers) assert.ok(brokers.some((each) => each.port === port))
-      return ofSlave.brokers.length === 2
-    }, WAIT_MS_MAX)
+    await until(
+      async () => {
+        const ofSlave = await metadataAt(t, slave)
+        if (!ofSlave || ofSlave.controllerId < 0) return false
+        const { brokers = [] } = (await metadataAt(t, master)) ?? {}
+        for (const { port } of ofSlave.brokers) assert.ok(brokers.some((each) => each.port === port))
+        return ofSlave.brokers.length === 2
+      },
+      { withinMs: WAIT_MS_MAX },
+    )
   })
 })
 
@@ -386,7 +399,7 @@ describe('Kafka clients of a Raft group', () => {
     const later = await clientOf(t, leader)
     const { brokers, controllerId } = await later.ask(Metadata, {})
     assert.deepEqual([brokers.length, controllerId], [3, -1])
-    await until(() => later.isClosed, WAIT_MS_MAX)
+    await until(() => later.isClosed, { withinMs: WAIT_MS_MAX })
     group.heal()
   })
 })

@@ -9,8 +9,9 @@ import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fetchedRecords, fetchOf, partitionsOf } from '#ternmq/gateways/kafka/test-kit/test-fetches.ts'
 import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem, untilTopic } from '../harness/test-system.ts'
 
 describe('a record of a Kafka producer', () => {
   it('keeps its id, key and null value through a retry, a dead letter and a redrive', async (t) => {

@@ -8,9 +8,10 @@ import { batchOf, produceOf } from '#ternmq/gateways/kafka/test-kit/test-batches
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { TestProducer } from '#ternmq/gateways/kafka/test-kit/test-transactions.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
 
 const [NAME, ALIAS] = ['orders.created', 'orders%created']
 

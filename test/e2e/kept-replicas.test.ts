@@ -12,10 +12,11 @@ import {
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const FILE_BYTES = 65_536
 const WAIT_MS_MAX = 30_000
@@ -42,10 +43,13 @@ function send(broker: Broker, count: number, keys: number): TestRecord[] {
 }
 
 async function expire(broker: Broker, end: number): Promise<void> {
-  await until(async () => {
-    await broker.store.deleteExpired()
-    return queueOf(broker, 'state').minOffset === end
-  }, WAIT_MS_MAX)
+  await until(
+    async () => {
+      await broker.store.deleteExpired()
+      return queueOf(broker, 'state').minOffset === end
+    },
+    { withinMs: WAIT_MS_MAX },
+  )
 }
 
 function read(broker: Broker): Promise<TestRecord[]> {
@@ -88,7 +92,9 @@ describe('kept records', () => {
     const test = await TestSystem.start(t)
     const [master, slave, late] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
     const hasAll = (copy: GroupBroker): Promise<void> =>
-      until(() => brokerOf(copy).store.confirmedEnd === brokerOf(master).store.log.end, WAIT_MS_MAX)
+      until(() => brokerOf(copy).store.confirmedEnd === brokerOf(master).store.log.end, {
+        withinMs: WAIT_MS_MAX,
+      })
     for (const each of [master, slave]) await each.start(EXPIRING)
     createTopics(brokerOf(master))
     const sent = send(brokerOf(master), 100, 30)
@@ -139,7 +145,9 @@ describe('a copy that has lost the folder of its queues', () => {
       const added = await checkContinues(brokerOf(follower), sent)
       await group.settled()
       for (const member of group.followers) {
-        await until(() => queueOf(brokerOf(member), 'state').maxOffset === sent.length + 1, WAIT_MS_MAX)
+        await until(() => queueOf(brokerOf(member), 'state').maxOffset === sent.length + 1, {
+          withinMs: WAIT_MS_MAX,
+        })
         assert.deepEqual(await read(brokerOf(member)), [...lastOfKeys(sent), ...added])
       }
     })
@@ -150,7 +158,9 @@ describe('a copy that has lost the folder of its queues', () => {
     for (const each of [master, slave]) await each.start(EXPIRING)
     createTopics(brokerOf(master))
     const sent = send(brokerOf(master), 100, 30)
-    await until(() => brokerOf(slave).store.confirmedEnd === brokerOf(master).store.log.end, WAIT_MS_MAX)
+    await until(() => brokerOf(slave).store.confirmedEnd === brokerOf(master).store.log.end, {
+      withinMs: WAIT_MS_MAX,
+    })
     for (const each of [slave, master]) await each.stop()
     for (const each of [master, slave]) await each.start(EXPIRING)
     for (const each of [master, slave]) await expire(brokerOf(each), sent.length)
@@ -174,7 +184,9 @@ describe('a queue whose messages have all expired', () => {
     await master.start(EXPIRING)
     await expire(brokerOf(master), 5)
     await late.start(EXPIRING)
-    await until(() => brokerOf(late).store.queues.existing('state', 0)?.maxOffset === 5, WAIT_MS_MAX)
+    await until(() => brokerOf(late).store.queues.existing('state', 0)?.maxOffset === 5, {
+      withinMs: WAIT_MS_MAX,
+    })
     await master.stop()
     const { error, out } = await new TestCli(test).run('broker', 'promote', late.address)
     assert.match(out, /is the master now/, error)
@@ -208,8 +220,10 @@ describe('a Kafka transaction whose records have expired', () => {
     await master.start(EXPIRING)
     await expire(brokerOf(master), 6)
     await late.start(EXPIRING)
-    await until(() => brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end, WAIT_MS_MAX)
-    await until(() => brokerOf(late).producerTransactions.all.has('tx'), WAIT_MS_MAX)
+    await until(() => brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end, {
+      withinMs: WAIT_MS_MAX,
+    })
+    await until(() => brokerOf(late).producerTransactions.all.has('tx'), { withinMs: WAIT_MS_MAX })
     await master.stop()
     const { error, out } = await new TestCli(test).run('broker', 'promote', late.address)
     assert.match(out, /is the master now/, error)

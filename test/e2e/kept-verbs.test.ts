@@ -4,8 +4,9 @@ import type { Broker } from '#ternmq/broker/broker.ts'
 import { putRecord, queueOf } from '#ternmq/broker/retention/test-kept.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const QUEUE = { topic: 'events', queueId: 1 }
 
@@ -34,10 +35,13 @@ it('commands count kept records for the groups of Kafka clients', async (t) => {
   // a stop writes the checkpoint without which no file is deleted
   await test.stopBroker()
   await test.startBroker()
-  await until(async () => {
-    await broker().store.deleteExpired()
-    return broker().queries.min(QUEUE) === 10
-  }, 30_000)
+  await until(
+    async () => {
+      await broker().store.deleteExpired()
+      return broker().queries.min(QUEUE) === 10
+    },
+    { withinMs: 30_000 },
+  )
 
   await t.test('in the lag', async () => {
     const lags = await lagsOf(broker())

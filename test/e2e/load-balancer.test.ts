@@ -10,11 +10,12 @@ import { type Credentials, RequestSigner } from '#ternmq/protocol/frame/signatur
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
-import { freePorts } from '../free-ports.ts'
-import { GroupBroker } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { FaultLog } from './test-system.ts'
+import { GroupBroker } from '../harness/broker-group.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { FaultLog } from '../harness/test-system.ts'
 
 const listed = { proxyProtocolAddresses: '10.0.0.0/8; 127.0.0.1' }
 

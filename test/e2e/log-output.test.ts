@@ -3,7 +3,8 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { describe, it } from 'node:test'
 import type { Endpoint } from '#ternmq/base/host.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 describe('the log of a server', () => {
   it('counts lost lines after its reader has ended, and the server still stops cleanly', async (t) => {

@@ -9,7 +9,7 @@ import { BrokerFixture } from '#ternmq/broker/test-kit/broker-fixture.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { testHost } from '#ternmq/store/test-kit/test-store.ts'
-import { freePorts } from '../free-ports.ts'
+import { freePorts } from '../harness/free-ports.ts'
 
 const COUNT = 1000
 

@@ -5,8 +5,8 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 /** Names of 127 characters, in alphabetical order. */
 function names(length: number): string[] {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
 import { Client, type ClientOptions, type Transport } from '@modelcontextprotocol/client'
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio'
-import type { TestEnd } from './server-process.ts'
+import type { TestEnd } from '../harness/test-end.ts'
 
 const main = fileURLToPath(new URL('dist/program/main.js', import.meta.resolve('ternmq/package.json')))
 

@@ -5,11 +5,11 @@ import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { type ClientOptions, StreamableHTTPClientTransport } from '@modelcontextprotocol/client'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { AS_ROOT, basic, GUARDED, ROOT } from './guarded.ts'
 import { Agent } from './mcp-agent.ts'
-import { ServerProcess } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
 
 type Headers = Readonly<Record<string, string>>
 

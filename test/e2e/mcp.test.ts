@@ -4,11 +4,13 @@ import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { type Client, Reject } from '#ternmq/client/index.ts'
 import { RESULT_CHARACTERS_MAX } from '#ternmq/mcp/tool-result.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { AS_ROOT, GUARDED, ROOT } from './guarded.ts'
 import { Agent, type Fields, type ToolResult } from './mcp-agent.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
-import { TestSystem, until } from './test-system.ts'
 
 const [group, topic] = ['billing', 'orders']
 const queue = { topic, brokerName: 'broker-a', queueId: 0 }

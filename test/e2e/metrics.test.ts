@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 /** Value of the only line with this name and these labels. */
 function readValue(page: string, name: string, labels: readonly string[] = []): number {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('ternmq namesrv set', () => {
   it('refuses a setting of the process that needs a restart', async (t) => {

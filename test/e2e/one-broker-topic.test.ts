@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('a topic that only one of two brokers has', () => {
   it('gets the mode and the ban of a group there', async (t) => {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { ClientError } from '#ternmq/client/index.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 const topic = 'orders'
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f']

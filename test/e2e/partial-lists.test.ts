@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { ClientError } from '#ternmq/client/index.ts'
 import { requestCodeName } from '#ternmq/protocol/frame/request-code.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 /** `orders` and `billing` on two brokers, and a message with the key `k1` on broker-a. */
 async function setUp(t: TestContext) {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 describe('a priority that a program sets as a property', () => {
   it('decides the queue', async (t) => {

@@ -6,7 +6,8 @@ import { Turn } from '#ternmq/base/turn.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const SEND = { a: 'p', b: 'orders', c: 'TBW102', d: '4', e: '0', f: '0', g: '1', h: '0' }
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Message, ReceivedMessage, TransactionOutcome } from '#ternmq/client/index.ts'
-import { RaftGroup } from './raft-group.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 
 const topic = 'orders'
 

@@ -3,14 +3,14 @@ import { readFileSync } from 'node:fs'
 import { describe, it } from 'node:test'
 import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { copyFolder } from '../harness/raft-member.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { bodyText, type Ledger } from '../store-format/ledger.ts'
 import { ROOT } from '../store-format/released-program.ts'
 import { unpackStore } from '../store-format/store-archive.ts'
-import { RaftGroup } from './raft-group.ts'
-import { copyFolder } from './raft-member.ts'
 import { RaftTool } from './raft-tool.ts'
-import { testFolder } from './server-process.ts'
-import { until } from './test-system.ts'
 
 const ALONE = { enableDLegerCommitLog: 'false', dLegerPeers: '', dLegerSelfId: '' }
 

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
-import { RaftGroup } from './raft-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { RaftLoad } from './raft-load.ts'
 import { RaftTool } from './raft-tool.ts'
-import { until } from './test-system.ts'
 
 describe('the leader of a Raft group', () => {
   it('hands over under load without a failed send, whichever member the client uses', async (t) => {

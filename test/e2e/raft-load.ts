@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
-import type { RaftGroup } from './raft-group.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import type { RaftGroup } from '../harness/raft-group.ts'
 
 /** Sends numbered messages to `orders` without a pause, and never repeats one. */
 export class RaftLoad {

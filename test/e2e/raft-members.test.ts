@@ -3,11 +3,11 @@ import { describe, it, type TestContext } from 'node:test'
 import { readFile } from '#ternmq/base/atomic-file.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
-import { RaftGroup } from './raft-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import type { RaftMember } from '../harness/raft-member.ts'
 import { RaftLoad } from './raft-load.ts'
-import type { RaftMember } from './raft-member.ts'
 import { RaftTool } from './raft-tool.ts'
-import { until } from './test-system.ts'
 
 const MIB = 1024 * 1024
 const REMOVE = RequestCode.TERN_REMOVE_MEMBER
@@ -34,10 +34,13 @@ async function expire(t: TestContext, group: RaftGroup): Promise<void> {
 async function deleteFiles(t: TestContext, member: RaftMember, mib: number): Promise<void> {
   const tool = new RaftTool(t)
   await tool.ask(member, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=0'))
-  await until(async () => {
-    await tool.ask(member, RequestCode.DELETE_EXPIRED_COMMITLOG)
-    return (member.broker?.store.log.minOffset ?? 0) >= mib * MIB
-  }, 30_000)
+  await until(
+    async () => {
+      await tool.ask(member, RequestCode.DELETE_EXPIRED_COMMITLOG)
+      return (member.broker?.store.log.minOffset ?? 0) >= mib * MIB
+    },
+    { withinMs: 30_000 },
+  )
   await tool.ask(member, RequestCode.UPDATE_BROKER_CONFIG, {}, Buffer.from('fileReservedTime=72'))
 }
 

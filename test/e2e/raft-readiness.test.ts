@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { MemberStatus, ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
-import { RaftGroup } from './raft-group.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 
 /** Status and reason of /readyz and /readyz/in-sync, for a broker that reports this about its copies. */
 async function answersOf(

@@ -3,9 +3,9 @@ import { describe, it } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
-import { RaftGroup } from './raft-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { RaftTool } from './raft-tool.ts'
-import { until } from './test-system.ts'
 
 const topic = 'orders'
 
@@ -73,7 +73,7 @@ describe('a follower in a Raft group', () => {
     await tool.heartbeat(follower, 'a')
     assert.deepEqual(await tool.consumers(leader), ['a'])
     group.isolate(follower)
-    await until(async () => (await tool.consumers(leader)).length === 0, 20_000)
+    await until(async () => (await tool.consumers(leader)).length === 0, { withinMs: 20_000 })
   })
 
   it('lets the leader count a consumer once, until its last connection is closed', async (t) => {

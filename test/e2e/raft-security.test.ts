@@ -5,12 +5,12 @@ import { describe, it } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { FrameKind } from '#ternmq/replication/raft/links/frame-link.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { copyFolder, RaftMember } from '../harness/raft-member.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
-import { RaftGroup } from './raft-group.ts'
-import { copyFolder, RaftMember } from './raft-member.ts'
 import { RaftTool } from './raft-tool.ts'
-import { until } from './test-system.ts'
 
 function frameOf(kind: number, content: string): Buffer {
   const head = Buffer.from([0, 0, 0, 0, kind])
@@ -20,7 +20,7 @@ function frameOf(kind: number, content: string): Buffer {
 
 /** Waits for an error in the log of a member. */
 function logged(member: RaftMember, pattern: RegExp): Promise<void> {
-  return until(() => member.errors.some((text) => pattern.test(text)), 20_000)
+  return until(() => member.errors.some((text) => pattern.test(text)), { withinMs: 20_000 })
 }
 
 describe('a Raft group gives nothing to', () => {

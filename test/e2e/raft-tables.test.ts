@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { RaftGroup } from './raft-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { RaftTool } from './raft-tool.ts'
-import { until } from './test-system.ts'
 
 const topic = 'orders'
 const queue = { topic, brokerName: 'group', queueId: 0 }

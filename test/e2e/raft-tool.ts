@@ -8,8 +8,8 @@ import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
-import type { RaftMember } from './raft-member.ts'
-import { FaultLog } from './test-system.ts'
+import type { RaftMember } from '../harness/raft-member.ts'
+import { FaultLog } from '../harness/test-system.ts'
 
 /** Sends single requests to members. Unlike the SDK, it repeats nothing and sends nothing by itself. */
 export class RaftTool {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { RaftGroup } from './raft-group.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 
 const topic = 'orders'
 

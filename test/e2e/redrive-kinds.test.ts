@@ -5,8 +5,9 @@ import { ClientError, Reject } from '#ternmq/client/index.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
 import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-grpc.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { FaultLog, TestSystem, untilTopic } from '../harness/test-system.ts'
 
 const [group, topic] = [{ name: 'billing' }, { name: 'orders' }]
 
@@ -103,17 +104,20 @@ describe('a redrive to the group', () => {
       const failing = await join(first, () => {
         throw new Reject('it cannot be handled')
       })
-      await until(async () => {
-        const { deadLetters, inFlight, lag } = await summary()
-        return deadLetters === 2 && lag === 0 && inFlight === 0
-      }, 30_000)
+      await until(
+        async () => {
+          const { deadLetters, inFlight, lag } = await summary()
+          return deadLetters === 2 && lag === 0 && inFlight === 0
+        },
+        { withinMs: 30_000 },
+      )
       await failing.close()
       const texts: string[] = []
       await join(second, (text) => void texts.push(text))
       await client.producer().send({ topic: 'orders', body: 'c' })
-      await until(() => texts.includes('c'), 30_000)
+      await until(() => texts.includes('c'), { withinMs: 30_000 })
       assert.deepEqual(await redrive(), { redriven: 2, skipped: 0 })
-      await until(() => texts.length === 3, 30_000)
+      await until(() => texts.length === 3, { withinMs: 30_000 })
       assert.deepEqual([texts.sort(), (await summary()).deadLetters], [['a', 'b', 'c'], 2])
     })
 

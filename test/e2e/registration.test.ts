@@ -3,8 +3,9 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { it, type TestContext } from 'node:test'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 it('metrics and doctor name a NameServer that the broker has lost', async (t) => {
   const system = await TestSystem.start(t)

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { freePorts } from '../free-ports.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { AS_ROOT, GUARDED, ROOT } from './guarded.ts'
-import { ServerProcess } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
 
 interface Response {
   readonly status: number

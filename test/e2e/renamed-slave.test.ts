@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { readFile } from '#ternmq/base/atomic-file.ts'
-import { groupOf } from './broker-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 it('a slave with a mistyped brokerName is not promoted: its log, doctor and the command name its former group', async (t) => {
   const test = await TestSystem.start(t, { settings: { brokerName: 'other' } })

@@ -3,7 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { ClientError, connect } from '#ternmq/client/index.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 it('a broker whose lock file is replaced by another program refuses messages, reports that program, and ends', async (t) => {
   const dir = testFolder(t)

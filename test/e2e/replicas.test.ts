@@ -3,9 +3,10 @@ import { mkdirSync, renameSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { type CliRun, TestCli } from './test-cli.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { type CliRun, TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 /** A row of `ternmq broker replication`. */
 interface Member {

@@ -5,7 +5,8 @@ import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { ReplicaStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { encodeReport } from '#ternmq/replication/stream/ha-frame.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('the lag of a slave', () => {
   it('is the age of the first message that it has not reported, also within a message', async (t) => {

@@ -11,13 +11,15 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 import { FastClock } from './fast-clock.ts'
 import { GUARDED, ROOT } from './guarded.ts'
-import { RaftGroup } from './raft-group.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
 import { StaticCluster } from './static-cluster.ts'
-import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until } from './test-system.ts'
 
 type Row = Record<string, unknown>
 
@@ -487,9 +489,9 @@ describe('summaries', () => {
     assertRows(found, [{ kind: 'brokerClosed' }])
     assert.match(`${found[0]?.finding}`, /is closed for producers: /)
     const permission = async () => (await client.admin.route('orders')).queueDatas[0]?.perm
-    await until(async () => (await permission()) === 4, 10_000)
+    await until(async () => (await permission()) === 4, { withinMs: 10_000 })
     await cli.json(...`${found[0]?.command}`.split(' ').slice(1))
-    await until(async () => (await permission()) === 6, 10_000)
+    await until(async () => (await permission()) === 6, { withinMs: 10_000 })
     assertRows(await problems(), [])
   })
 

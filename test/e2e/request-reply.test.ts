@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 describe('requests with replies', () => {
   it('return each reply to the request that it belongs to', async (t) => {

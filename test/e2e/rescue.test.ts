@@ -3,8 +3,9 @@ import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed } from '#ternmq/admin/calls/offers.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 /** Without delays, so that the tests do not have to wait. */
 const NO_DELAY = { messageDelayLevel: '0s 0s 0s 0s 0s' }

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ClientError } from '#ternmq/client/index.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 const topic = 'orders'
 
@@ -95,7 +96,7 @@ describe('a broker that restarts', () => {
       isSending = false
       await Promise.all(workers)
     }
-    await until(() => [...acknowledged].every((body) => seen.has(body)), 30_000)
+    await until(() => [...acknowledged].every((body) => seen.has(body)), { withinMs: 30_000 })
     const odd = failures.filter(({ retriable }) => !retriable)
     assert.deepEqual(odd, [])
   })

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 /** Without delays, so that the tests do not have to wait. */
 const NO_DELAY = { messageDelayLevel: '0s 0s 0s 0s 0s 0s 0s 0s' }

@@ -8,10 +8,11 @@ import type { Disk } from '#ternmq/base/host.ts'
 import type { Replication } from '#ternmq/broker/replication/replication.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { freePorts } from '../free-ports.ts'
-import { GroupBroker, groupOf, pairOf } from './broker-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { GroupBroker, groupOf, pairOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const SEND_FIELDS = {
   ...{ producerGroup: 'p', defaultTopic: 'TBW102', defaultTopicQueueNums: '4', sysFlag: '0' },
@@ -61,7 +62,9 @@ describe('a slave becomes the master', () => {
       assert.match(next.system?.refusal ?? '', /another broker at .* is the master of group/)
       await old.stop()
       await old.start({ brokerRole: 'SLAVE', brokerId: '1' })
-      await until(() => next.system?.isReady === true && next.system.refusal === undefined, LOOK_MS_MAX)
+      await until(() => next.system?.isReady === true && next.system.refusal === undefined, {
+        withinMs: LOOK_MS_MAX,
+      })
       assert.equal(next.status?.role, 'ASYNC_MASTER')
       await hasAll(next, old)
     }
@@ -77,17 +80,15 @@ describe('a slave becomes the master', () => {
     await send('two')
     await master.stop()
     await master.start({ brokerRole: 'SLAVE', brokerId: '1' })
-    await until(
-      () => /has messages of group that are missing here/.test(slave.system?.refusal ?? ''),
-      LOOK_MS_MAX,
-    )
+    await until(() => /has messages of group that are missing here/.test(slave.system?.refusal ?? ''), {
+      withinMs: LOOK_MS_MAX,
+    })
     await cli.run('broker', 'promote', master.address)
     const late = await cli.run('broker', 'promote', slave.address, '--force')
     assert.match(late.error, /another broker at .* is the master of group/)
-    await until(
-      () => /another broker at .* is the master of group/.test(slave.system?.refusal ?? ''),
-      LOOK_MS_MAX,
-    )
+    await until(() => /another broker at .* is the master of group/.test(slave.system?.refusal ?? ''), {
+      withinMs: LOOK_MS_MAX,
+    })
     assert.equal(await send('three'), 2)
   })
 
@@ -472,7 +473,9 @@ async function startPair(t: TestContext) {
   const masterAt = async (at: 0 | 1): Promise<string | undefined> =>
     (await (await clientOf(at)).admin.clusterInfo()).brokerAddrTable.get('group')?.brokerAddrs.get(0)
   const isMaster = ({ address }: GroupBroker): Promise<void> =>
-    until(async () => (await masterAt(0)) === address && (await masterAt(1)) === address, ROUTE_MS_MAX)
+    until(async () => (await masterAt(0)) === address && (await masterAt(1)) === address, {
+      withinMs: ROUTE_MS_MAX,
+    })
   return { clientOf, first, isMaster, second }
 }
 
@@ -515,7 +518,7 @@ it('a slave that is behind another one is not promoted while the master runs, an
   }
   // a refusal changes nothing for the others
   await master.start()
-  await until(() => first.status?.self.isInSync === true, 10_000)
+  await until(() => first.status?.self.isInSync === true, { withinMs: 10_000 })
 })
 
 it('a slave that was behind another one needs --force also after that one has ended', async (t) => {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('two brokers with the same name', () => {
   it('are not mixed up: the second one is not registered, both log an error, and the first one keeps its name after a restart', async (t) => {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import dns from 'node:dns'
 import { createServer, connect as openSocket, type Server, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 /**
  * Forwards connections to a port of 127.0.0.1.

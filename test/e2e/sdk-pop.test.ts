@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { type PopConsumer, type ReceivedMessage, Reject, Retry } from '#ternmq/client/index.ts'
 import { createTestBroker, type TestBroker } from '#ternmq/testing/index.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const textsOf = (messages: readonly ReceivedMessage[]): string[] => messages.map(({ text }) => text).sort()
 

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { describe, it } from 'node:test'
 import type { Message, ReceivedMessage, SendOptions } from '#ternmq/client/index.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 describe('sending and consuming', () => {
   it('transfer all kinds of messages without changes', async (t) => {

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { connect } from '#ternmq/client/index.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 /** Asks `/readyz` of a supervisor. */
 async function readiness(server: ServerProcess): Promise<{ status: number; reason: string }> {

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
-import { type Ended, FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
+import { type Ended, FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
 
 /** Servers that only the commands of one test can find. */
 class User {

@@ -5,9 +5,10 @@ import type { Client } from '#ternmq/client/index.ts'
 import { slaveRules } from '#ternmq/gateways/rocketmq/guard/slave-guard.ts'
 import { RequestCode, requestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { type TestSlave, TestSystem, untilTopic } from '../harness/test-system.ts'
 import { supportedRequests } from '../supported-requests.ts'
-import { TestCli } from './test-cli.ts'
-import { type TestSlave, TestSystem, until, untilTopic } from './test-system.ts'
 
 const topic = 'orders'
 const COUNT = 20
@@ -242,6 +243,6 @@ describe('a slave', () => {
     broker.groups.forUse('g')
     broker.members.commit(1, 'g', { topic, queueId: 0 }, 7)
     system.broker?.groups.forUse('g')
-    await until(() => offsetAt(system.broker) === 7, 10_000)
+    await until(() => offsetAt(system.broker) === 7, { withinMs: 10_000 })
   })
 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
 
 const topic = 'orders'
 const news = Array.from({ length: 16 }, (_, i) => `new-${i}`)

@@ -8,10 +8,10 @@ import { originKeyOf } from '#ternmq/protocol/frame/origin.ts'
 import { decodeCommand, encodeCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { GUARDED, INNER_SECRET, ROOT } from './guarded.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem } from './test-system.ts'
 
 type Credentials = typeof ROOT
 

@@ -3,8 +3,9 @@ import type { Client } from '#ternmq/client/index.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import type { MessageQueue } from '#ternmq/protocol/model/message-queue.ts'
 import { routedQueues } from '#ternmq/protocol/model/queue-mapping.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 export const topic = 'orders'
 

@@ -5,9 +5,9 @@ import { decodeLockedQueues, encodeLockBatch } from '#ternmq/protocol/body/lock-
 import { decodeAssignments, encodeAssignmentQuery } from '#ternmq/protocol/body/query-assignment.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { decodeMappedTopic, encodeQueueMapping, lastSegment } from '#ternmq/protocol/model/queue-mapping.ts'
-import { RaftGroup } from './raft-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
 import { queueOf, StaticCluster, topic } from './static-cluster.ts'
-import { until } from './test-system.ts'
 
 /** Consumes the topic. Each message is noted as `queue offset body`. */
 function consume(client: Client, group: string, ordered = false): { seen: string[]; close(): Promise<void> } {

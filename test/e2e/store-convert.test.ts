@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
 import { unpackStore } from '../store-format/store-archive.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
 
 const SIZES = ['--mapped-file-size-commit-log', '65536', '--mapped-file-size-consume-queue', '6000']
 const folder = new URL('test/fixtures/store-dledger/', import.meta.resolve('ternmq/package.json'))

@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import type { ReceivedMessage } from '#ternmq/client/index.ts'
+import { until } from '../harness/eventually.ts'
 import { bodyText, type Content, type Ledger, type Pending } from '../store-format/ledger.ts'
 import { OpenedStore } from '../store-format/opened-store.ts'
 import { committedOffsets } from '../store-format/write-groups.ts'
 import { popInOrder } from '../store-format/write-pops.ts'
 import { commitLogOffsetOf } from '../store-format/writing.ts'
-import { until } from './test-system.ts'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS

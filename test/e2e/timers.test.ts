@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestSystem, until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 describe('messages with a delivery time', () => {
   it('are not delivered early, and not at all if they were recalled', async (t) => {

@@ -6,11 +6,13 @@ import { connect as connectPlain } from 'node:net'
 import { describe, it } from 'node:test'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { connect } from '#ternmq/client/index.ts'
-import { freePorts } from '../free-ports.ts'
-import { GroupBroker } from './broker-group.ts'
+import { GroupBroker } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { MUTUAL_TLS } from './mutual-tls.ts'
-import { FREE_PORTS, ServerProcess, testFolder } from './server-process.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 const tls = { ca: testPem('ca.pem'), cert: testPem('client.pem'), key: testPem('client.key') }
 

@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client, TransactionOutcome, TransactionProducer } from '#ternmq/client/index.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 const topic = 'orders'
 
@@ -72,7 +73,7 @@ describe('transactions', () => {
     await system.stopBroker()
     outcomes.open = 'commit'
     await system.startBroker()
-    await until(() => seen.includes('open'), 60_000)
+    await until(() => seen.includes('open'), { withinMs: 60_000 })
     assert.deepEqual(seen, ['done before', 'open'])
   })
 })

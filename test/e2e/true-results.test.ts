@@ -2,10 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { savedForms } from '#ternmq/base/written/test-forms.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { GUARDED, ROOT } from './guarded.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, until, untilTopic } from './test-system.ts'
 
 async function withOrders(t: TestContext): Promise<{ system: TestSystem; cli: TestCli }> {
   const system = await TestSystem.start(t)

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { type Client, ClientError, type Handler, topic as typed, utf8 } from '#ternmq/client/index.ts'
 import { MessageSysFlag } from '#ternmq/protocol/message/sys-flag.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { until } from './test-system.ts'
+import { until } from '../harness/eventually.ts'
 
 const topic = 'orders'
 

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { putRecord, queueOf } from '#ternmq/broker/retention/test-kept.ts'
-import { type GroupBroker, groupOf } from './broker-group.ts'
-import { RaftGroup } from './raft-group.ts'
-import { TestSystem, until } from './test-system.ts'
+import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
+import { until } from '../harness/eventually.ts'
+import { RaftGroup } from '../harness/raft-group.ts'
+import { TestSystem } from '../harness/test-system.ts'
 
 const WARNING = /could not read the next message for a copy/
 

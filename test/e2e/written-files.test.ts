@@ -4,9 +4,10 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { testPem, testPemPath } from '#ternmq/base/host/test-pem.ts'
 import { savedForms } from '#ternmq/base/written/test-forms.ts'
-import { ServerProcess, testFolder } from './server-process.ts'
-import { TestCli } from './test-cli.ts'
-import { TestSystem, untilTopic } from './test-system.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 
 interface Change {
   readonly change: string

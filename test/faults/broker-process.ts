@@ -3,7 +3,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { freePorts, type Ports } from '../free-ports.ts'
+import { freePorts, type Ports } from '../harness/free-ports.ts'
 import type { Cleanup } from './cleanup.ts'
 import { commandElsewhere, commandWithVolume, type Elsewhere, innerPidOf, type Volume } from './elsewhere.ts'
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { freePorts } from '../free-ports.ts'
+import { freePorts } from '../harness/free-ports.ts'
 import type { BrokerProcess } from './broker-process.ts'
 import { smallFiles } from './fault-store.ts'
 import { KafkaLoad } from './kafka-load.ts'

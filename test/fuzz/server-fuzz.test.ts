@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { RequestSigner } from '#ternmq/protocol/frame/signature.ts'
-import { TestSystem } from '../e2e/test-system.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { supportedRequests } from '../supported-requests.ts'
 import { brokerProbe, fuzzServer, KEPT, type Responses } from './server-fuzz.ts'
 

@@ -11,8 +11,8 @@ import {
 } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { RequestSigner } from '#ternmq/protocol/frame/signature.ts'
-import type { TestSystem } from '../e2e/test-system.ts'
-import { until } from '../e2e/test-system.ts'
+import { until } from '../harness/eventually.ts'
+import type { TestSystem } from '../harness/test-system.ts'
 import { oddRequest } from './request-grammar.ts'
 
 const REQUESTS_PER_BATCH = 25
@@ -145,10 +145,13 @@ class Peer {
     this.#awaited = opaque++
     this.#response = undefined
     this.write([encodeCommand({ ...command, opaque: this.#awaited })])
-    await until(() => {
-      assert.equal(this.#socket.closed || this.#socket.readableEnded, false, 'the connection was closed')
-      return this.#received !== undefined
-    }, 60_000)
+    await until(
+      () => {
+        assert.equal(this.#socket.closed || this.#socket.readableEnded, false, 'the connection was closed')
+        return this.#received !== undefined
+      },
+      { withinMs: 60_000 },
+    )
     const response = this.#received
     assert.ok(response)
     return response

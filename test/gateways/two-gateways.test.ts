@@ -2,8 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Consumer, MessageQueue } from '#ternmq/client/index.ts'
 import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
-import { TestCli } from '../e2e/test-cli.ts'
-import { TestSystem, until, untilTopic } from '../e2e/test-system.ts'
+import { until } from '../harness/eventually.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem, untilTopic } from '../harness/test-system.ts'
 import { type LineClient, LineKind } from './line-client.ts'
 
 /** Starts a broker with both gateways, a topic, and one client per gateway. */

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import type { TestEnd } from '../e2e/server-process.ts'
+import type { TestEnd } from '../harness/test-end.ts'
 
 /** By name. A check may return a text for its line. */
 export type Checks = Readonly<Record<string, () => Promise<unknown>>>

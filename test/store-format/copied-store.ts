@@ -5,9 +5,9 @@ import type { Endpoint } from '#ternmq/base/host.ts'
 import { connect } from '#ternmq/client/index.ts'
 import { decodeReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { ServerProcess } from '../e2e/server-process.ts'
-import { until } from '../e2e/test-system.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from '../harness/eventually.ts'
+import { freePorts } from '../harness/free-ports.ts'
+import { ServerProcess } from '../harness/server-process.ts'
 import { ROOT } from './released-program.ts'
 
 /**

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Client, MessageQueue } from '#ternmq/client/index.ts'
-import { until } from '../e2e/test-system.ts'
+import { until } from '../harness/eventually.ts'
 import type { CommittedOffset, Content, LedgerMessage } from './ledger.ts'
 import { MINUTE_MS, type Writing } from './writing.ts'
 

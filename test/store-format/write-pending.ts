@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import type { Message, MessageQueue } from '#ternmq/client/index.ts'
-import { until } from '../e2e/test-system.ts'
+import { until } from '../harness/eventually.ts'
 import { contentOf, type OpenTransaction } from './ledger.ts'
 import { HOUR_MS, MINUTE_MS, type Writing } from './writing.ts'
 

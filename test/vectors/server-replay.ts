@@ -13,7 +13,7 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { propertiesText } from '#ternmq/protocol/message/message-properties.ts'
 import { groupOfTopic, isRetryTopic } from '#ternmq/protocol/model/names.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { TestSystem } from '../e2e/test-system.ts'
+import { TestSystem } from '../harness/test-system.ts'
 import { type DecodedMessage, type FrameVector, frameVectors } from './vectors.ts'
 
 /** A request of a client to the broker and the response of RocketMQ. */

@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ServerProcess, testFolder } from '../../e2e/server-process.ts'
-import { freePorts, type Ports } from '../../free-ports.ts'
+import { freePorts, type Ports } from '../../harness/free-ports.ts'
+import { ServerProcess } from '../../harness/server-process.ts'
+import { testFolder } from '../../harness/test-end.ts'
 import { SlowRelay } from './slow-relay.ts'
 
 export const ROOT = { accessKey: 'root', secretKey: 'shop-secret' } as const

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Consumer, Handler, Producer } from '#ternmq/client/index.ts'
-import { until } from '../../e2e/test-system.ts'
+import { until } from '../../harness/eventually.ts'
 import { type Shop, sendRange } from './shop.ts'
 import { order } from './shop-messages.ts'
 

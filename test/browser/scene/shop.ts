@@ -9,7 +9,7 @@ import {
   type Message,
   type Producer,
 } from '#ternmq/client/index.ts'
-import { until } from '../../e2e/test-system.ts'
+import { until } from '../../harness/eventually.ts'
 import { ROOT } from './brokers.ts'
 
 const BATCH_SIZE = 25

@@ -4,7 +4,7 @@ import type { BrokerProcess, BrokerProcessOptions } from '../../faults/broker-pr
 import { smallFiles } from '../../faults/fault-store.ts'
 import type { Lab } from '../../faults/lab.ts'
 import { SmallDisk } from '../../faults/small-disk.ts'
-import type { Ports } from '../../free-ports.ts'
+import type { Ports } from '../../harness/free-ports.ts'
 
 /** Sparse: it takes only the space of its files. */
 const DISK_BYTES = 4 * 1024 ** 3

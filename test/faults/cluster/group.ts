@@ -4,7 +4,7 @@ import { decodeReplicationStatus, type RaftStatus } from '#ternmq/protocol/body/
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { Site } from '../../crash/replication/site.ts'
 import { waitFor } from '../../crash/replication/wait-for.ts'
-import { freePorts } from '../../free-ports.ts'
+import { freePorts } from '../../harness/free-ports.ts'
 import type { Lab } from '../lab.ts'
 import { interop } from './interop.ts'
 import type { Machine } from './network.ts'

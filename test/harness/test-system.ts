@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealDisk } from '#ternmq/base/host/real/real-disk.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
@@ -14,7 +13,8 @@ import { type Client, type ConnectOptions, connect } from '#ternmq/client/index.
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import type { GatewayKind } from '#ternmq/server/system/gateway.ts'
 import { System } from '#ternmq/server/system/system.ts'
-import { freePorts } from '../free-ports.ts'
+import { eventually } from './eventually.ts'
+import { freePorts } from './free-ports.ts'
 
 /** Collects logged errors, which make the test fail. */
 export class FaultLog {
@@ -232,23 +232,7 @@ export class TestSystem {
   }
 }
 
-/** Waits until the condition is true. Checks it every 5 ms. */
-export async function until(isDone: () => boolean | Promise<boolean>, withinMs = 60_000): Promise<void> {
-  const deadlineMs = performance.now() + withinMs
-  while (!(await isDone())) {
-    if (performance.now() > deadlineMs)
-      throw new Error(`timeout after ${withinMs} ms while waiting for ${isDone.toString()}`)
-    await pause(5)
-  }
-}
-
 /** Waits until the NameServers have the route of a topic. */
 export async function untilTopic(client: Client, topic: string): Promise<void> {
-  await until(async () => {
-    try {
-      return (await client.admin.queues(topic)).length > 0
-    } catch {
-      return false // the topic does not exist yet
-    }
-  })
+  await eventually(async () => (await client.admin.queues(topic)).length > 0, { what: `topic ${topic}` })
 }

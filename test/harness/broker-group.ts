@@ -7,7 +7,7 @@ import type { Host } from '#ternmq/base/host.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
-import { freePorts } from '../free-ports.ts'
+import { freePorts } from './free-ports.ts'
 import type { TestSystem } from './test-system.ts'
 
 /** A broker of a group, with its store in memory. It has a NameServer if `namesrvPort` is set. */

@@ -6,10 +6,11 @@ import type { Net } from '#ternmq/base/host.ts'
 import type { Client, ConnectOptions } from '#ternmq/client/index.ts'
 import type { RaftStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { freePorts } from '../free-ports.ts'
+import { until } from './eventually.ts'
+import { freePorts } from './free-ports.ts'
 import { RaftMember } from './raft-member.ts'
 import { TestCli } from './test-cli.ts'
-import { FaultLog, TestSystem, until, untilTopic } from './test-system.ts'
+import { FaultLog, TestSystem, untilTopic } from './test-system.ts'
 
 const WAIT_MS_MAX = 30_000
 
@@ -119,13 +120,16 @@ export class RaftGroup {
 
   /** Lets the leader hand over to a member. */
   async transfer(to: RaftMember): Promise<void> {
-    await until(async () => {
-      // a member that is behind for a moment is refused
-      await this.change(RequestCode.TERN_TRANSFER_LEADER, to.name).catch((error) =>
-        assert.match(error.message, /cannot take over now/),
-      )
-      return this.leader === to
-    }, WAIT_MS_MAX)
+    await until(
+      async () => {
+        // a member that is behind for a moment is refused
+        await this.change(RequestCode.TERN_TRANSFER_LEADER, to.name).catch((error) =>
+          assert.match(error.message, /cannot take over now/),
+        )
+        return this.leader === to
+      },
+      { withinMs: WAIT_MS_MAX },
+    )
   }
 
   /** Sends a request about a member to the group. */
@@ -194,7 +198,7 @@ export class RaftGroup {
       const masters = [...brokerAddrTable.values()].map(({ brokerAddrs }) => brokerAddrs.get(0))
       return masters.includes(leader?.address ?? '') && this.#isWhole
     }
-    await until(isSettled, WAIT_MS_MAX).catch((cause) => {
+    await until(isSettled, { withinMs: WAIT_MS_MAX }).catch((cause) => {
       const logs = this.members.map(({ log, name }) => `${name}: ${log.slice(-12).join('\n    ')}`)
       throw new Error(`the group has not settled\n${logs.join('\n')}`, { cause })
     })
