@@ -15,7 +15,7 @@ describe('the commands that run test suites', () => {
   const helps = [
     { command: [INTEROP], names: ['--check', 'mqadmin'] },
     { command: [KAFKA], names: ['--short', 'librdkafka'] },
-    { command: [CONNECTORS], names: ['debezium', '--jar', '5e13440'] },
+    { command: [CONNECTORS], names: ['debezium', '--program', 'v1.5.0'] },
     { command: ['scripts/suite.mjs', 'browser'], names: ['--size', 'create-topic'] },
     { command: ['scripts/suite.mjs', 'crash'], names: ['loss', 'replication'] },
     { command: ['scripts/suite.mjs', 'crash', 'loss'], names: ['--keep'] },
@@ -44,7 +44,7 @@ describe('the commands that run test suites', () => {
     { command: [INTEROP, '--only', 'no-such-name'], known: 'java5-json' },
     { command: [KAFKA, '--check', 'no-such-name'], known: 'group-static' },
     { command: [CONNECTORS, 'no-such-name'], known: 'debezium' },
-    { command: [CONNECTORS, 'flink', '--jar', 'no-such-name'], known: '5e13440' },
+    { command: [CONNECTORS, 'loggie', '--program', 'no-such-name'], known: 'v1.5.0' },
     { command: ['scripts/suite.mjs', 'crash', 'no-such-name'], known: 'replication' },
     { command: ['scripts/suite.mjs', 'faults', '--only', 'no-such-name'], known: 'full-disk' },
     { command: ['scripts/suite.mjs', 'faults', 'simulation', '--only', 'no-such-name'], known: 'planted' },

@@ -27,6 +27,31 @@ const features = `
   .trim()
   .split('\n')
 
+const otherProjects = `## Other projects' tests
+
+These are recorded results with builds up to TernMQ 0.2.0. TernMQ's suites do not repeat them.
+
+| tests | version | result |
+|---|---|---|
+| rocketmq-e2e, Java with gRPC | 7811611, client 5.0.3 | 119 of 119 pass. RocketMQ 5.5.0 with its proxy: 119, of which 13 needed a second attempt on a busy machine |
+| rocketmq-e2e, Go with gRPC | 7811611, client of March 2023 | 6 of 6 pass, as with RocketMQ 5.5.0 |
+| rocketmq-e2e, Java with remoting; Spring | 7811611, client 4.9.3; \`rocketmq-spring\` 2.2.3 | 82 and 11 tests. \`testNullConsumption\` fails on a busy machine: its group [starts at an empty queue](#clients) |
+| RocketMQ Streams, \`WordCount\` example | 22976de | correct counts |
+| a Flink 1.15.0 job with rocketmq-flink | 5e13440; fce246b fails at its start | no loss after a broker restart, or \`kill -9\` of the broker or job |
+| franz-go, tests that use a broker | 1.22.4 | of 40, 29 pass, including \`TestGroupETL\` and \`TestTxnEtl\`; 7 skip themselves; 4 fail |
+
+The Java tests ran with \`enablePropertyFilter=true\`. Two gRPC tests got a closed loopback port as their wrong address.
+
+franz-go's loads had 20,000 records instead of 500,000. Six skipped tests need share groups or KIP-848, and one needs a
+broker without old Produce versions. These fail:
+
+| test | it expects |
+|---|---|
+| \`TestConsumeRegex\` | the topic \`__consumer_offsets\` |
+| \`TestIssueFetchLargerThanBrokerMaxReadBytes\` | that \`max.message.bytes\` allows 5 MiB. \`maxMessageSize\` (4 MiB) still applies |
+| \`TestPooling\`, \`TestConsumeMaxDecompressBatchBytes\` | to fetch the compressed batch that it has sent |
+`
+
 /** The sections of docs/reference/compatibility.md about clients. */
 export const clientsDoc: readonly string[] = [
   '## Clients',
@@ -68,4 +93,5 @@ export const clientsDoc: readonly string[] = [
   '|---|---|---|---|---|',
   ...features,
   '',
+  otherProjects,
 ]

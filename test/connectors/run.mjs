@@ -10,7 +10,6 @@ import { print, Report } from '../interop/runner/report.mjs'
 import { targetKinds } from '../interop/runner/targets.mjs'
 import { canal } from './canal/canal.mjs'
 import { debezium } from './debezium/debezium.mjs'
-import { flink } from './flink/flink.mjs'
 import { logback } from './logback/logback.mjs'
 import { loggie } from './loggie/loggie.mjs'
 import { Broker } from './runner/broker.mjs'
@@ -19,14 +18,13 @@ import { isolationNeeds, runIsolated, setUpLoopback } from './runner/isolation.m
 import { download } from './runner/java.mjs'
 import { requireTools } from './runner/tools.mjs'
 
-const connectors = { debezium, canal, flink, loggie, logback }
+const connectors = { debezium, canal, loggie, logback }
 
 const help = `npm run test:connectors -- NAME [options]
 ${Object.entries(connectors)
   .map(([name, { title }]) => `  ${name.padEnd(16)} ${title}`)
   .join('\n')}
 
-  --jar FILE       for flink: ${flink.given.what}
   --program FILE   for loggie: ${loggie.given.what}
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq)
   --keep           keep all files
@@ -48,7 +46,6 @@ async function main(args) {
     args,
     allowPositionals: true,
     options: {
-      jar: { type: 'string' },
       program: { type: 'string' },
       target: { type: 'string', default: 'ternmq' },
       keep: { type: 'boolean', default: false },

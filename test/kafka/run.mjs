@@ -9,7 +9,7 @@ const help = `npm run test:kafka -- [options]
   --target KIND    ${targetKinds.join(' or ')} (default: ternmq). The real Kafka tests the checks themselves
   --only a,b       run only these suites
   --check a,b      run only these checks
-  --short          leave out franz-go, and checks that start further JVMs; CI does
+  --short          leave out long suites, and checks that start further JVMs; CI does
   --jobs N         number of suites that run at the same time (default: 2)
   --keep           keep all files
 

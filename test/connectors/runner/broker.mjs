@@ -26,7 +26,7 @@ export class Broker {
    * @param user name of the connector's user. Without it, the broker requires no signatures
    * @param rights actions of that user, by resource
    */
-  static async start({ kind, dir, topics, groups = [], user, rights = {} }) {
+  static async start({ kind, dir, topics, user, rights = {} }) {
     const signer = user ? credentials : undefined
     const settings = {
       autoCreateTopicEnable: false,
@@ -35,7 +35,7 @@ export class Broker {
     }
     const target = await Target.start({ kind, dir, settings, signer })
     const commands = new CommandLine(target.namesrv, signer)
-    for (const group of ['reader', ...groups]) await commands.values('group', 'create', group)
+    await commands.values('group', 'create', 'reader')
     if (user) await commands.values('acl', 'create-user', user, '--password', SECRET)
     for (const [resource, actions] of Object.entries(rights))
       await commands.values('acl', 'grant', `User:${user}`, resource, actions)
@@ -49,10 +49,6 @@ export class Broker {
 
   get namesrv() {
     return this.#target.namesrv
-  }
-
-  get client() {
-    return this.#client
   }
 
   /** @param how `stop` for a clean stop, `kill` for kill -9 */

@@ -18,24 +18,14 @@ export async function runChecks(suite, checks, report) {
 /**
  * Checks of a connector that promises each item at least once.
  * @param brokerMissed what the connector prints when it cannot reach the broker
- * @param produceInOutage gives it items while the broker is down
  * @param afterOutage what an operator must do when the broker is back
- * @param startAgain starts the connector after it was killed
  */
-export function deliveryChecks({
-  broker,
-  service,
-  flow,
-  brokerMissed,
-  produceInOutage = () => flow.produce(),
-  afterOutage = () => undefined,
-  startAgain = () => service.start(),
-}) {
+export function deliveryChecks({ broker, service, flow, brokerMissed, afterOutage = () => undefined }) {
   const outage = async (how) => {
     service.forgetOutput()
     await flow.produce()
     await broker.end(how)
-    await produceInOutage()
+    await flow.produce()
     await service.printed(brokerMissed)
     await broker.startAgain()
     await afterOutage()
@@ -60,7 +50,7 @@ export function deliveryChecks({
       await flow.produce()
       await service.kill()
       await flow.produce()
-      await startAgain()
+      await service.start()
       return flow.expectAll()
     },
   }

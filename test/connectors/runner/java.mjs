@@ -29,12 +29,11 @@ export function jvmOptions(dir) {
 
 /**
  * Compiles the class `main` of a connector's folder into `dir`, which is on the class path.
- * @param jars come before the downloaded ones
  * @param opens packages of the JDK that the connector reads by reflection
  * @returns the command that starts it
  */
-export async function compile({ name, main, dir, jars = [], opens = [] }) {
-  const classPath = [dir, ...jars, `${libOf(name)}/*`].join(':')
+export async function compile({ name, main, dir, opens = [] }) {
+  const classPath = [dir, `${libOf(name)}/*`].join(':')
   await runToEnd({
     name: 'javac',
     command: 'javac',

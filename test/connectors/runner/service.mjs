@@ -13,12 +13,11 @@ export class Service {
     this.#options = options
   }
 
-  async start(moreArgs = []) {
-    const { name, dir, args, ready } = this.#options
+  async start() {
+    const { name, dir, ready } = this.#options
     this.forgetOutput()
     this.#child = new Child({
       ...this.#options,
-      args: [...args, ...moreArgs],
       logFile: join(dir, `${name}.log`),
       onOutput: (text) => {
         this.#output += text

@@ -27,7 +27,6 @@ const preparations = {
   node: (logDir) => installPackages(logDir, inSuite('node')),
   python: (logDir) => installVenv(logDir, inSuite('python')),
   'python/earlier': (logDir) => installVenv(logDir, inSuite('python/earlier')),
-  go: () => requireTools(['go']),
 }
 
 export async function prepare(needs, logDir) {

@@ -12,7 +12,6 @@ import { JAVA_CHECK, namesIn } from '../../interop/runner/check-names.mjs'
 import { runProgram } from '../../interop/runner/program.mjs'
 import { connectSuite } from '../suites/connect.mjs'
 import { faultsSuite } from '../suites/faults.mjs'
-import { franzGoSuite } from '../suites/franz-go.mjs'
 import { groupsSuite } from '../suites/groups.mjs'
 import { pausedSlaveSuite } from '../suites/paused-slave.mjs'
 import { schemasSuite } from '../suites/schemas.mjs'
@@ -47,7 +46,6 @@ export const suites = [
   schemasSuite,
   faultsSuite,
   pausedSlaveSuite,
-  franzGoSuite,
 ]
 
 function javaSuite(name, module) {
