@@ -20,7 +20,7 @@ const features = `
 | queries by key and id, message traces | yes | | | |
 | offset resets while consumers run | yes | | | |
 | namespaces, units, the VIP port | yes | | | |
-| users and policies (ACL 2.0), accounts of ACL 1.0 | yes | | yes | |
+| users and policies (ACL 2.0), ACL 1.0 accounts | yes | | yes | |
 | TLS | yes | | | |
 | restart and \`kill -9\` of the broker | yes | yes | yes | |
 `

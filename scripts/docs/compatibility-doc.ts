@@ -131,7 +131,7 @@ export function compatibilityDoc(supported: SupportedRequests): string {
     '',
     '## Request codes',
     '',
-    `TernMQ supports ${count} of the ${ofRocketmq.length} codes of RocketMQ 5. Other codes get the response REQUEST_CODE_NOT_SUPPORTED (3). Codes from 31001 on are extensions of TernMQ.`,
+    `TernMQ supports ${count} of the ${ofRocketmq.length} RocketMQ 5 codes. Other codes get the response REQUEST_CODE_NOT_SUPPORTED (3). Codes from 31001 on are TernMQ extensions.`,
     '',
     '| code | name | supported by |',
     '|---|---|---|',

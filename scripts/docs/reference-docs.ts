@@ -56,7 +56,7 @@ export function settingsDoc(): string {
     '| another `mappedFileSizeConsumeQueue`, `maxHashSlotNum` or `maxIndexNum` than before | queues and key index keep their sizes, also in new files |',
     '| `mapedFileSize...`, as up to RocketMQ 4.3 | read as `mappedFileSize...` |',
     '| a new `storePathRootDir` with a log that was in use | refused. `acceptLostLog` starts without groups and offsets, and creates the topics again |',
-    '| no `storePathRootDir` | uses `./data`. A warning names the store of RocketMQ in `~/store`, if there is one |',
+    '| no `storePathRootDir` | uses `./data`. A warning names the RocketMQ store in `~/store`, if there is one |',
     '| an empty folder directly above a store, or in it | starts a new store. A warning names the other one |',
     '| another `mappedFileSizeCommitLog` than before | refused |',
     '| a folder without the log, or with a part of it: a wrong path, a disk that is not mounted | refused. `acceptLostLog` starts without these messages |',
@@ -64,7 +64,7 @@ export function settingsDoc(): string {
     '| a path with a trailing comment, a variable, a placeholder, `~`, unusual quotes or a single backslash | refused. `acceptOddPaths` uses the path unchanged |',
     `| ${foreignNames.map((name) => `\`${name}\``).join(', ')}, if they change the place or format of data or who is the master, and stores written with them | refused |`,
     '',
-    'Before the first start on a store of RocketMQ, check that all disks of its log are mounted: TernMQ cannot always detect that its oldest files are missing. A warning names folders without files.',
+    'Before the first start on a RocketMQ store, check that all disks of its log are mounted: TernMQ cannot always detect that its oldest files are missing. A warning names folders without files.',
     ...otherSettings(),
     '',
   ].join('\n')

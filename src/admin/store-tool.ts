@@ -104,13 +104,13 @@ export interface StoreTool {
    * @throws MqError notSupported for the store of a member of a Raft group
    */
   rebuild(dir: string, delayLevels?: string): Promise<RebuildReport>
-  /** Copies a store of DLedger to a new one of a single broker. Takes both locks itself. */
+  /** Copies a DLedger store to a new one of a single broker. Takes both locks itself. */
   convert(conversion: Conversion, notify: (text: string) => void): Promise<ConversionReport>
   /**
    * Adds the accounts of the files in a folder to a plain_acl.yml. The broker may be running.
    * @returns the access keys of those that it did not have
    */
   copyAccounts(dir: string, path: string): Promise<string[]>
-  /** Reports what a start would do with a settings file of RocketMQ and its store. Changes and locks nothing. */
+  /** Reports what a start would do with a RocketMQ settings file and its store. Changes and locks nothing. */
   examine(file: string, report: Report, notify: (text: string) => void): Promise<void>
 }

@@ -4,7 +4,7 @@ import type { Access, Action } from './policy.ts'
 import { RemotePattern } from './remote-pattern.ts'
 import { meantNameOf } from './resource.ts'
 
-/** An account of ACL 1.0, as in plain_acl.yml (RocketMQ PlainAccessConfig). */
+/** An ACL 1.0 account, as in plain_acl.yml (RocketMQ PlainAccessConfig). */
 export interface PlainAccount {
   readonly accessKey: string
   readonly secretKey: string
@@ -36,7 +36,7 @@ const perms: Readonly<Record<string, Perm>> = {
   'SUB|PUB': ['Pub', 'Sub'],
 }
 
-/** Accounts of ACL 1.0. */
+/** ACL 1.0 accounts. */
 export class PlainAccounts implements Authority {
   #accounts: PlainAccount[] = []
   #principals = new Map<string, PlainPrincipal>()

@@ -14,7 +14,7 @@ export interface ResourcePattern {
   readonly kind: PatternKind
   /** As it was written. '' for all names. */
   readonly name: string
-  /** Only if `name` is one of Kafka that the broker stores under another. The pattern matches both. */
+  /** Only if `name` is a Kafka name that the broker stores under an alias. The pattern matches both. */
   readonly alias?: string
 }
 
@@ -68,7 +68,7 @@ export function storedPatternText(pattern: ResourcePattern): string {
 
 /**
  * Whether two texts are spellings of one resource.
- * @param held by a broker. One of RocketMQ may have texts that are not valid here
+ * @param held by a broker. A RocketMQ broker may have texts that are not valid here
  * @throws MqError invalidParameter if `written` is not valid
  */
 export function isSameResource(held: string, written: string): boolean {

@@ -38,8 +38,7 @@ export const errorKinds = {
   replicaTimeout: 'the message is stored, but slaves did not copy it in time',
   storeLocked: 'another process uses the store directory',
   storeUnreadable: 'the store directory contains data that is not from TernMQ or RocketMQ, or is damaged',
-  storeTooNew:
-    'the store was written by a newer version of TernMQ, in a format that this version cannot read',
+  storeTooNew: 'the store was written by a newer TernMQ version, in a format that this version cannot read',
   portTaken: 'the port to listen on is in use',
   badSetting: 'a setting is unknown, malformed or out of range',
   connectionLost: 'the connection was closed before a response arrived',

@@ -305,7 +305,7 @@ export interface ServerTls {
   readonly isOnDemand?: boolean
   /** Protocols that are offered by ALPN. A client that names none is served too. Default: none. */
   readonly protocols?: readonly string[]
-  /** Their plain connections are served too. */
+  /** Processes whose plain connections are served too. */
   readonly siblings?: Siblings | undefined
 }
 

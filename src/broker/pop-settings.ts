@@ -4,7 +4,7 @@ import type { MessageRequestMode } from '../protocol/body/message-request-mode.t
 export interface PopSettings {
   /** Percentage of pops that read the retry topic first. */
   readonly popFromRetryProbability: number
-  /** The same for pops that follow the priority. */
+  /** Percentage of priority pops that read the retry topic first. */
   readonly popFromRetryProbabilityForPriority: number
   /** Whether a higher number is a higher priority. */
   readonly priorityOrderAsc: boolean

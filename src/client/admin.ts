@@ -22,7 +22,7 @@ import { ClientError, clientErrorOf, refusalOf } from './client-error.ts'
 import type { Boundary } from './cluster/broker-requests.ts'
 import type { ClientInstance } from './cluster/client-instance.ts'
 
-/** As in mqadmin. A busy broker of RocketMQ can need more than 3 s for GET_BROKER_RUNTIME_INFO. */
+/** As in mqadmin. A busy RocketMQ broker can need more than 3 s for GET_BROKER_RUNTIME_INFO. */
 const TIMEOUT_MS = 5000
 
 /** A group can have offsets in a hundred thousand queues, which the broker reads in slices. */

@@ -160,7 +160,7 @@ export function connect(options?: ConnectOptions | string): Promise<Client> {
 }
 
 /**
- * Like `connect`, for the tools of TernMQ. Their sends and pulls are written to the audit log. Not published.
+ * Like `connect`, for the TernMQ tools. Their sends and pulls are written to the audit log. Not published.
  * @param origin undefined for an application
  */
 export async function connectAs(

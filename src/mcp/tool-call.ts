@@ -7,9 +7,9 @@ import type { Tool } from './tools.ts'
 
 /** Texts of the arguments of a call. */
 interface Arguments {
-  /** Those for the verb. */
+  /** Options for the verb. */
   readonly given: Readonly<Record<string, string>>
-  /** Those of `Tool.ownOptions`. */
+  /** Values of `Tool.ownOptions`. */
   readonly own: Readonly<Record<string, string>>
 }
 

@@ -30,7 +30,7 @@ interface Program extends Cli {
 /** V8 copies a cache that does not begin at a multiple of 8. */
 const CACHE_HEADER_BYTES = 8
 
-/** Modules of Node.js that few commands use, and that take milliseconds to load. */
+/** Node.js modules that few commands use, and that take milliseconds to load. */
 const RARE_MODULES = ['node:child_process', 'node:crypto', 'node:readline/promises', 'node:tls']
 
 /**
@@ -72,7 +72,7 @@ function loadedWhenUsed(load: () => Readonly<Record<string | symbol, unknown>>):
 
 /**
  * Loads a bundle with V8's code cache beside it. Without it, a third of the start would be parsing
- * and compiling. Other versions of V8 reject the cache and compile (docs/decisions/0013).
+ * and compiling. Other V8 versions reject the cache and compile (docs/decisions/0013).
  * @param shared modules that the bundle shares with its caller, by name
  */
 export function loadBundle<Exports>(

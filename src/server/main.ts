@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Uses old syntax and no static imports, so that old versions of Node.js print this message instead
+// Uses old syntax and no static imports, so that old Node.js versions print this message instead
 // of a syntax error.
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (process.pid === 1) {

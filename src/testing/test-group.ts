@@ -79,7 +79,7 @@ export class TestGroup {
     return this.#hasGrpc ? this.#members.map(({ port }) => port + GRPC_DISTANCE) : []
   }
 
-  /** The same for Kafka clients. */
+  /** Kafka ports of all members. Empty if Kafka is off. */
   get kafkaPorts(): number[] {
     return this.#hasKafka ? this.#members.map(({ port }) => port + KAFKA_DISTANCE) : []
   }

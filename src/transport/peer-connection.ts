@@ -14,7 +14,7 @@ import type { TurnShare } from './turn-share.ts'
 const STEPS_PER_READING = 16
 const STEP_BYTES_SHIFT = 12
 
-/** So few bytes of requests may use the reserve of a turn. */
+/** Requests of up to this size may use the reserve of a turn. */
 const LITTLE_BYTES = 2048
 
 /** Output is sent at the end of the turn. Its time is estimated in advance. */

@@ -51,7 +51,7 @@ class PipeEnd extends PeerConnection {
     this.start()
   }
 
-  /** What it reads goes to the other side, so it pauses while that one does not read. */
+  /** Backpressure: input goes to the other side, so reading pauses while that side does not read. */
   override isBackedUp(bytesMax?: number): boolean {
     const other = this.#other
     if (other.isClosed || !other.#hasUnread(bytesMax)) return false

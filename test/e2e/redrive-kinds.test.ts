@@ -178,7 +178,7 @@ describe('a redrive to the group', () => {
     cli.onRequest = ({ code }) => {
       if (code === RequestCode.TERN_GET_REPLICATION) throw new ClientError('notSupported', 'unknown request')
     }
-    assert.match(await warning(), /RocketMQ do not deliver these to 5.x clients/)
+    assert.match(await warning(), /RocketMQ brokers do not deliver these to 5.x clients/)
     assert.doesNotMatch(await warning('--target', 'origin'), /RocketMQ/)
   })
 })

@@ -137,7 +137,7 @@ describe('A store of DLedger', () => {
 
   it('is named by the other store commands', async (t) => {
     const { error } = await new TestCli().run('store', 'check', unpacked(t))
-    assert.match(error, /format of DLedger: .*ternmq store convert/)
+    assert.match(error, /DLedger format: .*ternmq store convert/)
   })
 })
 

@@ -71,7 +71,7 @@ function unknownOption({ words, options }: Pick<Offer, 'words' | 'options'>, nam
   )
 }
 
-/** The same call for a shell. The command asks for a password, and the value of a secret setting is `***`. */
+/** Returns a call as a shell command. The command asks for a password, and a secret setting's value is `***`. */
 export function commandOf({ offer: { verb, words }, given, input }: Call): string {
   const flags = Object.entries(verb.options).flatMap(([name, { form }]) => {
     const text = given[name]

@@ -126,7 +126,7 @@ export class TrialLoad {
       this.#cluster ??= new Cluster(client)
       const options = { timeoutMs: SEND_MS_MAX, compressBytesMin: Number.MAX_SAFE_INTEGER }
       const producer = client.producer(options)
-      // it connects before the measurement
+      // the first send opens the connection before the measurement
       await this.#sendOne(producer, Buffer.alloc(1))
       this.#producers.push(producer)
     }

@@ -35,7 +35,7 @@ export function reasonText(error: unknown, failed: FailedVerb | undefined): stri
   return alias === undefined ? reason : `${reason.replace(/\.$/, '')}. ${alias}`
 }
 
-/** Not for a server that does not respond: that has nothing to do with names. */
+/** Returns no hint if a server does not respond, because no name causes that error. */
 export function aliasHintOf(error: unknown, { given, verb }: FailedVerb): string | undefined {
   const isAboutName = error instanceof MqError && !['connectionLost', 'timeout'].includes(error.kind)
   return isAboutName ? aliasHint(verb, given) : undefined
@@ -49,7 +49,7 @@ function reasonOf(error: unknown, failed: FailedVerb): string {
 }
 
 /**
- * Replaces messages of RocketMQ that are hard to understand. Brokers of TernMQ return the same
+ * Replaces RocketMQ error messages that are hard to understand. TernMQ brokers return the same
  * ones.
  */
 function plainText(error: ClientError, command: FailedVerb): string | undefined {
@@ -97,7 +97,7 @@ export function wholeMessageOf(error: unknown): string {
 }
 
 /**
- * Errors about the user or its permissions, from brokers of TernMQ and RocketMQ. Brokers return
+ * Errors about the user or its permissions, from TernMQ and RocketMQ brokers. Brokers return
  * NO_PERMISSION for many other reasons too.
  */
 const ACCESS_REFUSED =

@@ -50,7 +50,7 @@ export async function runMqadmin(
   return runVerb(verb, parsed.given, { options, environment })
 }
 
-/** A sub-command of mqadmin, its verb, and the options for its flags. */
+/** An mqadmin sub-command, its verb, and the options for its flags. */
 export interface MqadminEntry {
   readonly name: string
   /** `topic create` */
@@ -58,7 +58,7 @@ export interface MqadminEntry {
   readonly flags: MqadminAlias['flags']
 }
 
-/** All sub-commands of mqadmin, by name. */
+/** All mqadmin sub-commands, by name. */
 export function mqadminEntries(): MqadminEntry[] {
   return verbs
     .flatMap((verb) => mqadminOf(verb))
@@ -120,7 +120,7 @@ function addText(
 }
 
 /**
- * The text of an option, or undefined if it needs a value and has none. Some flags of mqadmin have
+ * The text of an option, or undefined if it needs a value and has none. Some mqadmin flags have
  * a value where our option is a switch.
  */
 function givenText(verb: Verb, option: string, value: string | undefined): string | undefined {
@@ -162,7 +162,7 @@ function* flagsIn(argv: readonly string[]): Generator<GivenFlag> {
   }
 }
 
-/** The flag of mqadmin for an option, or the name of the option if there is none. */
+/** The mqadmin flag for an option, or the name of the option if there is none. */
 function flagOf({ flags }: MqadminAlias, option: string): string {
   const entry = Object.entries(flags).find(([, name]) => name === option)
   return entry ? flagText(entry[0].split(',')[0] ?? '') : option
@@ -191,5 +191,5 @@ function helpText(): string {
   const entries = mqadminEntries()
   const width = highestOf(entries.map((entry) => entry.name.length))
   const lines = entries.map((entry) => `  ${entry.name.padEnd(width)}  ternmq ${entry.verb}\n`)
-  return `Usage: ternmq mqadmin <sub-command> <flags>\n\nSub-commands, and the commands of TernMQ for the same:\n${lines.join('')}`
+  return `Usage: ternmq mqadmin <sub-command> <flags>\n\nSub-commands, and the TernMQ commands for the same:\n${lines.join('')}`
 }

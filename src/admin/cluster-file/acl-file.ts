@@ -34,7 +34,7 @@ type FileRights = Named<Named<FileRight>>
 export interface FileAcl {
   readonly users: FileUsers
   readonly rights: FileRights
-  /** They apply where none of `rights` does. */
+  /** Rights that apply where no entry of `rights` does. */
   readonly defaultRights: FileRights
 }
 
@@ -79,7 +79,7 @@ function readRightsOfUser(
   for (const [name, entry] of resources.table()) {
     const resource = entryOf(known, name) ? name : entry.check(() => spellingOf(name, spellings))
     const right = readRight(entry, entryOf(known, resource), isTernmq)
-    // a broker keeps one entry for a name of Kafka and its alias
+    // a broker keeps one entry for a Kafka name and its alias
     if (rights.get(resource)?.decision !== 'Deny') rights.set(resource, right)
     if (isTernmq) spellings.push(resource)
   }
@@ -235,7 +235,7 @@ export function objectsOf(body: Buffer, what: string): JsonFields[] {
     : [new JsonFields(value, what)]
 }
 
-/** The user that a broker creates at each start. Undefined if it has none, or is one of RocketMQ. */
+/** The user that a broker creates at each start. Undefined if it has none, or runs RocketMQ. */
 export async function initialUserAt(cluster: Cluster, address: string): Promise<string | undefined> {
   return (await cluster.broker(address, RequestCode.AUTH_LIST_USER)).extFields[INITIAL_USER]
 }

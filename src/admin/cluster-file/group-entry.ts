@@ -240,7 +240,7 @@ function sortedSubscriptions(all: readonly FileSubscription[]): FileSubscription
   return all.toSorted((one, other) => (JSON.stringify(one) < JSON.stringify(other) ? -1 : 1))
 }
 
-// Brokers of TernMQ store these parts as a tool has sent them, so they can have any form.
+// TernMQ brokers store these parts as a tool has sent them, so they can have any form.
 
 function objectOf(value: FastJson): FastJsonObject {
   return typeof value === 'object' && value !== null ? (value as FastJsonObject) : {}

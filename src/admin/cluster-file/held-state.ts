@@ -72,7 +72,7 @@ export async function heldAt(cluster: Cluster, address: string): Promise<Held> {
   }
 }
 
-/** Empty for brokers of RocketMQ 4, which have no modes. */
+/** Empty for RocketMQ 4 brokers, which have no modes. */
 async function modesAt(cluster: Cluster, address: string): Promise<MessageRequestModeTable> {
   try {
     return decodeMessageRequestModeTable(

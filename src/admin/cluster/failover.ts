@@ -14,7 +14,7 @@ export interface QueuePlace {
   address: string
 }
 
-/** Whether a restart or a change of leader can cause this error. */
+/** Whether a restart or a leader change can cause this error. */
 export function isOutage(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.retriable || error.code === 'notMaster')
 }

@@ -35,7 +35,7 @@ export async function kindOfRecordAt(
   return body ? decodeKindOfRecord(body) : {}
 }
 
-/** RocketMQ does not support these requests, and earlier versions of TernMQ deny requests that they do not know. */
+/** RocketMQ does not support these requests, and earlier TernMQ versions deny requests that they do not know. */
 async function ifKnown(response: Promise<{ readonly body: Buffer }>): Promise<Buffer | undefined> {
   try {
     return (await response).body

@@ -61,7 +61,7 @@ export function requestParts<Entry>(
 
 /**
  * Lets a broker check a list in parts. That changes nothing.
- * @returns false if it does not have such a request, as brokers of RocketMQ
+ * @returns false if it does not have such a request, as RocketMQ brokers
  * @throws ClientError for the first entry that it would refuse
  */
 export async function checkInParts<Entry>(
@@ -73,7 +73,7 @@ export async function checkInParts<Entry>(
     try {
       await check(encode(part))
     } catch (error) {
-      // earlier versions of TernMQ deny requests that they do not know
+      // earlier TernMQ versions deny requests that they do not know
       const mayLack = error instanceof ClientError && ['notSupported', 'noPermission'].includes(error.code)
       if (index === 0 && mayLack) return false
       throw error

@@ -4,7 +4,7 @@ import { partsOfProblem } from './problem-text.ts'
 import type { RaftGroup } from './raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from './raft-leader.ts'
 
-/** More changes of the leader in ten minutes than a start and a rolling upgrade of three members cause. */
+/** More leader changes in ten minutes than a start and a rolling upgrade of three members cause. */
 const ELECTIONS_MAX = 4
 
 /** Something about a Raft group, for people. Without `todo`, it is in order. */
@@ -59,7 +59,7 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
   }
   if (problem !== '')
     return { what, finding: `${at} has a problem${reason}`, todo: advice ?? 'check its log' }
-  // without a leader, nobody knows what a member lacks
+  // without a leader, a member's lag is unknown
   if (!hasLeader(group)) return { what, finding: `${at} runs` }
   if (isInSync && role !== 'LEARNER') return { what, finding: `${at} is in sync` }
   return {

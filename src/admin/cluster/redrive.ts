@@ -161,7 +161,7 @@ class Redrive implements RedriveResult {
   readonly #failover: Failover
   /** The dead letters of the present part that have no result yet. */
   #open = new Set<MessageExt>()
-  /** Those of them that a broker may have stored. */
+  /** The open dead letters whose copies a broker may have stored. */
   readonly #sent = new Set<MessageExt>()
   /** By address: whether a broker stores the messages of a connection in their order. */
   readonly #keepsOrder = new Map<string, boolean>()
@@ -266,7 +266,7 @@ function popMarkOf({ properties }: MessageExt): [string, string][] {
   return time === undefined ? [] : [[PropertyName.FIRST_POP_TIME, time]]
 }
 
-/** Warns if the broker is one of RocketMQ, which does not deliver its retry topic to every kind of group. */
+/** Warns if the broker runs RocketMQ, which does not deliver its retry topic to every kind of group. */
 export async function checkRetryTarget(context: VerbContext, group: string): Promise<void> {
   const { cluster } = context
   const readers = await readersIfThere(cluster, dlqTopicOf(group), { from: { offset: 0 } })
@@ -274,7 +274,7 @@ export async function checkRetryTarget(context: VerbContext, group: string): Pro
   const statuses = await mapTogether(addresses, (address) => statusIfSupported(cluster, address))
   if (statuses.includes('notSupported'))
     context.warn(
-      'brokers of RocketMQ do not deliver these to 5.x clients, nor to consumers that keep the order. For those, use --target origin',
+      'RocketMQ brokers do not deliver these to 5.x clients, nor to consumers that keep the order. For those, use --target origin',
     )
 }
 

@@ -51,7 +51,7 @@ export class RedrivenCopies {
     return false
   }
 
-  /** The retry topics for pops that have messages. A broker of TernMQ stores the copies there if the group pops. */
+  /** The retry topics for pops that have messages. A TernMQ broker stores the copies there if the group pops. */
   #popTopicsOf(address: string, origin: string): Promise<string[]> {
     const key = `${address} ${origin}`
     const names = [popRetryTopicOf(this.#group, origin), popRetryTopicV2Of(this.#group, origin)]

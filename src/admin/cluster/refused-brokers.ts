@@ -78,7 +78,7 @@ export async function statusAt(cluster: Servers, address: string): Promise<Repli
   return status === 'notSupported' ? undefined : status
 }
 
-/** `notSupported` for a broker of RocketMQ. Undefined if the broker does not respond, or refuses the user. */
+/** `notSupported` for a RocketMQ broker. Undefined if the broker does not respond, or refuses the user. */
 export async function statusIfSupported(
   cluster: Servers,
   address: string,

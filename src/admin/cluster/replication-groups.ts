@@ -14,7 +14,7 @@ export interface GroupMember {
   /** `SLAVE`, `ASYNC_MASTER` or `SYNC_MASTER`. Undefined for a master that does not respond. */
   readonly role: string | undefined
   readonly address: string
-  /** Undefined if it is unknown, as for a slave of RocketMQ that is not registered. */
+  /** Undefined if it is unknown, as for a RocketMQ slave that is not registered. */
   readonly brokerId: number | undefined
   readonly processId: number | undefined
   readonly logEnd: number | undefined
@@ -165,7 +165,7 @@ function slaveOf(
     processId: status?.self.processId || copied?.processId || undefined,
     masterHaAddress: status?.masterHaAddress ?? '',
   }
-  // a master of RocketMQ does not notice it, and lists the slave at each attempt
+  // a RocketMQ master does not notice it, and lists the slave at each attempt
   const isDiverged = status?.self.isDiverged === true
   if (copied?.problem !== '' || isDiverged) return { ...common, ...notCopying(broker, master, copied) }
   const { bytesPerSecond, isInSync, lagBytes, lagMs, logEnd } = copied
@@ -182,7 +182,7 @@ function notCopying(
   refused: ReplicaStatus | undefined,
 ): Omit<GroupMember, 'role' | 'address' | 'brokerId' | 'processId' | 'masterHaAddress'> {
   const self = status?.self
-  // its master can be registered elsewhere
+  // the slave's master can be registered elsewhere
   const isInSync = master === undefined && self?.isInSync === true
   const reason = refused?.problem || (master ? 'not connected to its master' : 'it has no running master')
   // a refusal without an address can be that of another slave on the same machine, and a TernMQ slave
@@ -194,7 +194,7 @@ function notCopying(
     logEnd: self?.logEnd,
     // the length of a log with other messages does not tell what it lacks
     lagBytes: isDiverged ? undefined : bytesBehind(master, self),
-    // a refused slave hears from its master at each attempt, which does not tell how old its log is
+    // a refused slave reaches its master at each attempt, so the last contact is not the age of its log
     lagMs: isInSync ? self.lagMs : refused || isDiverged ? undefined : self?.lagMs || undefined,
     isInSync,
     bytesPerSecond: 0,

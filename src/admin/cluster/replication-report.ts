@@ -10,9 +10,9 @@ import type { Cluster } from './cluster.ts'
 import { runtimeInfo } from './runtime-info.ts'
 import type { BrokerAddress } from './servers.ts'
 
-/** The state of a broker of TernMQ or RocketMQ, as far as its requests tell. */
+/** The state of a TernMQ or RocketMQ broker, as far as its requests tell. */
 export interface BrokerReport extends ReplicationStatus {
-  /** Whether it tells nothing about its connections to master and slaves, as brokers of RocketMQ 4. */
+  /** Whether it tells nothing about its connections to master and slaves, as RocketMQ 4 brokers. */
   readonly hasLogEndOnly?: boolean
 }
 
@@ -62,7 +62,7 @@ async function bodyIfSupported(
   }
 }
 
-/** What brokers of RocketMQ do not report. */
+/** What RocketMQ brokers do not report. */
 const UNKNOWN = { processId: 0, lagBytes: 0, lagMs: 0, problem: '', isDiverged: false }
 
 async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddress): Promise<BrokerReport> {

@@ -183,7 +183,7 @@ function targetOf(
     const realTopic = properties.get(PropertyName.REAL_TOPIC)
     if (realTopic === undefined || delivered.has(commitLogOffset)) return undefined
     const outMs = properties.get(PropertyName.TIMER_OUT_MS)
-    // that is the second before the one in which the message is due
+    // TIMER_OUT_MS is one second before the second in which the message is due
     const dueMs = properties.get(PropertyName.TIMER_DELIVER_MS) ?? String(Number(outMs) + 1000)
     return {
       topic: realTopic,

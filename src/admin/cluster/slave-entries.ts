@@ -1,7 +1,7 @@
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 import type { BrokerReport, Registered } from './replication-report.ts'
 
-/** Brokers of RocketMQ close a connection without data after this time (haHousekeepingInterval). */
+/** RocketMQ brokers close a connection without data after this time (haHousekeepingInterval). */
 const SILENT_MS_MAX = 20_000
 
 /** For RocketMQ, a slave is in sync while it lacks fewer bytes (haMaxGapNotInSync). */
@@ -15,7 +15,7 @@ interface SlaveEntries {
 }
 
 /**
- * Finds the entry of each registered slave in the list of its master. Brokers of RocketMQ, and slaves that
+ * Finds the entry of each registered slave in the list of its master. RocketMQ brokers, and slaves that
  * did not authenticate, are known there by their host only. Of several slaves on one machine, each gets
  * the entry that fits its own report best.
  */
@@ -47,8 +47,8 @@ function canBe({ address, status }: Registered, entry: ReplicaStatus): boolean {
   if (entry.address === address) return true
   const host = hostOf(address)
   if (entry.brokerId >= 0 || (entry.address !== host && hostOf(entry.address) !== host)) return false
-  // slaves that copy get the entries of connections, and the others the reasons of refusals. A master of
-  // RocketMQ lists a diverged one whenever that compares its log again
+  // slaves that copy get the entries of connections, and the others the reasons of refusals. A RocketMQ
+  // master lists a diverged one whenever that compares its log again
   return !status || status.self.isDiverged || isCopying(status) !== (entry.problem !== '')
 }
 
@@ -74,8 +74,8 @@ function doubt({ entry, slave: { address, status } }: Pair): number {
 }
 
 /**
- * Whether a slave says that it copies a master. One of RocketMQ 5 only tells when it last heard from it,
- * and one of RocketMQ 4 nothing.
+ * Whether a slave says that it copies a master. RocketMQ 5 reports only the time of the last contact,
+ * and RocketMQ 4 reports nothing.
  */
 function isCopying({ hasLogEndOnly, masterReadMs, self }: BrokerReport): boolean | undefined {
   if (hasLogEndOnly) return undefined

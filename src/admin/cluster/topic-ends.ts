@@ -46,7 +46,7 @@ async function endOf(servers: Servers, address: string, topic: string): Promise<
     const { body } = await servers.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
     return [...decodeTopicStats(body).offsetTable.values()].reduce((sum, { maxOffset }) => sum + maxOffset, 0)
   } catch (error) {
-    // it was deleted meanwhile
+    // the topic was deleted meanwhile
     if (error instanceof ClientError && error.code === 'topicNotExist') return 0
     throw error
   }

@@ -117,6 +117,6 @@ export function checkGrpcEverywhere(brokers: readonly InformedBroker[], report: 
     report(
       'brokers for 5.x clients',
       `gRPC is missing at ${without.map(({ brokerName }) => brokerName).join(', ')}, so these clients get no messages from there`,
-      "give each TernMQ broker a free port with --grpc-server-port. Brokers of RocketMQ can only be reached through RocketMQ's proxy",
+      "give each TernMQ broker a free port with --grpc-server-port. RocketMQ brokers can only be reached through RocketMQ's proxy",
     )
 }

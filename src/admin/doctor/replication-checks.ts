@@ -118,7 +118,7 @@ function isOnlyLocal(address: string): boolean {
 async function checkFileSizes(cluster: Cluster, group: ReplicationGroup, report: Report): Promise<void> {
   const sizes = new Map<string, string>()
   for (const { address, brokerId, role } of group.members) {
-    // slaves of RocketMQ that are not registered have no address for requests
+    // RocketMQ slaves that are not registered have no address for requests
     if (role === undefined || brokerId === undefined || group.members.length === 1) continue
     const size = await fileSizeOf(cluster, address)
     if (size !== undefined) sizes.set(address, size)
@@ -144,7 +144,7 @@ async function checkUsers(cluster: Cluster, group: ReplicationGroup, report: Rep
     report(
       `users of ${group.brokerName}`,
       `${address} lacks ${counted(missing.length, 'user')} of its master: ${missing.slice(0, 5).join(', ')}`,
-      `set the same haSecret on both, so that the slave copies them. For brokers of RocketMQ, create them there too: ternmq acl create-user ${missing[0]} --password <secret> --broker ${address}`,
+      `set the same haSecret on both, so that the slave copies them. For RocketMQ brokers, create them there too: ternmq acl create-user ${missing[0]} --password <secret> --broker ${address}`,
     )
   }
 }
@@ -165,7 +165,7 @@ async function fileSizeOf(cluster: Cluster, address: string): Promise<string | u
     const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
     return parseJavaProperties(body.toString()).get(FILE_SIZE)
   } catch (error) {
-    // that a broker does not respond is reported already
+    // another check reports brokers that do not respond
     if (error instanceof ClientError) return undefined
     throw error
   }

@@ -105,7 +105,7 @@ class RoundTrip {
     )
   }
 
-  /** A NameServer of RocketMQ keeps the route if the last test has run with another NameServer. */
+  /** A RocketMQ NameServer keeps the route if the last test has run with another NameServer. */
   async #isRouteStale(): Promise<boolean> {
     try {
       return (await this.#context.cluster.topicConfig(this.#master.address, DOCTOR_TOPIC)) === undefined

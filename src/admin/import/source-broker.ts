@@ -56,7 +56,7 @@ export async function rangesOf(source: SourceBroker, topic: string, count: numbe
     [...decodeTopicStats(body).offsetTable].map(([{ queueId }, range]) => [queueId, range]),
   )
   const ranges: QueueRange[] = []
-  // some releases of RocketMQ list only the queues that can be written
+  // some RocketMQ releases list only the queues that can be written
   for (let queueId = 0; queueId < count; queueId++)
     ranges.push(known.get(queueId) ?? (await rangeOf(source, { topic, queueId })))
   return ranges

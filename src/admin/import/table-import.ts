@@ -108,7 +108,7 @@ export async function importGroups(
   return put
 }
 
-/** These settings decide how long records live, so other ones can lose what the import has copied. */
+/** Kafka's topic settings decide how long records live, so different ones can lose imported records. */
 function noteKafka(
   { report }: ImportJob,
   { knowsKafka }: Held,

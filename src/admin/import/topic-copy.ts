@@ -104,7 +104,7 @@ export class TopicCopy {
     const { source, config } = part
     const queues = this.queuesOf(part)
     const ranges = await rangesOf(source, this.topic, queues.length).catch((error: unknown): QueueRange[] => {
-      // it was deleted meanwhile
+      // the topic was deleted meanwhile
       if (error instanceof ClientError && error.code === 'topicNotExist') return []
       throw error
     })
@@ -115,7 +115,7 @@ export class TopicCopy {
       const unreadable = whyUnreadable(config, queueId)
       if (unreadable === undefined) continue
       if (queue.behind > 0) return unreadable
-      // it may be closed after its import
+      // a queue may be closed after its import
       queue.isUnchecked = false
     }
     return undefined

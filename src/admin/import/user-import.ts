@@ -31,10 +31,9 @@ const NO_SECRET =
   'The source does not return its secret. Start the source with superUsersReadSecrets=true, or create the user with ternmq acl create-user. Then run the import again.'
 
 const NO_ACCOUNT_SECRET =
-  'It is an account of ACL 1.0, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
+  'It is an ACL 1.0 account, whose secret the source does not return. Copy it from plain_acl.yml of the source to that of the target, which needs aclEnable=true.'
 
-const NO_PLAIN_ACL =
-  'It is an account of ACL 1.0. Set aclEnable=true on the target, and run the import again.'
+const NO_PLAIN_ACL = 'It is an ACL 1.0 account. Set aclEnable=true on the target, and run the import again.'
 
 const NO_ACCOUNT_LIST =
   'The source has aclEnable, but does not list its accounts. Copy plain_acl.yml of the source to the target, which needs aclEnable=true.'
@@ -131,13 +130,13 @@ export class UserImport {
     }
   }
 
-  /** Accounts of ACL 1.0. Only some releases of RocketMQ return their secrets. */
+  /** ACL 1.0 accounts. Only some RocketMQ releases return their secrets. */
   async #accounts(source: BrokerAddress, masters: readonly BrokerAddress[]): Promise<void> {
     const { context, report } = this.#job
     const accounts = await this.#accountsOf(source)
     if (accounts.length === 0) return
     for (const { address } of masters) await this.#copyAccounts(accounts, address)
-    // these are not replicated, and the next leader would refuse their clients
+    // ACL 1.0 accounts are not replicated, and the next leader would refuse their clients
     const replicas = (await context.cluster.brokers()).filter(({ address, brokerName }) =>
       masters.some((master) => master.brokerName === brokerName && master.address !== address),
     )

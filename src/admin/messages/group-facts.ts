@@ -27,7 +27,7 @@ export interface GroupFacts {
   readonly isEnabled: boolean
   /** Undefined without members. */
   readonly members: ConsumerConnection | undefined
-  /** Brokers of RocketMQ report only `committed`. */
+  /** RocketMQ brokers report only `committed`. */
   readonly progress: MessageProgress
   /** The newest retry or dead letter of the message, and how far the group is with it. */
   readonly copy: { readonly message: MessageExt; readonly progress: MessageProgress } | undefined
@@ -138,7 +138,7 @@ async function progressAt(
       )
     }
   } catch (error) {
-    // earlier versions of TernMQ deny requests that they do not know
+    // earlier TernMQ versions deny requests that they do not know
     if (!(error instanceof ClientError) || !['notSupported', 'noPermission'].includes(error.code)) throw error
   }
   try {

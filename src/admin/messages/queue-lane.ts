@@ -77,7 +77,7 @@ export class QueueLane {
       const from = Math.max(end - this.#count, 0)
       const found = await this.#range(from, end, bytesMax)
       if (found.length > 0) return found
-      // they have expired or are damaged, or the topic was created again
+      // the messages have expired or are damaged, or the topic was created again
       end = Math.min(from, await admin.maxOffset(this.reader.queue))
       if (end <= (await admin.minOffset(this.reader.queue))) break
       this.#count = PULL_COUNT_MAX

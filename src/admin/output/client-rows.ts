@@ -6,7 +6,7 @@ export const CLIENT_COLUMNS = ['clientId', 'clientAddr', 'language', 'version', 
 /** A client in a table. */
 export interface ClientRow {
   readonly connection: ClientConnection
-  /** Those of further columns. */
+  /** Cells of further columns. */
   readonly cells?: Row
 }
 

@@ -134,7 +134,7 @@ function rowOf(message: MessageExt, clock: Clock, body: Row): Row {
   }
 }
 
-/** Whether it is a record of Kafka with a null value, which deletes its key in a compacted topic. */
+/** Whether it is a Kafka record with a null value, which deletes its key in a compacted topic. */
 function isBodyNull({ body, properties }: MessageExt): boolean {
   const extras = properties.get(EXTRAS) ?? '0'
   const flags = Number(extras[0])
@@ -197,7 +197,7 @@ export function bodyText(message: MessageExt): string {
   return bodyOf(message).toString()
 }
 
-/** The same as bytes. */
+/** Returns the body of a message as bytes. */
 export function bodyOf({ body, sysFlag }: MessageExt): Buffer {
   try {
     return decompressBody(body, sysFlag, BODY_BYTES_MAX)

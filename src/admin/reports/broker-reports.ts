@@ -14,7 +14,7 @@ import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
 import { isLacking, type Scope, type Survey } from './survey.ts'
 
-/** The topics of a broker of TernMQ or RocketMQ. */
+/** The topics of a TernMQ or RocketMQ broker. */
 export async function topicReportsAt(
   survey: Survey,
   broker: BrokerAddress,
@@ -29,7 +29,7 @@ export async function topicReportsAt(
   }
 }
 
-/** The groups of a broker of TernMQ or RocketMQ. */
+/** The groups of a TernMQ or RocketMQ broker. */
 export async function groupReportsAt(
   survey: Survey,
   broker: BrokerAddress,

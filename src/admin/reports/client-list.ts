@@ -48,7 +48,7 @@ async function producersAt(
   only: string | undefined,
 ): Promise<Membership[]> {
   const response = await unlessRefused(survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO))
-  // each client of RocketMQ has the inner producer, also one that only consumes
+  // each RocketMQ client has the inner producer, also one that only consumes
   const isWanted = (group: string): boolean =>
     only === undefined ? group !== SystemGroup.CLIENT_INNER_PRODUCER : group === only
   return [...(response ? decodeProducerTable(response.body) : [])].flatMap(([group, producers]) =>

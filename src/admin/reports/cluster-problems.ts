@@ -21,7 +21,7 @@ export async function clusterProblems(
   stuckMs: number,
 ): Promise<{ problems: Problem[]; leftOut: number }> {
   const choice = { broker, cluster }
-  // that no broker responds is a problem to report
+  // if no broker responds, report that as a problem
   const orNone = (error: unknown): never[] => {
     if (!(error instanceof MqError)) throw error
     survey.warn(`groups and transactions are not checked: ${messageOf(error)}`)

@@ -98,7 +98,7 @@ async function membersIfAllowed(
   group: string,
 ): Promise<ConsumerConnection | undefined | 'refused'> {
   try {
-    // it creates no group, unlike the request for the settings of a group
+    // this request creates no group, unlike the request for a group's settings
     return await consumersIfAny(survey, group, address)
   } catch (error) {
     if (!isForbidden(error)) throw error

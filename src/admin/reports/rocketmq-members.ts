@@ -22,7 +22,7 @@ interface Group {
   readonly isAsking: boolean
 }
 
-/** The members of a group at a broker of RocketMQ, and its queues with their members. */
+/** The members of a group at a RocketMQ broker, and its queues with their members. */
 export async function rocketmqMembers(
   survey: Survey,
   { address, brokerName }: BrokerAddress,

@@ -10,7 +10,7 @@ import { mapTogether } from '../cluster/many-requests.ts'
 import { maxOf, sumOf } from './merge.ts'
 import { type Survey, unlessRefused } from './survey.ts'
 
-/** Most requests of one kind that a report sends to a broker of RocketMQ, where each is about one name. */
+/** Most requests of one kind that a report sends to a RocketMQ broker, where each is about one name. */
 export const SINGLE_REQUESTS_MAX = 200
 
 /** The topics of a broker that has only RocketMQ's requests. With many topics, their sizes are unknown. */

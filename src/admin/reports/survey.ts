@@ -181,7 +181,7 @@ export class Survey extends Cluster {
   }
 }
 
-/** Whether a broker does not have a request. Earlier versions of TernMQ deny those that they do not know. */
+/** Whether a broker does not have a request. Earlier TernMQ versions deny those that they do not know. */
 export function isLacking(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false
   return error.code === 'notSupported' || /has no right to request \d+/.test(error.message)

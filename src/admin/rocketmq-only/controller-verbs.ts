@@ -8,7 +8,7 @@ import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from '../verbs/topic-verbs.ts'
 
 const needs =
-  'This requires the host:port of a RocketMQ controller (controllerAddr in the settings of its brokers). TernMQ has none, as its brokers are always masters.'
+  'This requires the host:port of a RocketMQ controller (controllerAddr in the settings of its brokers). TernMQ has no controller.'
 
 const controller = required('host:port', 'address of a controller, or several joined by ;')
 const controllerFlag = { 'a,controllerAddress': 'controller' } as const

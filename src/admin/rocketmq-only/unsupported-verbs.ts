@@ -53,7 +53,7 @@ const flushOffset = verb('broker', 'flush-offset', {
     broker: choice.broker,
   },
   positional: ['offset'],
-  needs: 'This is for replicas of RocketMQ whose master is gone. Brokers of TernMQ are always masters.',
+  needs: 'This is for RocketMQ replicas whose master is gone. TernMQ has no acting masters.',
   mqadmin: { name: 'resetMasterFlushOffset', flags: { 'b,brokerAddr': 'broker', 'o,offset': 'offset' } },
   async run({ cluster }, input) {
     const brokers = await cluster.chosen(input)
@@ -65,7 +65,7 @@ const flushOffset = verb('broker', 'flush-offset', {
   },
 })
 
-/** A verb for an unsupported sub-command of mqadmin. It prints the reason and the alternative. */
+/** A verb for an unsupported mqadmin sub-command. It prints the reason and the alternative. */
 function absent(
   noun: string,
   name: string,
@@ -94,7 +94,7 @@ const rocksdbFiles = absent('rocksdb', 'dump', {
   about: 'read a folder with RocksDB files (not supported; prints alternatives)',
   mqadmin: 'exportMetadataInRocksDB',
   flags: 'p,path t,configType j,jsonEnable',
-  why: 'ternmq cannot read RocksDB files. Run mqadmin of RocketMQ on that machine, or let the broker write JSON with ternmq rocksdb export-tables.',
+  why: 'ternmq cannot read RocksDB files. Run the RocketMQ mqadmin on that machine, or let the broker write JSON with ternmq rocksdb export-tables.',
 })
 
 /** Verbs for features that TernMQ does not have, or that are outside of brokers. */

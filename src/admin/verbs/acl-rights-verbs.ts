@@ -184,7 +184,7 @@ function aclOf(input: Rights): FastJsonObject {
   return { policies: [{ entries, policyType: 'Custom' }], subject: input.subject }
 }
 
-/** Brokers accept the type of a resource in any letter case, and a name of Kafka for its alias. */
+/** Brokers accept the type of a resource in any letter case, and a Kafka name for its alias. */
 function isAbout({ policy, resource }: Row, wanted: string | undefined): boolean {
   if (wanted === undefined) return true
   return policy === 'Custom' && (resource === wanted || isSameResource(String(resource), wanted))

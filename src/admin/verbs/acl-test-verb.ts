@@ -11,7 +11,7 @@ const actions = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'] as c
 /** `ternmq acl test` */
 export const aclTestVerb: Verb = verb('acl', 'test', {
   about: 'ask the brokers whether a user may do something, and which policy decides',
-  needs: 'Only brokers of TernMQ have this. For those of RocketMQ, read the policies: ternmq acl list',
+  needs: 'Only TernMQ brokers have this. With RocketMQ, read the policies: ternmq acl list',
   options: {
     user: required('name', 'name of a user, or access key of an account of plain_acl.yml'),
     resource: required('resource', 'a single resource: Topic:name, Group:name or Cluster:name'),

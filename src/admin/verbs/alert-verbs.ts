@@ -8,7 +8,7 @@ import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokersOf, impatient } from './history-verbs.ts'
 import { choice } from './topic-verbs.ts'
 
-const needs = 'Only brokers of TernMQ have alerts.'
+const needs = 'Only TernMQ brokers have alerts.'
 
 const alerts = verb('broker', 'alerts', {
   about: 'show the open alerts of brokers, the oldest first',

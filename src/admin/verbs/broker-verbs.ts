@@ -216,7 +216,7 @@ function clean(name: string, code: number, parts: { about: string; files: string
 
 /**
  * Repeats the request until it deletes nothing, because a broker deletes only some log files at a time.
- * @returns the number of files. Undefined for brokers of RocketMQ, which do not return it
+ * @returns the number of files. Undefined for RocketMQ brokers, which do not return it
  */
 async function deleteAll(cluster: Cluster, address: string, code: number): Promise<number | undefined> {
   for (let sum = 0; ; ) {

@@ -119,7 +119,7 @@ const unlimit = verb('cold-read', 'unlimit', {
   },
 })
 
-/** Values of RocketMQ for madvise on Linux. */
+/** RocketMQ's values for madvise on Linux. */
 const advices = { normal: '0', random: '1' } as const
 
 const readAhead = verb('cold-read', 'read-ahead', {

@@ -47,7 +47,7 @@ const create = verb('group', 'create', {
       'id of the broker to read from while the group is far behind',
     ),
     notify: optionalBoolean('whether members are notified when others connect or disconnect'),
-    retryPolicy: text('json', 'delays of retries, in the format of RocketMQ: {"type":"EXPONENTIAL"}'),
+    retryPolicy: text('json', 'delays of retries, in the RocketMQ format: {"type":"EXPONENTIAL"}'),
     attributes: joined(',', 'attributes', 'attributes, such as +priority.factor=10,-another'),
   },
   positional: ['group'],
@@ -104,7 +104,7 @@ const createMany = verb('group', 'create-many', {
   options: {
     file: required(
       'file',
-      'JSON list with the keys of RocketMQ: groupName, consumeEnable, retryMaxTimes and more (docs/reference/files.md)',
+      'JSON list with the RocketMQ keys: groupName, consumeEnable, retryMaxTimes and more (docs/reference/files.md)',
     ),
     ...choice,
   },

@@ -14,7 +14,7 @@ import { choice } from './topic-verbs.ts'
 
 type HistoryContext = Pick<VerbContext, 'clock' | 'cluster' | 'signal' | 'warn'>
 
-const needs = 'Only brokers of TernMQ have this. Those of RocketMQ write such events to their own log files.'
+const needs = 'Only TernMQ brokers have this. RocketMQ brokers write such events to their own log files.'
 
 const audit = verb('broker', 'audit', {
   about: 'show who has changed something or read messages, newest first',

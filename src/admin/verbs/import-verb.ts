@@ -33,7 +33,7 @@ const importing = verb('', 'import', {
     waitSeconds: integer(120, { min: 0, max: 86_400 }, 'how long to wait for a server that has failed'),
   },
   positional: ['source'],
-  needs: 'The target, which -n or --context names, must be a cluster of TernMQ with this command.',
+  needs: 'The target, which -n or --context names, must be a TernMQ cluster with this command.',
   async run(context, options) {
     if (options.follow && (options.dryRun || options.delays === 'take'))
       throw new MqError(

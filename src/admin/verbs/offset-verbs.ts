@@ -17,9 +17,9 @@ const END = -1
 
 const COLUMNS = ['broker', 'queue', 'before', 'now', 'messages']
 
-/** Only brokers of TernMQ store previous offsets. */
+/** Only TernMQ brokers store previous offsets. */
 const needs =
-  'Only brokers of TernMQ store previous offsets. With RocketMQ, save the output of ternmq offset show before a reset, and restore it with ternmq offset reset --queue N --offset N --broker NAME.'
+  'Only TernMQ brokers store previous offsets. With RocketMQ, save the output of ternmq offset show before a reset, and restore it with ternmq offset reset --queue N --offset N --broker NAME.'
 
 const groupAndTopic = {
   group: required('group', 'name of the consumer group'),
@@ -139,7 +139,7 @@ const clone = verb('offset', 'clone', {
 })
 
 const changes = verb('offset', 'changes', {
-  about: 'list changes of offsets that can be undone, the newest first (brokers of TernMQ only)',
+  about: 'list changes of offsets that can be undone, the newest first (TernMQ brokers only)',
   empty: 'No changes of offsets are stored.',
   options: {
     group: text('group', 'only this consumer group'),
@@ -311,7 +311,7 @@ async function offsetsOfGroup(cluster: Cluster, group: string, topic: string): P
 }
 
 /**
- * The reset as brokers of TernMQ plan it, also in queues that the topic no longer has and that they would open
+ * The reset as TernMQ brokers plan it, also in queues that the topic no longer has and that they would open
  * again. None with RocketMQ.
  */
 async function plannedRows(

@@ -16,7 +16,7 @@ import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 type Asking = Pick<VerbContext, 'cluster' | 'warn'>
 
-const needs = 'Only brokers of TernMQ list their pending messages.'
+const needs = 'Only TernMQ brokers list their pending messages.'
 
 const KAFKA_NOTE = [
   `A Kafka transaction holds up its queue from its offset on. ${CONSUMERS_WAIT}`,
@@ -67,7 +67,7 @@ const pending = verb('transaction', 'pending', {
     'list transactional messages that wait for their producer, and open Kafka transactions, the oldest first',
   empty: 'No transactions are pending.',
   needs,
-  options: { group: text('group', 'only this producer group, or transactional id of Kafka'), max },
+  options: { group: text('group', 'only this producer group, or Kafka transactional id'), max },
   async run(outer, { group, max: maxNum }) {
     // a broker that is down fails both requests
     const warnings = new Set<string>()

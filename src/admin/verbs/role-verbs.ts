@@ -33,7 +33,7 @@ const promote = verb('broker', 'promote', {
     ),
   },
   positional: ['slave'],
-  needs: 'Only brokers of TernMQ can change their role. For RocketMQ, set brokerRole and restart',
+  needs: 'Only TernMQ brokers can change their role. For RocketMQ, set brokerRole and restart',
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
     const status = await statusOf(context.cluster, broker)
@@ -58,7 +58,7 @@ const rebuild = verb('broker', 'rebuild', {
   effect: ({ slave: chosen }) =>
     `Messages of ${chosen} that its master does not have will be moved from its log to a file.`,
   needs:
-    'Only brokers of TernMQ can do this. To save the messages of a RocketMQ slave, start TernMQ on its store as a slave, and run this command again. If they are not needed, delete its store',
+    'Only TernMQ brokers can do this. To save the messages of a RocketMQ slave, start TernMQ on its store as a slave, and run this command again. If they are not needed, delete its store',
   async run(context, { force, slave: chosen }) {
     const broker = await slaveOf(context.cluster, chosen)
     const { raft } = await statusOf(context.cluster, broker)
@@ -96,7 +96,7 @@ function checkName({ groupBefore }: ReplicationStatus): void {
   )
 }
 
-/** @throws ClientError, notSupported for a broker of RocketMQ */
+/** @throws ClientError, notSupported for a RocketMQ broker */
 async function statusOf(cluster: Cluster, { address }: BrokerAddress): Promise<ReplicationStatus> {
   return decodeReplicationStatus(
     (await askRegistered(cluster, address, RequestCode.TERN_GET_REPLICATION)).body,

@@ -136,7 +136,7 @@ const createMany = verb('topic', 'create-many', {
   options: {
     file: required(
       'file',
-      'JSON list with the keys of RocketMQ: topicName, readQueueNums, writeQueueNums, perm and more (docs/reference/files.md)',
+      'JSON list with the RocketMQ keys: topicName, readQueueNums, writeQueueNums, perm and more (docs/reference/files.md)',
     ),
     ...choice,
   },

@@ -171,7 +171,7 @@ async function brokerLines({ cluster }: VerbContext): Promise<string[]> {
   )
 }
 
-/** Also for a broker that is too busy to respond, so that the display continues. */
+/** Returns a text even if the broker is too busy to respond, so that the display continues. */
 async function ratesText(cluster: Cluster, address: string): Promise<string> {
   try {
     const info = await extendedInfo(cluster, address)

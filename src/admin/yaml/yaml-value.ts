@@ -36,7 +36,7 @@ export class YamlValue {
   readonly #node: Node | undefined
   /** The keys that lead to it: `topics.orders`. */
   readonly #name: string
-  /** That of its key, if it has one. */
+  /** Position in the file. For a value with a key, the position of the key. */
   readonly #offset: number
 
   constructor(file: YamlFile, node: Node | undefined, name: string, offset: number) {

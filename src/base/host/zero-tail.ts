@@ -39,7 +39,7 @@ export function dataEndOf(path: string, position: number): number {
  */
 export function dataEndPastCache(path: string, position: number): number | undefined {
   const { O_RDONLY, O_DIRECT } = fs.constants
-  // not available on every system
+  // O_DIRECT is not available on every system
   if (O_DIRECT === undefined) return undefined
   let handle: number | undefined
   try {

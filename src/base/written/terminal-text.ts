@@ -4,7 +4,7 @@ const HIDDEN = String.raw`[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\p{Default_Ignorable_Co
 /** Scripts whose spelling needs U+200C and U+200D. */
 const JOINING_SCRIPTS = 'Arab Syrc Nkoo Mong Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh Mymr Khmr Tibt'
 
-/** Those of them that are a part of a visible character. DI is Default_Ignorable_Code_Point. */
+/** Hidden characters that are part of a visible character. DI is Default_Ignorable_Code_Point. */
 const NEEDED = [
   // emoji of several parts
   String.raw`(?<=\p{Extended_Pictographic}[\ufe0f\p{Emoji_Modifier}]?)\u200d(?=\p{Extended_Pictographic})`,

@@ -85,7 +85,7 @@ export class LineFiles {
     const [, numberText, endText] = /^(\d{1,15}):(\d{1,15})$/.exec(cursor) ?? []
     if (endText === undefined) throw new MqError('invalidParameter', 'the cursor is not one of this server')
     const [number, end] = [Number(numberText), Number(endText)]
-    // it was deleted meanwhile, and so were the older ones
+    // the file was deleted meanwhile, and so were the older ones
     if (!numbers.includes(number)) return { values: [], cursor: undefined }
     const from = Math.max(end - CHUNK_BYTES, 0)
     const bytes = await this.#read(number, from, end)

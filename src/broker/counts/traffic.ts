@@ -1,7 +1,7 @@
 import type { BrokerStats as BrokerStatsItems } from '../../protocol/body/broker-stats-data.ts'
 import { type Counted, StatsWindows } from './stats-windows.ts'
 
-/** What a statistic of RocketMQ counts: messages (`..._NUMS`) or bytes (`..._SIZE`). */
+/** What a RocketMQ statistic counts: messages (`..._NUMS`) or bytes (`..._SIZE`). */
 export type TrafficUnit = 'count' | 'bytes'
 
 type Sample = Readonly<Record<TrafficUnit | 'times', number>>

@@ -184,7 +184,7 @@ export class DelaySchedule implements MetadataTable {
     const isAhead = ahead.length > 0 || (countedEnd ?? 0) > this.#store.confirmedEnd
     if (isAhead)
       this.#log.warn({ levels: ahead, countedEnd }, 'delayOffset.json is ahead of the log; using the log')
-    // the offsets of RocketMQ are used as far as possible: its older copies may have expired
+    // RocketMQ's offsets are used as far as possible: its older copies may have expired
     if (countedEnd === undefined) for (const level of ahead) this.#offsets.set(level, ends.get(level) ?? 0)
     else if (isAhead) this.#offsets.clear()
     const firstAt = this.#firstScheduledAt(levels)
@@ -194,7 +194,7 @@ export class DelaySchedule implements MetadataTable {
   }
 
   /**
-   * Returns a log offset after which all copies of messages are that a snapshot of RocketMQ does not
+   * Returns a log offset after which all copies of messages are that a RocketMQ snapshot does not
    * count.
    */
   #firstDueAt(levels: readonly number[]): number {

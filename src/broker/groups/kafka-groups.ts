@@ -113,12 +113,12 @@ export class KafkaGroups {
     if (!this.table.get(group)) this.table.set(group, NEW_KAFKA_GROUP)
   }
 
-  /** Whether Kafka clients have joined a group or committed for it, and no consumer of RocketMQ has it now. */
+  /** Whether Kafka clients have joined a group or committed for it, and no RocketMQ consumer has it now. */
   isReadByKafka(group: string): boolean {
     return this.table.get(group) !== undefined && !this.hasOtherConsumers(group)
   }
 
-  /** Whether consumers of RocketMQ are connected to a group. */
+  /** Whether RocketMQ consumers are connected to a group. */
   hasOtherConsumers(group: string): boolean {
     return this.#clients.consumerGroup(group)?.isManaged === false
   }

@@ -22,7 +22,7 @@ interface CommittedPart {
 const NONE = Buffer.alloc(0)
 
 /**
- * What the source of an import has: each record that a consumer of RocketMQ, or one of Kafka with
+ * What the source of an import has: each record that a RocketMQ consumer, or a Kafka consumer with
  * `read_committed`, can get. Unlike a pull, a read has kept records too, and tells losses from other gaps.
  */
 export class CommittedRecords {
@@ -67,7 +67,7 @@ export class CommittedRecords {
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
       const loading = ranges.read(queue, { from, end, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
       if (!loading) return this.#partOf(queue, from)
-      // it may have passed damaged records
+      // the read may have skipped damaged records
       from = ranges.next
       await loading
     }

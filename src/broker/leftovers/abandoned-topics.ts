@@ -52,7 +52,7 @@ export class AbandonedTopics {
    */
   finishedBy(group: string): string[] {
     const { clients, offsets, topics } = this.#broker
-    // their next heartbeat creates the group again
+    // the members' next heartbeat would create the group again
     if (clients.consumerGroup(group)) return []
     const ofPops = offsets
       .topicsOf(group)

@@ -145,7 +145,7 @@ export class MetadataJournal {
         file.closeSync()
       }
     }
-    // they stay until all files are written, so their names must survive too
+    // the journals are needed until all files are written, so their directory entries must be durable
     await this.#disk.syncDir(this.#dir)
     this.#syncedNumber = number
   }

@@ -57,7 +57,7 @@ export class TablePages<Entry> {
     const all = await this.#all()
     const begin = known && isSameVersion(known, all.dataVersion) ? Math.max(seq, 0) : 0
     const end = begin + Math.max(1, Math.min(countMax, PAGE_ENTRIES_MAX))
-    // slaves of RocketMQ 5.3.4 to 5.5.0 do not request a last page with one entry, and then delete it
+    // RocketMQ slaves from 5.3.4 to 5.5.0 do not request a last page with one entry, and then delete it
     const isLast = end + 1 >= all.count
     if (isLast) this.#sorted = undefined
     return { ...all, entries: all.entries.slice(begin, isLast ? all.count : end) }

@@ -50,7 +50,7 @@ const FOLD_INTERVAL_MS = 5000
 /** Large files are written when they have at most this many bytes per byte of the journals. */
 const FILE_BYTES_PER_JOURNAL_BYTE = 4
 
-/** They are also written after they have waited for this many intervals: five minutes. */
+/** Large files are written after this many intervals at the latest: five minutes. */
 const WAITS_MAX = 60
 
 /** Maximum milliseconds that the files wait for the log to be synced, since its disk may hang. */

@@ -190,7 +190,7 @@ export class TableCopies {
     const current = commits.filter((commit) => !this.#isBeforeReset(commit))
     for (const group of new Set(current.map((commit) => commit.group)))
       try {
-        // it can have begun to consume at the slave
+        // the group can have begun to consume at the slave
         groups.forUse(group)
       } catch (error) {
         log.warn(

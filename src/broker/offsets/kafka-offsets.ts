@@ -15,7 +15,7 @@ export interface KafkaCommit {
 /** Kafka's name for the start of a queue. The admin of kafkajs commits it to reset a group. */
 const EARLIEST = -2
 
-/** It counts only while the group is at `stored`, so a reset or a RocketMQ consumer outdates it. */
+/** A note is valid only while the group is at `stored`, so a reset or a RocketMQ consumer outdates it. */
 interface Note extends KafkaCommit {
   readonly stored: number
 }

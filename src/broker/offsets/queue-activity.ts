@@ -15,7 +15,7 @@ export class QueueActivity {
     if (this.#rejected && offset < (this.#rejected.get(queueId)?.end ?? 0)) this.#rejected.delete(queueId)
   }
 
-  /** Called when the queues are assigned anew. */
+  /** Called when the queues are reassigned. */
   forgetPullers(): void {
     this.#pullers.length = 0
   }

@@ -32,7 +32,7 @@ export function startFor(parts: StartParts, group: string, queue: ConsumeQueue):
 
 /**
  * Returns the lowest offset to which a reset moves a group. Below Kafka's start, its consumers would apply
- * `auto.offset.reset` and may skip everything. A group that no client uses now may become one of Kafka.
+ * `auto.offset.reset` and may skip everything. A group that no client uses now may become a Kafka group.
  * @throws the disk's error
  */
 export function resetStartFor(parts: StartParts, group: string, queue: ConsumeQueue): number {

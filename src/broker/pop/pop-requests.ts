@@ -261,7 +261,7 @@ export class PopRequests {
     peer.began()
     try {
       await this.#parts.store.reader.load()
-      // it must not start to wait: after the stop nothing would complete it
+      // the pop must not start to wait: after the stop nothing would complete it
       if (this.#isStopped) waiting.waiter.failed(shuttingDown())
       else if (!peer.isClosed) this.#attempt(waiting)
     } catch (error) {

@@ -7,7 +7,7 @@ export const EPOCH_MAX = 32_767
 
 const STATUSES = ['empty', 'open', 'committed', 'aborted'] as const
 
-/** That of the last transaction; `empty` if the producer has had none. */
+/** Status of the producer's last transaction; `empty` if it has had none. */
 export type TransactionStatus = (typeof STATUSES)[number]
 
 export interface ProducerEpoch {

@@ -196,7 +196,7 @@ class RowReader {
     else
       for (const producer of text.split(',').map(readProducer)) {
         const { lastMs, producerId } = producer
-        // they are in the order of their last records
+        // producers are ordered by their last records
         if (this.#producers.get(producerId)?.lastMs !== lastMs) this.#producers.delete(producerId)
         this.#producers.set(producerId, producer)
       }

@@ -32,7 +32,7 @@ const COUNTED_LENGTH_MAX = 1024
 const MEMORY_PART = 1 / 8
 const HELD_BYTES_MAX = 1024 ** 3
 
-/** The last quarter of that is for connections with fewer pulls than this, so that one cannot take all. */
+/** The last quarter of the memory is reserved for connections with fewer waiting pulls than this. */
 const FEW_PULLS = 256
 
 /** Precision of deadlines. */

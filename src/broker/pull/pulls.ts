@@ -261,7 +261,7 @@ export class Pulls {
 
   #resume(waiting: Waiting, deadlineMs: number | undefined): void {
     try {
-      // it must not start to wait: after the stop nothing would complete it
+      // the pull must not start to wait: after the stop nothing would complete it
       if (this.#isStopped) waiting.waiter.failed(shuttingDown())
       else this.#attempt(waiting, deadlineMs)
     } catch (error) {
@@ -337,7 +337,7 @@ export class Pulls {
     try {
       await store.reader.load()
       stats.loaded(pull.offsets, pull.request.queueId, Math.round(clock.monoMs() - beganMs))
-      // it must not start to wait: after the stop nothing would complete it
+      // the pull must not start to wait: after the stop nothing would complete it
       if (this.#isStopped) waiter.failed(shuttingDown())
       else this.#attempt(waiting, deadlineMs)
     } catch (error) {

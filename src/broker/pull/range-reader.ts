@@ -4,7 +4,7 @@ import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { KeptRecords } from '../retention/kept-records.ts'
 
-// so that gateways do not import the store
+// re-exported so that gateways do not import the store
 export type { ConsumeQueue }
 
 /** Maximum size of one read, unless its first message is larger. It fits into the caches of a CPU. */

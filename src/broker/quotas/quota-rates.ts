@@ -15,7 +15,7 @@ export class QuotaRates {
       const table = isPrefix ? ofPrefixes : this.#ofNames
       for (const spelling of [name, meantNameOf(rule.kind, name)]) {
         const key = keyOf(rule.direction, rule.kind, spelling)
-        // there may be rules for a name of Kafka and for its alias
+        // there may be rules for a Kafka name and for its alias
         const { bytes, messages } = table.get(key) ?? rule
         table.set(key, { messages: Math.min(messages, rule.messages), bytes: Math.min(bytes, rule.bytes) })
       }

@@ -148,7 +148,7 @@ export class DeadLetterCounts {
 
   async #check(group: string, letters: Letters, physicalOffset: number): Promise<void> {
     const { messages, settings, store, topics } = this.#broker
-    // it is open from now on, so that a copy that arrives during the search closes it
+    // the dead letter counts as open now, so that a copy that arrives during the search closes it
     if (!this.#open.has(physicalOffset)) letters.open++
     this.#open.set(physicalOffset, letters)
     const record = await store.search.recordAt(physicalOffset)

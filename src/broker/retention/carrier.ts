@@ -175,7 +175,7 @@ export class Carrier {
   async #run({ due, keptBytes }: Survey, minOffset: number, isForced: boolean): Promise<void> {
     const { clock, log, store } = this.#parts
     const { fileBytes } = store.log.files
-    // so the bytes that are written again are paid for by others that came since, whatever fileReservedTime is
+    // new messages must outweigh the rewritten bytes, which bounds the copying for any fileReservedTime
     const otherBytes = store.log.end - store.log.minOffset - keptBytes
     const isWorthIt = otherBytes >= fileBytes + (isForced ? keptBytes / 4 : keptBytes)
     const mayCarry = ({ parts }: Carry): boolean =>

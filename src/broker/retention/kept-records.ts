@@ -116,7 +116,7 @@ export class KeptRecords {
     for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
       if (storeTimestampMs >= timeMs && queueOffset < end)
         return { offset: Math.max(queueOffset, start), storedMs: storeTimestampMs }
-    // its block is damaged, or the part was replaced meanwhile
+    // the record's block is damaged, or the part was replaced meanwhile
     return part && !block ? { offset: Math.max(part.from, start), storedMs: 0 } : undefined
   }
 

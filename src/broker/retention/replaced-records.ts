@@ -6,7 +6,7 @@ export type KeyVisitor = (key: Buffer, index: number, bytes: number) => boolean
 
 /** Finds the records that a later one of the same key replaces. It needs one bit for each, and a `KeyTable`. */
 export class ReplacedRecords {
-  /** Their size. */
+  /** Total size of the replaced records. */
   bytes = 0
   readonly #count: number
   readonly #bits: Uint8Array

@@ -11,7 +11,7 @@ export interface TopicPolicy {
   readonly isCompacted: boolean
   /** Whether records are deleted by their age. */
   readonly isDeleting: boolean
-  /** That age; Infinity for no limit. Undefined: they go with the files of the log. */
+  /** Age at which records are deleted; Infinity for no limit. Undefined: they expire with their log files. */
   readonly retentionMs: number | undefined
   /** How long a compacted topic keeps a key whose last value is null. */
   readonly tombstoneMs: number

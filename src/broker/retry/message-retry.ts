@@ -266,7 +266,7 @@ function historyOf(message: MessageExt): [string, string][] {
   ]
 }
 
-/** The same for readers of dead letters. RocketMQ's gRPC proxy uses these property names. */
+/** Returns the properties that name a dead letter's origin. RocketMQ's gRPC proxy uses these names. */
 function originOf(origin: { topic: string | undefined; messageId: string | undefined }): [string, string][] {
   const pairs: [string, string][] = []
   if (origin.topic !== undefined) pairs.push([PropertyName.DLQ_ORIGIN_TOPIC, origin.topic])

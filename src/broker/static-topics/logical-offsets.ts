@@ -130,7 +130,7 @@ export class LogicalOffsets {
         await store.commit(group, queue, startOffset)
     })
     await Promise.all([target.store.commit(group, target.queue, offset), ...rewinds])
-    // not earlier: without an offset in the older segment, the group would skip it
+    // enter only after the commits: without an offset in the older segment, the group would skip it
     this.enter(group, led)
   }
 

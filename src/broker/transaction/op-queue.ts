@@ -44,7 +44,7 @@ interface OpMessage {
 
 /**
  * Returns the kind of an op message.
- * @returns undefined for a message of RocketMQ, which does not contain how the transactions ended
+ * @returns undefined for a RocketMQ message, which does not contain how the transactions ended
  */
 export function opKindOf(flag: number): OpKind | undefined {
   for (const [kind, of] of Object.entries(opFlags)) if (of === flag) return kind as OpKind

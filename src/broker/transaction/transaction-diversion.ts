@@ -19,7 +19,7 @@ export function transactionDiversion(settings: BrokerSettings, topics: TopicTabl
       message.reconsumeTimes > 0 && Number(properties.scan.optionalText(PropertyName.DELAY) ?? 0) > 0
     if (message.isCommitted) return undefined
     if (isRetried) {
-      // it was committed before: with the flag of a prepared message, it would not be delivered
+      // the message is already committed: with the prepared flag, it would not be delivered
       message.sysFlag &= ~MessageSysFlag.TRANSACTION_MASK
       return undefined
     }

@@ -31,7 +31,7 @@ export class TransactionRecovery {
   readonly #ops: OpQueue
   /** Transactions by the queue offsets of their half messages. */
   readonly #names = new Map<number, Name>()
-  /** Transactions of RocketMQ by their unique keys. */
+  /** RocketMQ transactions by their unique keys. */
   readonly #namesByKey = new Map<string, Name>()
   #originsByKey: ReadonlyMap<string, number> | undefined
   readonly #properties = new PropertyScan()
@@ -62,7 +62,7 @@ export class TransactionRecovery {
   }
 
   /**
-   * Identifies copies of RocketMQ by their unique keys. The newest copy becomes the origin of the
+   * Identifies RocketMQ's copies by their unique keys. The newest copy becomes the origin of the
    * transaction.
    */
   #nameOf(half: HalfMessage, record: RecordScan): Name {

@@ -3,11 +3,11 @@ import type { HalfMessage } from './half-message.ts'
 
 /** How to handle a request to end a transaction. */
 export type EndDecision =
-  /** It is open: end it, then call `ended` or `failed`. */
+  /** The transaction is open: end it, then call `ended` or `failed`. */
   | 'end'
   /** The same request is already being carried out. */
   | 'wait'
-  /** It has already ended in this way. */
+  /** The transaction has already ended with this outcome. */
   | 'repeat'
   /**
    * It has ended, or is about to end, in another way; or it ended so long ago that the result is

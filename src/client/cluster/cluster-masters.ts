@@ -22,7 +22,7 @@ export class ClusterMasters {
     return this.#addresses
   }
 
-  /** Loads the addresses from a NameServer. After a failure, the previous ones stay. */
+  /** Loads the addresses from a NameServer. Keeps the previous addresses after a failure. */
   async refresh(): Promise<void> {
     try {
       const response = await this.#namesrv.invoke({ code: RequestCode.GET_BROKER_CLUSTER_INFO })

@@ -34,7 +34,7 @@ export async function stateOrigin(
   const { address, isRequired, key, via } = origin
   const proof = address && key ? originProof(key, address, connection.local) : undefined
   const request = originRequest({ via, address, proof })
-  // the NameServers of RocketMQ have no policies
+  // the RocketMQ NameServers have no policies
   if (!isRequired || isNamesrv) return connection.sendOneway(request)
   const { code } = await connection.invoke(request, TIMEOUT_MS)
   if (code === ResponseCode.SUCCESS) return

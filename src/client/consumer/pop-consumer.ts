@@ -77,7 +77,7 @@ const rules: RulesOf<PopOptions> = {
 /** Longest long poll at one broker, in case the topic comes to other brokers. */
 const POLL_MS_MAX = 15_000
 
-/** The same for a topic on several brokers: messages at the others wait that long. */
+/** Longest long poll for a topic on several brokers. Messages at the other brokers wait that long. */
 const SHARED_POLL_MS_MAX = 500
 
 /** Maximum number of messages that brokers return per pop. */

@@ -354,7 +354,7 @@ function checkedPair(name: string, value: string): string {
   if (hasSeparator(name) || hasSeparator(value)) {
     throw new ClientError(
       'messageIllegal',
-      `property ${JSON.stringify(name)} contains a separator of RocketMQ (character 1 or 2)`,
+      `property ${JSON.stringify(name)} contains a RocketMQ separator (character 1 or 2)`,
     )
   }
   return pair(name, value)

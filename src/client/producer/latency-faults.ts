@@ -25,7 +25,7 @@ export class LatencyFaults {
   note(address: string, latencyMs: number, nowMs: number): void {
     const pauseMs = pauseMsOf(latencyMs)
     if (pauseMs === 0 || nowMs + pauseMs <= (this.#untilMs.get(address) ?? 0)) return
-    // nobody asks for the address of a broker that is gone
+    // remove expired entries here, because the address of a removed broker is never looked up again
     for (const [other, untilMs] of this.#untilMs) if (untilMs <= nowMs) this.#untilMs.delete(other)
     this.#untilMs.set(address, nowMs + pauseMs)
   }

@@ -13,7 +13,7 @@ export interface Users {
    * @throws Refusal if that cannot be known now
    */
   isRight(credentials: Credentials, address: string): boolean | Promise<boolean>
-  /** The same for credentials that were right before, without waiting. */
+  /** Like `isRight`, but synchronous, for credentials that were right before. */
   isStillRight(credentials: Credentials, address: string): boolean
 }
 

@@ -59,7 +59,7 @@ export class ClusterLogins {
   }
 }
 
-/** A NameServer of RocketMQ never has users, and a separate one of TernMQ may have none. */
+/** A RocketMQ NameServer never has users, and a separate TernMQ NameServer may have none. */
 async function guardedServers(unsigned: Client): Promise<string[]> {
   if (!(await isAccepted(unsigned, NAMESRV))) return [NAMESRV]
   const addresses = (await new Cluster(unsigned).brokers()).map(({ address }) => address)
@@ -101,7 +101,7 @@ async function isAccepted({ admin, clientId }: Client, server: string): Promise<
   } catch (error) {
     const code = error instanceof ClientError ? error.responseCode : undefined
     if (code === ResponseCode.TOPIC_NOT_EXIST) return true
-    // ACL 1.0 of RocketMQ refuses with SYSTEM_ERROR
+    // RocketMQ's ACL 1.0 refuses with SYSTEM_ERROR
     if (code === ResponseCode.NO_PERMISSION || code === ResponseCode.SYSTEM_ERROR) return false
     throw error
   }

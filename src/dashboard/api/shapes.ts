@@ -94,7 +94,7 @@ const messageShapes = {
     ...{ pending: count('messages'), ...time('nextDue', 'when the next one is delivered') },
   }),
   PendingTransaction: objectOf({
-    ...{ ...pending, group: text('of the producer, or the transactional id of Kafka'), ageSeconds: count() },
+    ...{ ...pending, group: text('of the producer, or the Kafka transactional id'), ageSeconds: count() },
     kind: text('rocketmq: a message. kafka: a transaction in one queue, without id, tag and keys'),
     ...{
       queue: count('of Kafka'),
@@ -191,7 +191,7 @@ const groupShapes = {
   }),
   Connection: objectOf({
     ...{ ...plain(text, 'clientId', 'clientAddr', 'language'), protocol },
-    version: count('the number of a release of RocketMQ'),
+    version: count('the number of a RocketMQ release'),
     versionText: text('the version of a gRPC client'),
   }),
   ConsumerConnection: objectOf(

@@ -21,7 +21,7 @@ export interface BrokerRoute {
   readonly brokerName: string
   /** Its gRPC ports, in an order that does not change. If there are several, the hosts are IP addresses. */
   readonly addresses: readonly Endpoint[]
-  /** One of them whose process runs now. Default: the first. */
+  /** An entry of `addresses` whose process is running. Default: the first. */
   readonly running?: Endpoint
   /** The same ports in the network of the broker, if clients get them through a port mapping. */
   readonly direct?: Pick<BrokerRoute, 'addresses' | 'running'> | undefined

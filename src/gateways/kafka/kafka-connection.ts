@@ -86,7 +86,7 @@ export class KafkaConnection extends PeerConnection {
       this.ended()
     }
     if (output.bytes > 0) this.markDirty()
-    // not at once: the store may be calling, and must not get a message meanwhile
+    // continue later: the store may be the caller, and must not get a message during its callback
     if (places.length === 0 && this.#postponed.length > 0) this.#link.turn.addWork(this.#continue)
   }
 

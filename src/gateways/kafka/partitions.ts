@@ -68,7 +68,7 @@ function isReserved(stored: string): boolean {
 
 function reservation(name: string): string {
   const owner = INTERNAL_TOPICS.has(name)
-    ? 'an internal topic of Kafka, which TernMQ does not have'
+    ? 'an internal Kafka topic, which TernMQ does not have'
     : 'the broker'
   return `the name ${name} is reserved for ${owner}`
 }

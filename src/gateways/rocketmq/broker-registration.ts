@@ -36,7 +36,7 @@ export interface RegistrationSettings {
   readonly periodMs: number
   /** Address of this broker for slaves, which get it from the NameServers. */
   readonly haServerAddr: string
-  /** Its address in its own network. Undefined if clients get that. */
+  /** The broker's address in its own network. Undefined if clients get the same address. */
   readonly directAddr?: string | undefined
   /** See `ListedBroker`. */
   readonly startId?: string | undefined
@@ -229,7 +229,7 @@ export class BrokerRegistration {
   async stop(): Promise<void> {
     this.pause()
     const hasLeft = this.#claim.leave()
-    // NameServers of RocketMQ 4 only check name and id, and would remove another broker's entry
+    // RocketMQ 4 NameServers only check name and id, and would remove another broker's entry
     const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address))
     await Promise.all(
       own.map((address) =>
@@ -248,7 +248,7 @@ export class BrokerRegistration {
     const { namesrvAddrs, periodMs } = this.#settings
     const { clock } = this.#broker.host
     if (this.#lacksMessages !== this.#isPoor) for (const upload of this.#uploads.values()) upload.reset()
-    // the others need their heartbeats while a slow NameServer gets its parts
+    // the other NameServers need heartbeats during the upload to a slow one
     this.#registerAgain(periodMs)
     const startMs = clock.monoMs()
     const results = await Promise.all(
@@ -361,7 +361,7 @@ export class BrokerRegistration {
     const extFields = {
       ...this.#identity(),
       ...(formerHolder !== undefined && { formerHolder }),
-      // for NameServers of TernMQ; others ignore it
+      // for TernMQ NameServers; others ignore it
       ...(directAddr !== undefined && { directAddr }),
       ...(startId !== undefined && { startId }),
       ...(this.#lacksMessages && { lacksMessages: 'true' }),

@@ -63,7 +63,7 @@ export class NameClaim {
   formerHolder: string | undefined
   /** Called when another broker has the name at all NameServers that respond. */
   onLost: (holder: string) => void = () => undefined
-  /** Called when another broker wants the name, or has it at some NameServers. */
+  /** Called when another broker claims the name, or has it at some NameServers. */
   onWanted: (address: string) => void = () => undefined
   readonly #note: RefusalNote
   readonly #requests: GroupRequests
@@ -359,13 +359,13 @@ export class NameClaim {
       if (error instanceof MqError) return false
       throw error
     }
-    // brokers of RocketMQ do not support this request, but they are running
+    // RocketMQ brokers do not support this request, but they are running
     if (response.code !== ResponseCode.SUCCESS) return this.#hasSameIdentity(address)
     const holder = decodeBrokerMemberGroup(response.body).brokerAddrs.get(brokerId)
     return holder !== undefined && holder !== this.#ownAddress
   }
 
-  /** Brokers of RocketMQ ignore this request, and report no conflicts. */
+  /** RocketMQ brokers ignore this request, and report no conflicts. */
   async #endConflictAt(holder: string): Promise<void> {
     try {
       const extFields = { ...this.#identity(), [IS_STOPPING]: 'true' }

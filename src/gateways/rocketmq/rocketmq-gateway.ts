@@ -98,7 +98,7 @@ export interface RocketmqGatewayParts {
   readonly registration?: RegistrationSettings | undefined
   /** Called when another broker has the name of this one at all NameServers. */
   readonly onNameLost?: (holder: string) => void
-  /** Called when another broker wants the name of this one, or has it at some NameServers. */
+  /** Called when another broker claims this broker's name, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
   readonly audit: AuditParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */

@@ -177,7 +177,7 @@ async function registerAgainst(
 }
 
 /**
- * Brokers of RocketMQ respond that the request code is not supported. Brokers of TernMQ log the
+ * RocketMQ brokers respond that the request code is not supported. TernMQ brokers log the
  * conflict.
  */
 async function isAlive(

@@ -27,7 +27,7 @@ export interface RegisteredBroker {
   readonly topics: TopicConfigTable
   /** Those of `topics` that are stored now, if they are too many for one turn. Default: all. */
   readonly slice?: { readonly configs: readonly TopicConfig[]; readonly isLast: boolean }
-  /** Topics that the broker no longer has. Only brokers of TernMQ report them. */
+  /** Topics that the broker no longer has. Only TernMQ brokers report them. */
   readonly deletedTopics?: readonly string[] | undefined
   /** Id of its connection. */
   readonly peerId: number

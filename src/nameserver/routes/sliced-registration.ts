@@ -6,7 +6,7 @@ import type { TopicConfig, TopicConfigTable } from '../../protocol/model/topic-c
 import type { RegisteredBroker, RegisterOutcome } from './registered-broker.ts'
 import type { RouteTable } from './route-table.ts'
 
-/** Largest bodies that are handled in one turn. Brokers of RocketMQ send all topics in one request. */
+/** Largest bodies that are handled in one turn. RocketMQ brokers send all topics in one request. */
 const BYTES_AT_ONCE = { plain: 96 * 1024, compressed: 4 * 1024 }
 
 /** Number of topics that are stored in one turn. */

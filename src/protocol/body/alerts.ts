@@ -39,7 +39,7 @@ export type Alert = {
   readonly sinceMs: number
   /** Whether the webhook has accepted its start. */
   readonly isSent: boolean
-  /** Both are undefined while it is open. */
+  /** This field and the next are undefined while the alert is open. */
   readonly endedMs?: number | undefined
   readonly end?: AlertEnd | undefined
 }

@@ -7,7 +7,7 @@ export interface ClientConnection extends ClientKind {
   readonly clientId: string
   /** `host:port` of the client. */
   readonly clientAddr: string
-  /** Topics and filters of this consumer. An extension of TernMQ, for groups whose members differ. */
+  /** Topics and filters of this consumer. A TernMQ extension, for groups whose members differ. */
   readonly subscribed?: string
 }
 

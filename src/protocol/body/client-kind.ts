@@ -8,18 +8,18 @@ export interface ClientKind {
   readonly language: LanguageName
   /** Ordinal of the client's release. */
   readonly version: number
-  /** An extension of TernMQ, such as `grpc`. Omitted for RocketMQ's remoting protocol. */
+  /** A TernMQ extension, such as `grpc`. Omitted for RocketMQ's remoting protocol. */
   readonly protocol?: string
-  /** An extension of TernMQ: the release of a client that has no ordinal, such as `5.0.8`. */
+  /** A TernMQ extension: the release of a client that has no ordinal, such as `5.0.8`. */
   readonly versionText?: string
-  /** An extension of TernMQ: `OWN_LIBRARY`, if the client has sent it in its heartbeat. */
+  /** A TernMQ extension: `OWN_LIBRARY`, if the client has sent it in its heartbeat. */
   readonly library?: string
 }
 
-/** What the client of TernMQ sends in the header field `library` of its heartbeats. */
+/** What the TernMQ client sends in the header field `library` of its heartbeats. */
 export const OWN_LIBRARY = 'ternmq/client'
 
-/** Returns the language and release to show. The client of TernMQ sends other values, which all brokers accept. */
+/** Returns the language and release to show. The TernMQ client sends other values, which all brokers accept. */
 export function shownKindOf(kind: Pick<ClientKind, 'language' | 'version' | 'versionText' | 'library'>): {
   language: LanguageName
   version: string | undefined
@@ -50,7 +50,7 @@ export function releaseText(name: string): string {
   return name.replace(/^V(\d+)_(\d+)_(\d+)/, '$1.$2.$3').replace(/(?<=\d)_/, '-')
 }
 
-/** The extensions of TernMQ. RocketMQ's tools skip fields that they do not know. */
+/** The TernMQ extensions. RocketMQ's tools skip fields that they do not know. */
 export function kindExtensionsJson({ library, protocol, versionText }: ClientKind): FastJsonObject {
   return { ...(protocol && { protocol }), ...(versionText && { versionText }), ...(library && { library }) }
 }

@@ -5,13 +5,13 @@ import { type BrokerData, brokerDataJson, readBrokerData } from './topic-route-d
 
 /**
  * Key in the response to GET_BROKER_RUNTIME_INFO with the address of another broker that has the
- * same name. An extension of TernMQ, present only while there is such a broker.
+ * same name. A TernMQ extension, present only while there is such a broker.
  */
 export const SAME_NAME_INFO = 'sameNameAt'
 
 /**
  * Beginning of keys in the runtime information of a broker, followed by the address of a NameServer
- * where it cannot register. The value is the reason. An extension of TernMQ.
+ * where it cannot register. The value is the reason. A TernMQ extension.
  */
 export const UNREGISTERED_INFO = 'notRegisteredAt '
 
@@ -30,7 +30,7 @@ export const GRPC_MARKS_INFO = 'grpcProbeMarks'
 /** Key in the runtime info of a TernMQ broker: `host:port` for Kafka clients. Missing if it has no such port. */
 export const KAFKA_ADDRESS_INFO = 'kafkaAddress'
 
-/** The same as `GRPC_MARKS_INFO` for that port. */
+/** Like `GRPC_MARKS_INFO`, for the Kafka port. */
 export const KAFKA_MARKS_INFO = 'kafkaProbeMarks'
 
 /** Key in the runtime info of a TernMQ broker: some topics that it refuses to Kafka clients, joined by spaces. */

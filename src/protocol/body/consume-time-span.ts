@@ -23,7 +23,7 @@ export function encodeConsumeTimeSpans(spans: readonly QueueTimeSpan[]): Buffer 
   return fastJsonBytes(consumeTimeSpansJson(spans))
 }
 
-/** The same body, whose queues are converted as they are written. */
+/** Returns the time spans as a JSON body. Queues are converted as they are written. */
 export function consumeTimeSpansJson(spans: readonly QueueTimeSpan[]): FastJsonObject {
   return { consumeTimeSpanSet: new LazyList(mapped(spans, spanJson)) }
 }

@@ -67,7 +67,7 @@ export interface ConsumerConnection {
   readonly consumeType: ConsumeType
   readonly messageModel: MessageModel
   readonly consumeFromWhere: ConsumeFromWhere
-  /** An extension of TernMQ. Omitted if the members agree. */
+  /** A TernMQ extension. Omitted if the members agree. */
   readonly contradictions?: readonly Contradiction[]
 }
 
@@ -76,7 +76,7 @@ export function encodeConsumerConnection(consumers: ConsumerConnection): Buffer 
   return fastJsonBytes(consumerConnectionJson(consumers))
 }
 
-/** The same body, whose subscriptions are converted as they are written. */
+/** Returns a group's connections as a JSON body. Subscriptions are converted as they are written. */
 export function consumerConnectionJson(consumers: ConsumerConnection): FastJsonObject {
   return {
     connectionSet: consumers.connections.map(clientConnectionJson),

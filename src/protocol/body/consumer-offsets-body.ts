@@ -87,7 +87,7 @@ export function consumerOffsetsJson(list: OffsetList, own?: OwnOffsets): FastJso
 }
 
 /**
- * Returns the response to GET_ALL_CONSUMER_OFFSET. Its keys have quotes: slaves of RocketMQ 5.5.0
+ * Returns the response to GET_ALL_CONSUMER_OFFSET. Its keys have quotes: RocketMQ 5.5.0 slaves
  * reject other numbers as keys in fields that they do not know.
  */
 export function allOffsetsJson(list: OffsetList, reads?: LocalReads): FastJsonObject {
@@ -147,7 +147,7 @@ export function decodeLocalReads(body: JsonBody): LocalReads {
 }
 
 /**
- * Decodes the fields that only TernMQ's file contains. Empty for a file of RocketMQ.
+ * Decodes the fields that only TernMQ's file contains. Empty for a RocketMQ file.
  * @throws MqError badBody
  */
 export function decodeOwnOffsets(body: JsonBody): OwnOffsets {

@@ -5,7 +5,7 @@ import { JsonFields, SHORT_BODY } from '../json/json-fields.ts'
 export interface GrpcPorts {
   /** In an order that does not change. If there are several, the hosts are IP addresses of one family. */
   readonly addresses: readonly Endpoint[]
-  /** One of them whose process runs now. */
+  /** A port whose process is running. */
   readonly running: Endpoint
   /** The same ports in the network of the broker, if clients get them through a port mapping. */
   readonly direct?: Omit<GrpcPorts, 'direct'> | undefined

@@ -12,7 +12,7 @@ export interface OpenKafkaTransaction {
   /** Time and age of its first record. */
   readonly storedMs: number
   readonly ageMs: number
-  /** These two are not in the response for one topic. */
+  /** The response for one topic omits `transactionalId` and `timeoutMs`. */
   readonly transactionalId: string | undefined
   readonly timeoutMs: number | undefined
 }

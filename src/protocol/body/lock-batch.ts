@@ -40,7 +40,7 @@ export function encodeLockedQueues(queues: readonly MessageQueue[]): Buffer {
   return fastJsonBytes(lockedQueuesJson(queues))
 }
 
-/** The same body, whose queues are converted as they are written. */
+/** Returns the locked queues as a JSON body. Queues are converted as they are written. */
 export function lockedQueuesJson(queues: readonly MessageQueue[]): FastJsonObject {
   return { lockOKMQSet: new LazyList(mapped(queues, messageQueueJson)) }
 }

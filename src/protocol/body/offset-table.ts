@@ -21,7 +21,7 @@ export function encodeOffsetTable(table: OffsetTable): Buffer {
   return fastJsonBytes(offsetTableJson(table))
 }
 
-/** The same body, whose queues are converted as they are written. */
+/** Returns an offset table as a JSON body. Queues are converted as they are written. */
 export function offsetTableJson(table: OffsetTable): FastJsonObject {
   return { offsetTable: messageQueueTableJson(table, offsetJson) }
 }
@@ -92,7 +92,7 @@ export function encodeCorrectionOffsets(offsets: ReadonlyMap<number, number | bi
   return fastJsonBytes(correctionOffsetsJson(offsets))
 }
 
-/** The same body, whose queues are converted as they are written. */
+/** Returns the corrected offsets as a JSON body. Queues are converted as they are written. */
 export function correctionOffsetsJson(offsets: ReadonlyMap<number, number | bigint>): FastJsonObject {
   return { correctionOffsets: new LazyTable(offsets) }
 }

@@ -49,7 +49,7 @@ export function encodeAssignments(assignments: readonly MessageQueueAssignment[]
   return fastJsonBytes(assignmentsJson(assignments))
 }
 
-/** The same body, whose queues are converted as they are written. */
+/** Returns the assignments as a JSON body. Queues are converted as they are written. */
 export function assignmentsJson(assignments: readonly MessageQueueAssignment[] | undefined): FastJsonObject {
   return { messageQueueAssignments: assignments && new LazyList(mapped(assignments, assignmentJson)) }
 }

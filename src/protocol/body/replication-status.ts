@@ -2,14 +2,14 @@ import { type JsonBody, JsonFields } from '../json/json-fields.ts'
 
 /** A broker of a replicated group, as the others see it. */
 export interface ReplicaStatus {
-  /** `host:port` for clients. For a slave of RocketMQ, its end of the connection. */
+  /** `host:port` for clients. For a RocketMQ slave, its end of the connection. */
   readonly address: string
   /**
    * `host:port` of its end of the connection to the master. Only in the report of a master about a
    * connected slave.
    */
   readonly connectedFrom?: string
-  /** -1 if it is unknown: a slave of RocketMQ does not send its id. */
+  /** -1 if it is unknown: a RocketMQ slave does not send its id. */
   readonly brokerId: number
   /** 0 if it is unknown. */
   readonly processId: number
@@ -98,7 +98,7 @@ export interface ReplicationStatus {
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
   /**
-   * Ids of the last periods (`Epoch`) of its log, oldest first. Empty if a broker of RocketMQ has written
+   * Ids of the last periods (`Epoch`) of its log, oldest first. Empty if a RocketMQ broker has written
    * it.
    */
   readonly epochs?: readonly string[]

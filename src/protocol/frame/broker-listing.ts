@@ -1,5 +1,5 @@
-// Header fields with which brokers and tools of TernMQ learn from a NameServer how to reach brokers within
-// their network (docs/operations/addresses.md). Servers of RocketMQ ignore them.
+// Header fields with which TernMQ brokers and tools learn from a NameServer how to reach brokers within
+// their network (docs/operations/addresses.md). RocketMQ servers ignore them.
 
 import type { Endpoint } from '../../base/host.ts'
 import { JsonFields } from '../json/json-fields.ts'
@@ -18,7 +18,7 @@ export interface ListedBroker {
   readonly address: string
   /** Where the one who has asked reaches this broker. Undefined if at `address`. */
   readonly direct?: string | undefined
-  /** Tells the process of this broker from all others. Undefined for a broker of RocketMQ. */
+  /** Tells the process of this broker from all others. Undefined for a RocketMQ broker. */
   readonly startId?: string | undefined
 }
 

@@ -178,7 +178,7 @@ export const RequestCode = {
   GET_LITE_GROUP_INFO: 200078,
   TRIGGER_LITE_DISPATCH: 200079,
   BATCH_ACK_MESSAGE: 200151,
-  // extensions of TernMQ, with codes that fit into the 16 bits of a binary header
+  // TernMQ extensions, with codes that fit into the 16 bits of a binary header
   TERN_PREVIEW_OFFSET_RESET: 31_001,
   TERN_LIST_OFFSET_CHANGES: 31_002,
   TERN_UNDO_OFFSET_CHANGE: 31_003,
@@ -233,25 +233,25 @@ export function requestCodeName(code: number): RequestCodeName | undefined {
 
 /**
  * Header field with the number of deleted files or topics, in responses to
- * CLEAN_EXPIRED_CONSUMEQUEUE, DELETE_EXPIRED_COMMITLOG and CLEAN_UNUSED_TOPIC. An extension of
- * TernMQ.
+ * CLEAN_EXPIRED_CONSUMEQUEUE, DELETE_EXPIRED_COMMITLOG and CLEAN_UNUSED_TOPIC. A TernMQ
+ * extension.
  */
 export const DELETED_COUNT = 'deletedCount'
 
 /**
- * Header field of GET_ALL_SUBSCRIPTIONGROUP_CONFIG that asks for one group only. An extension of
- * TernMQ.
+ * Header field of GET_ALL_SUBSCRIPTIONGROUP_CONFIG that asks for one group only. A TernMQ
+ * extension.
  */
 export const ONLY_GROUP = 'onlyGroup'
 
-/** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. An extension of TernMQ. */
+/** Header field that limits the pages of GET_ALL_TOPIC_CONFIG to static topics. A TernMQ extension. */
 export const ONLY_STATIC = 'onlyStatic'
 
-/** Header field that asks for `TopicConfig.kafka` in GET_ALL_TOPIC_CONFIG and GET_TOPIC_CONFIG. An extension of TernMQ. */
+/** Header field that asks for `TopicConfig.kafka` in GET_ALL_TOPIC_CONFIG and GET_TOPIC_CONFIG. A TernMQ extension. */
 export const WITH_KAFKA = 'withKafka'
 
 /**
- * Header field with the name in the setting initAuthenticationUser, in responses to AUTH_LIST_USER. An
- * extension of TernMQ.
+ * Header field with the name in the setting initAuthenticationUser, in responses to AUTH_LIST_USER. A
+ * TernMQ extension.
  */
 export const INITIAL_USER = 'initialUser'

@@ -1,6 +1,6 @@
 import { RequestCode } from './request-code.ts'
 
-/** Entries per page. Brokers of RocketMQ return no more. */
+/** Entries per page. RocketMQ brokers return no more. */
 export const PAGE_ENTRIES = 2000
 
 /** How a table of a broker is requested in pages. */
@@ -21,7 +21,7 @@ export const TOPIC_PAGES: TablePages = {
 }
 
 /**
- * Fields for pages of GET_BROKER_CONSUME_STATS, an extension of TernMQ. A response names the group and topic
+ * Fields for pages of GET_BROKER_CONSUME_STATS, a TernMQ extension. A response names the group and topic
  * with which the next page begins, and the next request repeats them. RocketMQ returns everything at once.
  */
 export const PROGRESS_PAGES = { isPaged: 'isPaged', group: 'nextGroup', topic: 'nextTopic' } as const

@@ -31,7 +31,7 @@ export function fastJsonBytes(value: FastJson): Buffer {
 }
 
 /**
- * Writes a value in the format of RocketMQ's configuration files: one field per line, indented by
+ * Writes a value in the RocketMQ format's configuration files: one field per line, indented by
  * tabs, no space after the colon. Lists of simple values and tables with numeric keys are written
  * in one line.
  * @param indent of the line in which the value begins

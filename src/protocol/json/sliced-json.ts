@@ -15,7 +15,7 @@ const STEP_LENGTH = 256
 export interface SlicedOptions {
   /** Whether to use the format of RocketMQ's files. */
   readonly isPretty?: boolean
-  /** It stops as soon as it has more bytes than this, so the text is incomplete then. */
+  /** Writing stops beyond this size, which leaves the text incomplete. */
   readonly bytesMax?: number
 }
 

@@ -20,7 +20,7 @@ export const COMPRESSION_FLAGS = {
 export type BodyCompression = keyof typeof COMPRESSION_FLAGS
 
 /**
- * Compresses a body in the format of RocketMQ's clients: a zlib stream with header (RFC 1950), an
+ * Compresses a body in the RocketMQ format's clients: a zlib stream with header (RFC 1950), an
  * LZ4 frame or a Zstandard frame.
  * @throws MqError notSupported if the codec is not available
  */

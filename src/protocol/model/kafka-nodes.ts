@@ -9,7 +9,7 @@ export interface KafkaNode extends Endpoint {
 
 /** The brokers of one name, as one of them lists them for Kafka clients. */
 export interface KafkaNodes {
-  /** Those that run and have a Kafka port, as far as this one knows. */
+  /** The running brokers with a Kafka port, as far as this broker knows. */
   readonly nodes: readonly KafkaNode[]
   /** The id of this broker. */
   readonly ownId: number

@@ -20,7 +20,7 @@ export const DLQ_TOPIC_PREFIX = '%DLQ%'
 /** Prefix of system topics that RocketMQ creates at run time (`rmq_sys_wheel_timer`). */
 export const SYSTEM_TOPIC_PREFIX = 'rmq_sys_'
 
-/** System topics of RocketMQ. */
+/** RocketMQ's system topics. */
 export const SystemTopic = {
   /** Template for topics that are created automatically with the first message. */
   AUTO_CREATE: 'TBW102',
@@ -95,7 +95,7 @@ export function checkGroup(group: string): void {
   checkName('group', group, GROUP_LENGTH_MAX)
 }
 
-/** Whether a topic is a system topic of RocketMQ. */
+/** Whether a topic is a RocketMQ system topic. */
 export function isSystemTopic(topic: string): boolean {
   return systemTopics.has(topic) || topic.startsWith(SYSTEM_TOPIC_PREFIX)
 }

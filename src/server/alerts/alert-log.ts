@@ -4,7 +4,7 @@ import { byKindAndStatus, type Notice } from './notice.ts'
 /** Notices of one kind and status that get a line of their own in one check. */
 const LINES_MAX = 20
 
-/** The others are listed by their subjects, so many in a line. */
+/** Notices beyond `LINES_MAX` are listed by their subjects, this many per line. */
 const SUBJECTS_PER_LINE = 100
 
 /** Logs the notices of one check. Ends have the level of their starts, so that `logLevel` keeps both or none. */

@@ -87,7 +87,7 @@ export function replicaReadings(all: readonly BrokerSummary[], open: readonly Al
   ]
 }
 
-/** A connected slave of RocketMQ is known by the port of its connection, which changes. */
+/** A connected RocketMQ slave is known by the port of its connection, which changes. */
 function subjectOf({ address = '', id, isUp, member }: BrokerSummary): string {
   return member ?? (id === undefined && isUp ? hostOf(address) : address)
 }

@@ -55,7 +55,7 @@ function blockOf(notices: readonly Notice[]): string {
   return `\`\`\`\n${textOf(notices)}\n\`\`\``
 }
 
-/** It begins with "TernMQ", which robots of DingTalk and Feishu can require as their keyword. */
+/** The text begins with "TernMQ", which DingTalk and Feishu robots can require as their keyword. */
 function textOf(notices: readonly Notice[]): string {
   const lines = [inert(`TernMQ ${notices[0]?.cluster}/${notices[0]?.broker}`)]
   let bytes = Buffer.byteLength(lines.join())

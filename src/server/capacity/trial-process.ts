@@ -22,7 +22,7 @@ export class TrialProcess {
     const flags = Object.entries({ ...settings, logLevel: 'silent' }).map(
       ([name, value]) => `--${flagName(name as SettingName)}=${value}`,
     )
-    // they are the settings of a real broker, such as the folder of its log
+    // drop the variables that configure a real broker, such as the folder of its log
     const variables = Object.entries(process.env).filter(([name]) => !/^(TERNMQ_|NAMESRV_ADDR$)/i.test(name))
     const main = fileURLToPath(new URL('main.js', import.meta.url))
     this.#child = spawn(process.execPath, [main, command, ...flags], {

@@ -21,7 +21,7 @@ export function addDashboardCommand(
   const command = program
     .command('dashboard')
     .helpGroup('Servers:')
-    .description('serve only the dashboard, for a cluster of RocketMQ or TernMQ')
+    .description('serve only the dashboard, for a RocketMQ or TernMQ cluster')
     .option('--read-only', 'refuse all changes')
     .option('--idle-minutes <minutes>', 'time without activity after which a user is logged out (default 30)')
     .option('--port <port>', `port of the dashboard (default ${PORT}). 0: any free port`)

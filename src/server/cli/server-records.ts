@@ -31,7 +31,7 @@ export interface RecordedServer extends ServerRole {
 
 const RECORD_END = '.server'
 
-/** Not a temporary folder, which the system empties while servers run. */
+/** Records are not kept in a temporary folder, because the system empties that while servers run. */
 export function recordsDirOf(variables: NodeJS.ProcessEnv): string {
   return variables[clientVariables.runDir] || join(homeDir(), '.local', 'state', 'ternmq')
 }

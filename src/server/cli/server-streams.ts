@@ -62,7 +62,7 @@ function writerOf(stream: Standard, clock: Clock): LineWriter {
   stream.on('error', () => writer.lostCount++)
   const isWindows = process.platform === 'win32'
   const writer: LineWriter = new LineWriter((bytes) => {
-    // only the stream can write Unicode and colours to a console of Windows
+    // only the stream can write Unicode and colours to a Windows console
     if (isWindows && stream.isTTY) {
       stream.write(bytes)
       return bytes.length

@@ -388,7 +388,7 @@ function problemOf({ isReady, isRecovering, refusal, registrationProblem }: Syst
   return refusal ?? registrationProblem ?? (isReady ? undefined : STARTING)
 }
 
-/** The same for the brokers in other processes, which start after the NameServer of this one. */
+/** Like `problemOf`, for the brokers in other processes. They start after this process's NameServer. */
 async function problemOfBrokers({ supervisor }: Running): Promise<string | undefined> {
   return supervisor ? supervisor.problem() : STARTING
 }

@@ -22,7 +22,7 @@ export interface Started {
   readonly grpcOffReason?: string | undefined
   /** The port for Kafka clients. */
   readonly kafka?: Endpoint | undefined
-  /** Their `bootstrap.servers`. Empty if there is no such port. */
+  /** `bootstrap.servers` for Kafka clients. Empty without a Kafka port. */
   readonly kafkaServers?: string
   /** The members of `--replicas`. Default: none. */
   readonly members?: readonly BrokerPlan[]

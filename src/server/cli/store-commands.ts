@@ -133,7 +133,7 @@ function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError
   if (ledgerFolders(disk, dir).length > 0)
     return new MqError(
       'storeUnreadable',
-      `${dir} has the format of DLedger: copy it first with ternmq store convert ${dir} ${dir}-ternmq`,
+      `${dir} has the DLedger format: copy it first with ternmq store convert ${dir} ${dir}-ternmq`,
     )
   const noted = notedLogFolders(disk, dir).map((folder) => folder.dir)
   const what =

@@ -41,7 +41,7 @@ export interface NameGrounds {
 export interface MachineName {
   readonly hostName: string
   /**
-   * Whether a new store uses the host name. Otherwise only a store of RocketMQ keeps it, and a new
+   * Whether a new store uses the host name. Otherwise only a RocketMQ store keeps it, and a new
    * one uses the default.
    */
   readonly isForNewStores: boolean
@@ -120,7 +120,7 @@ function nameInGroup(disk: Disk, dir: string): string | undefined {
 function nameInStore(disk: Disk, rootDir: string): string | undefined {
   const noted = readNewest(disk, pathIn(rootDir), nameOf)?.value
   if (noted !== undefined) return noted
-  // the first versions of TernMQ wrote no name, and the default was broker-a
+  // the first TernMQ versions wrote no name, and the default was broker-a
   if (disk.statSync(`${rootDir}/ternmq/journal`)) return settings.brokerName.fallback
   return undefined
 }

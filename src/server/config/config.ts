@@ -301,7 +301,7 @@ function environmentNames(name: SettingName): string[] {
 /**
  * Reads settings from the environment. Other variables that begin with TERNMQ_ are logged once, as
  * they may be misspelt.
- * @throws MqError badSetting when one is a setting of RocketMQ that TernMQ refuses, or probably one
+ * @throws MqError badSetting when one is a RocketMQ setting that TernMQ refuses, or probably one
  *   for the place of the data
  */
 export function environmentSettings(

@@ -37,11 +37,11 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   enableControllerInNamesrv: {
     isHarmless: isOff,
     reason: 'TernMQ has no controllers',
-    todo: 'Remove this setting. If brokers of RocketMQ need a controller, start it with mqcontroller of RocketMQ',
+    todo: 'Remove this setting. If RocketMQ brokers need a controller, start it with the RocketMQ mqcontroller',
   },
   enableSlaveActingMaster: {
     isHarmless: isOff,
-    reason: 'slaves of TernMQ do not take over tasks of the master by themselves',
+    reason: 'TernMQ slaves do not take over tasks of the master by themselves',
     todo: USE_ROLES,
   },
   storeType: {
@@ -73,7 +73,7 @@ const foreignSettings: Readonly<Record<string, ForeignSetting>> = {
   },
 }
 
-/** Their names, for the docs. */
+/** Names of the foreign settings, for the docs. */
 export const foreignNames: readonly string[] = Object.keys(foreignSettings)
 
 /** Names of settings up to RocketMQ 4.3, which most guides still use. */

@@ -4,7 +4,7 @@ import { hasFiles } from '../../store/files/file-folders.ts'
 import type { Config } from './settings.ts'
 
 /**
- * Places that have an empty value in YAML. Earlier versions of TernMQ used a folder named `null`
+ * Places that have an empty value in YAML. Earlier TernMQ versions used a folder named `null`
  * for them. If it exists, it has messages and is used.
  */
 export function formerNullFolders(disk: Disk, empty: readonly string[]): Record<string, string> {
@@ -15,7 +15,7 @@ export function formerNullFolders(disk: Disk, empty: readonly string[]): Record<
 }
 
 /**
- * Whether `storePathCommitLog` is one folder whose name has commas. Earlier versions of TernMQ used
+ * Whether `storePathCommitLog` is one folder whose name has commas. Earlier TernMQ versions used
  * several folders as one.
  * @throws MqError badSetting when there are log files in both places
  */
@@ -26,7 +26,7 @@ export function isOneLogFolder(disk: Disk, { storePathCommitLog: text }: Config)
   if (other === undefined) return true
   throw new MqError(
     'badSetting',
-    `storePathCommitLog lists several folders, but an earlier version of TernMQ has used it as one folder, "${text}". That folder and ${other} both have files. ` +
+    `storePathCommitLog lists several folders, but an earlier TernMQ version has used it as one folder, "${text}". That folder and ${other} both have files. ` +
       'Move the folder whose messages you do not need to another place',
   )
 }

@@ -2,7 +2,7 @@ import { endpointOf } from '../../base/written/address.ts'
 import { raftPeersOf } from './raft-config.ts'
 import type { Config, SettingName } from './settings.ts'
 
-/** The settings of gRPC whose defaults follow from other settings. */
+/** The gRPC settings whose defaults follow from other settings. */
 export function grpcDefaultsOf(
   { grpcServerMode, grpcServerPort, listenPort }: Config,
   isSet: (name: SettingName) => boolean,

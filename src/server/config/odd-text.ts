@@ -67,13 +67,13 @@ export function windowsPath(source: string): string {
   return source.replace(/^([A-Za-z])\\:/, '$1:')
 }
 
-/** Whether a path of Windows ends with a backslash, which makes the next line a part of it. */
+/** Whether a Windows path ends with a backslash, which makes the next line a part of it. */
 export function hasJoinedLine(source: string): boolean {
   return /^[A-Za-z]\\?:.*\\\r?\n/.test(source)
 }
 
 /**
- * Replaces the backslashes of a path of Windows, which accepts both. With slashes, it can be
+ * Replaces the backslashes of a Windows path, which accepts both. With slashes, it can be
  * printed to a properties file, and folders can be compared.
  */
 export function withSlashes(path: string): string {

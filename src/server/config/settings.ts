@@ -147,7 +147,7 @@ export const settings = {
   ),
   haRocketmqPeers: text(
     '',
-    'hosts of brokers of RocketMQ that may replicate from or to this one, by name or address, joined by commas. They cannot authenticate',
+    'hosts of RocketMQ brokers that may replicate from or to this one, by name or address, joined by commas. They cannot authenticate',
     hosts,
   ),
   inSyncReplicas: integer(
@@ -163,7 +163,7 @@ export const settings = {
   haTransferBatchSize: integer(
     32 * 1024,
     { min: 1, max: 4 * MIB, unit: 'bytes' },
-    'largest part of the commit log that a master sends to a broker of RocketMQ at once',
+    'largest part of the commit log that a master sends to a RocketMQ broker at once',
   ),
   slaveReadEnable: dynamic(
     flag(false, 'let consumers read from a slave if the master is down or they are far behind'),
@@ -513,7 +513,7 @@ export const settings = {
   authenticationEnabled: flag(false, 'require requests to be signed by a user'),
   authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
   aclEnable: flag(false, 'require signed requests, and accept the accounts of plainAclFile (ACL 1.0) too'),
-  plainAclFile: path('conf/plain_acl.yml', 'YAML file with the accounts of ACL 1.0'),
+  plainAclFile: path('conf/plain_acl.yml', 'YAML file with the ACL 1.0 accounts'),
   initAuthenticationUser: secret(
     'super user to create if it does not exist, {"username":"…","password":"…"}',
   ),

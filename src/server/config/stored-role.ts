@@ -51,7 +51,7 @@ export class BrokerRole {
         `brokerRole is ${given.brokerRole}, as in the settings: they were edited after ternmq broker promote had changed the role on ${changed}`,
       )
     else {
-      // the others would change their roles with it
+      // shards share their settings, so an edit would change the role of every shard
       const advice = isShardFolder(rootDir)
         ? 'Leave them as they are, because they are those of all shards'
         : `If it shall stay so, set ${settingsOf(stored.role)} there too`

@@ -12,7 +12,7 @@ import { ledgerFolders } from './ledger-store.ts'
 
 const COPY_BYTES = 1024 * 1024
 
-/** The folders of a store of DLedger. */
+/** The folders of a DLedger store. */
 export interface LedgerPlace {
   readonly rootDir: string
   readonly ledgerLog: string
@@ -21,7 +21,7 @@ export interface LedgerPlace {
 }
 
 /**
- * The folder with the log of DLedger.
+ * The folder with the DLedger log.
  * @throws MqError storeUnreadable unless there is exactly one
  */
 export function ledgerLogOf(disk: Disk, rootDir: string, given: string | undefined): string {
@@ -31,13 +31,13 @@ export function ledgerLogOf(disk: Disk, rootDir: string, given: string | undefin
   throw new MqError(
     'storeUnreadable',
     only === undefined
-      ? `there is no log of DLedger in ${given ?? `${rootDir}/dledger-*/data`}: give the folder of storePathRootDir, and --dledger-log if the broker has storePathDLedgerCommitLog`
-      : `${rootDir} has several logs of DLedger: choose one of ${[only, ...others].join(', ')} with --dledger-log`,
+      ? `there is no DLedger log in ${given ?? `${rootDir}/dledger-*/data`}: give the folder of storePathRootDir, and --dledger-log if the broker has storePathDLedgerCommitLog`
+      : `${rootDir} has several DLedger logs: choose one of ${[only, ...others].join(', ')} with --dledger-log`,
   )
 }
 
 /**
- * Writes a store of DLedger again in the format of a single broker. Messages keep their queue offsets,
+ * Writes a DLedger store again in the format of a single broker. Messages keep their queue offsets,
  * so the tables with the progress of groups, delays, timers and transactions stay correct. Each file of
  * the log keeps its name and its messages. Queues and key index must be rebuilt afterwards.
  */

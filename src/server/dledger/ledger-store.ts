@@ -21,7 +21,7 @@ export function ledgerFolders(disk: Disk, rootDir: string): string[] {
  */
 export function refuseLedgerStore(disk: Disk, config: Config, ledgerLog: string | undefined): void {
   const { acceptLostLog, storePathCommitLog, storePathRootDir: rootDir } = config
-  // next to files of TernMQ, those of DLedger are outdated
+  // next to TernMQ files, those of DLedger are outdated
   if (acceptLostLog || disk.statSync(`${rootDir}/ternmq/journal`) || isMemberStore(disk, rootDir)) return
   const isElsewhere = ledgerLog !== undefined && ledgerLog !== '' && hasFiles(disk, ledgerLog)
   const found = isElsewhere ? ledgerLog : ledgerFolders(disk, rootDir)[0]
@@ -38,7 +38,7 @@ export function refuseLedgerStore(disk: Disk, config: Config, ledgerLog: string 
   ]
   throw new MqError(
     'badSetting',
-    `${found} has the format of DLedger, with which TernMQ cannot run. Nothing was changed. ` +
+    `${found} has the DLedger format, with which TernMQ cannot run. Nothing was changed. ` +
       `Stop all brokers of the group, and copy messages, topics and offsets of its last leader to a new store: ${command}. ` +
       `Then set storePathRootDir to the new store there, and to an empty folder on the other members${outdated.length === 0 ? '' : `, and remove ${outdated.join(' and ')}`}`,
   )

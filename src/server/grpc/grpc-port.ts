@@ -35,7 +35,7 @@ export class GrpcPort {
   advertised: Endpoint | undefined
   /** Why gRPC is off. Undefined if the port is open. */
   offReason: string | undefined = 'grpcServerMode is disabled'
-  /** Those of the last probes, oldest first. `ternmq doctor` sees by them that an address leads here. */
+  /** Marks of the last probes, oldest first. They show `ternmq doctor` that an address leads here. */
   readonly marks: string[] = []
   #listener: Listener | undefined
   #certificate: OwnCertificate | undefined

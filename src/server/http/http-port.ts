@@ -37,7 +37,7 @@ export async function openHttpPort(
   return { server, endpoint: { host: at.host, port } }
 }
 
-/** The same for a socket and for its TLS socket. */
+/** Returns a key that is equal for a socket and its TLS socket. */
 export function placeOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress} ${remotePort}`
 }

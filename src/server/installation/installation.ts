@@ -13,7 +13,7 @@ import { checkSettings, isOfNamesrv, isOfOtherProgram } from './settings-checks.
 import { checkStore } from './store-checks.ts'
 
 /**
- * Reports what a start would do with a settings file of RocketMQ, and with its store. Changes nothing, so
+ * Reports what a start would do with a RocketMQ settings file, and with its store. Changes nothing, so
  * RocketMQ may be running.
  * @throws MqError badSetting if the file cannot be read
  */
@@ -52,8 +52,8 @@ function reportIdentity(report: Report, { sources, values }: LiveConfig): void {
   report(
     'role',
     values.enableDLegerCommitLog
-      ? `member ${dLegerSelfId} of the Raft group ${dLegerGroup}. All its members must be brokers of TernMQ`
-      : `${brokerRole} with id ${brokerId}. Its ${brokerRole === 'SLAVE' ? 'master' : 'slaves'} may be of RocketMQ or TernMQ`,
+      ? `member ${dLegerSelfId} of the Raft group ${dLegerGroup}. All its members must be TernMQ brokers`
+      : `${brokerRole} with id ${brokerId}. Its ${brokerRole === 'SLAVE' ? 'master' : 'slaves'} may run RocketMQ or TernMQ`,
   )
   report('NameServers', namesrvAddr || 'the file has none: add -n HOST:9876 to the command, as with RocketMQ')
 }
@@ -79,8 +79,7 @@ async function checkUsers(examination: Examination, { sources, values }: LiveCon
   const opened = await examination.attempt('users', async (host) =>
     aclEnable ? PlainAclFile.open(host, plainAclFile) : undefined,
   )
-  if (opened?.value)
-    report('users', `accounts of ACL 1.0 in ${plainAclFile}: ${opened.value.accounts.length}`)
+  if (opened?.value) report('users', `ACL 1.0 accounts in ${plainAclFile}: ${opened.value.accounts.length}`)
   await examination.attempt('users', (host) =>
     warnOfForeignAccounts(host, { ...values, plainAclFile }, opened?.value),
   )
@@ -93,7 +92,7 @@ function reportUsers(
   { aclEnable, initAuthenticationUser }: Config,
   storedCount: number,
 ): void {
-  if (storedCount > 0) report('users', `users of ACL 2.0 that TernMQ has in the store: ${storedCount}`)
+  if (storedCount > 0) report('users', `ACL 2.0 users that TernMQ has in the store: ${storedCount}`)
   else if (initAuthenticationUser !== '')
     report('users', 'TernMQ begins with the super user of initAuthenticationUser')
   else if (!aclEnable)

@@ -26,7 +26,7 @@ const otherPrograms = [
   },
 ] as const
 
-/** Settings of RocketMQ that users may rely on, and what happens without them. */
+/** RocketMQ settings that users may rely on, and what happens without them. */
 const missed: Readonly<Record<string, string>> = {
   storePathConsumeQueue: 'queues are always in storePathRootDir',
   storePathIndex: 'the index is always in storePathRootDir',

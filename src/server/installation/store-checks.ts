@@ -63,7 +63,7 @@ function reportPlace({ file, report }: Examination, { sources, values }: LiveCon
   else
     report(
       'store',
-      `${rootDir}, the default of RocketMQ for this user, has no messages: a new store is created in ${own}`,
+      `${rootDir}, RocketMQ's default for this user, has no messages: a new store is created in ${own}`,
     )
 }
 

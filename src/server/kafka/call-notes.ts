@@ -20,7 +20,7 @@ interface Counts {
 export class CallNotes implements CallWatcher {
   /** By the name of the call. */
   readonly calls = new Map<string, Counts>()
-  /** Those of the last probes, oldest first. */
+  /** Marks of the last probes, oldest first. */
   readonly marks: string[] = []
   readonly #clock: Clock
   /** With the time of the last refusal, oldest first. */

@@ -89,7 +89,7 @@ export class KafkaPort implements KafkaFigures {
     return endpointText(this.#advertised)
   }
 
-  /** Its part of the extended runtime info. */
+  /** The Kafka port's part of the extended runtime info. */
   get facts(): Record<string, string> {
     return {
       [KAFKA_ADDRESS_INFO]: this.address,

@@ -14,7 +14,7 @@ export const LISTED_MS = 30_000
 
 interface Parts {
   readonly clock: Pick<Clock, 'monoMs'>
-  /** When each of the others was last heard. It outlasts a gateway. */
+  /** Time of the last contact with each other member. The map outlasts a gateway. */
   readonly heardMs: Map<string, number>
   readonly log: Logger
   /** The address of this member for Kafka clients. */

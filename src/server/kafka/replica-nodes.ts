@@ -21,7 +21,7 @@ const ID_MAX = 2 ** 24 - 1
 
 interface Parts {
   readonly clock: Pick<Clock, 'monoMs'>
-  /** The others by id, with the time when they were last listed. It outlasts a gateway. */
+  /** The other brokers by id, with the time when they were last listed. The map outlasts a gateway. */
   readonly former: Map<number, { readonly node: KafkaNode; readonly atMs: number }>
   readonly log: Logger
   /** The address of this broker for Kafka clients. */
@@ -56,7 +56,7 @@ export class ReplicaNodes implements NodeSource {
     this.#unasked = parts.slavesAtStart
   }
 
-  /** RocketMQ's clients do not find a master that waits for its name, but those of Kafka need no NameServer. */
+  /** RocketMQ's clients do not find a master that waits for its name, but Kafka clients need no NameServer. */
   get isLeader(): boolean {
     return !this.#parts.isSlave && this.#parts.gateway.waitsFor === undefined
   }
@@ -92,9 +92,9 @@ export class ReplicaNodes implements NodeSource {
     })
   }
 
-  /** The status of a master reads the log. The last nodes stay. */
+  /** `status()` can fail with a disk error. Keep the previous node list. */
   readonly #failed = (error: unknown): void => {
-    this.#parts.log.debug({ error: messageOf(error) }, 'could not read the status of the replication')
+    this.#parts.log.debug({ error: messageOf(error) }, 'could not read the replication status')
   }
 
   #noteOthers(): void {
@@ -112,7 +112,7 @@ export class ReplicaNodes implements NodeSource {
       this.#noteOthers()
     }
     const slaves = this.#parts.status()?.slaves ?? []
-    // a slave of RocketMQ has no id, and its address is only its end of the connection
+    // a RocketMQ slave has no id, and its address is only its end of the connection
     const asked = slaves
       .filter(({ brokerId, connectedFrom }) => connectedFrom !== undefined && brokerId > 0)
       .map(({ address, isInSync }) => this.#askSlave(address, isInSync))
@@ -124,7 +124,7 @@ export class ReplicaNodes implements NodeSource {
     return nodes.filter(({ id }) => id === ownId).map((node) => ({ ...node, isInSync }))
   }
 
-  /** Without a master, the last nodes stay: clients must find the one that takes over. */
+  /** Keeps the previous node list while there is no master, so that clients can find its successor. */
   async #askMaster(): Promise<void> {
     const address = this.leaderAddress
     const { leaderId, nodes, ownId } = address ? await this.#ask(address) : NO_KAFKA_NODES

@@ -4,7 +4,7 @@ import { HeldConnection } from '../../transport/held-connection.ts'
 /** After this time, a client is better off with another broker. */
 const WAIT_MS_MAX = 2000
 
-/** They do not count in the budget of the process yet. */
+/** Limit of waiting connections, which do not count in the process's budget yet. */
 const COUNT_MAX = 64
 
 /** Connections that arrive while the broker starts. They are not read, so the calls of their clients wait. */

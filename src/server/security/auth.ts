@@ -22,7 +22,7 @@ import { PlainAclFile } from './plain-acl-file.ts'
 export class Auth {
   /** Undefined if requests need no signature. */
   readonly authority: Authority | undefined
-  /** The same without the inner credentials: those who can log in. */
+  /** The users who can log in: `authority` without the inner credentials. */
   readonly users: Authority | undefined
   /** Signs the requests of the broker to NameServers and other brokers. */
   readonly signer: RequestSigner | undefined
@@ -30,7 +30,7 @@ export class Auth {
   readonly originKey: string | undefined
   /** Handlers for requests that manage users and policies. */
   readonly handlers: HandlerFamily
-  /** Accounts of ACL 1.0, if they are enabled. */
+  /** ACL 1.0 accounts, if they are enabled. */
   readonly plainAcl: PlainAclFile | undefined
   /** Users and policies for slaves. Undefined without users, or without a secret to encrypt them. */
   readonly copies: UserCopies | undefined

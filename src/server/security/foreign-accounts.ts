@@ -37,12 +37,12 @@ export async function warnOfForeignAccounts(
   )
     log.warn(
       {},
-      `the users of RocketMQ in ${usersDir} are not read. Copy them from a running broker of RocketMQ: ` +
+      `the RocketMQ users in ${usersDir} are not read. Copy them from a running RocketMQ broker: ` +
         'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl (docs/migration/from-rocketmq.md)',
     )
 }
 
-/** Number of TernMQ's users of ACL 2.0 in a store, at its last stop or later. */
+/** Number of TernMQ's ACL 2.0 users in a store, at its last stop or later. */
 export function storedUserCount(disk: Disk, rootDir: string): number {
   const text = readFile(disk, `${rootDir}/auth/config/users.json`)?.toString() ?? ''
   return text.match(/"sealedPassword"\s*:/g)?.length ?? 0
@@ -69,7 +69,7 @@ export async function copyAccounts(host: Host, dir: string, path: string): Promi
   const { disk } = host
   const sources = accountFilesIn(disk, dir).map((name) => `${dir}/${name}`)
   if (sources.length === 0)
-    throw new MqError('notFound', `${dir} has no .yml files: name the folder conf/acl of RocketMQ`)
+    throw new MqError('notFound', `${dir} has no .yml files: name RocketMQ's folder conf/acl`)
   const isThere = disk.statSync(path) !== undefined
   const found = new Map<string, { readonly account: PlainAccount; readonly source: string }>()
   for (const source of isThere ? [path, ...sources] : sources)

@@ -33,7 +33,7 @@ export interface BrokerPlan {
   readonly shard: number | undefined
   /** Its name in its Raft group. Undefined without `--replicas`. */
   readonly member: string | undefined
-  /** Those that differ from the settings of the supervisor. */
+  /** The settings that differ from the supervisor's. */
   readonly settings: OwnSettings
 }
 

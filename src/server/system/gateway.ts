@@ -41,9 +41,9 @@ export interface SharedParts {
   readonly histories: Histories
   /** Undefined if the process does not check for alerts. */
   readonly alerting?: Alerting | undefined
-  /** It is open before a broker starts, unless gRPC is off. */
+  /** The gRPC port opens before a broker starts, unless gRPC is off. */
   readonly grpcPort: GrpcPort
-  /** The same for Kafka clients. Undefined if it is off. */
+  /** The Kafka port opens before a broker starts. Undefined if Kafka is off. */
   readonly kafkaPort: KafkaPort | undefined
   /** Release of the program. */
   readonly version?: string | undefined
@@ -63,7 +63,7 @@ export interface GatewayParts extends SharedParts {
   readonly namesrvAddrs: readonly string[]
   /** Called when another broker has the name of this one at all NameServers. */
   readonly onNameLost?: (holder: string) => void
-  /** Called when another broker wants the name of this one, or has it at some NameServers. */
+  /** Called when another broker claims this broker's name, or has it at some NameServers. */
   readonly onNameWanted?: (address: string) => void
 }
 

@@ -37,7 +37,7 @@ function changeSettings({ broker, config }: GatewayParts, texts: ReadonlyMap<str
   for (const key of unused) {
     const meant = meantSetting(key)
     const hint = meant === undefined ? '' : `. Did you mean ${meant}?`
-    broker.host.log.warn({ key }, `a changed key is no setting of TernMQ and has no effect${hint}`)
+    broker.host.log.warn({ key }, `a changed key is not a TernMQ setting and has no effect${hint}`)
   }
   return unused
 }

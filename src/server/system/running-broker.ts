@@ -206,7 +206,7 @@ export class RunningBroker {
    * Makes this broker a slave again if it became the master by a command, and another one is the
    * master now. Its settings have always said SLAVE, so nobody needs to decide.
    *
-   * A master of RocketMQ that has never copied this broker may be the old one, started by mistake. Its
+   * A RocketMQ master that has never copied this broker may be the old one, started by mistake. Its
    * tables would replace the newer ones here.
    */
   #followsSettings({ address, has, isPlain }: Rival, note: GroupNote): boolean {

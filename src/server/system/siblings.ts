@@ -20,7 +20,7 @@ export function siblingVariables(
   return { [VARIABLE]: JSON.stringify({ secret, ports: [...new Set([namesrvPort ?? 0, ...ports])].join() }) }
 }
 
-/** Those of the supervisor that has started this process. Without one, a new secret for its own brokers. */
+/** Returns the siblings of this process's supervisor. Without a supervisor, creates a new secret. */
 export function siblingsOf(
   random: Random,
   environment: Readonly<Record<string, string | undefined>>,

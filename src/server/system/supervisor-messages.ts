@@ -2,7 +2,7 @@
 export interface BrokerStarted {
   /** `host:port` for 5.x clients. Empty if gRPC is off. */
   readonly grpcAddress: string
-  /** The same for Kafka clients. */
+  /** `host:port` for Kafka clients. Empty if Kafka is off. */
   readonly kafkaAddress: string
 }
 

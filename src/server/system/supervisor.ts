@@ -72,12 +72,12 @@ export class Supervisor {
     this.#log = parts.log
   }
 
-  /** Those of the brokers that serve gRPC, as `host:port`. */
+  /** `host:port` of each broker that serves gRPC. */
   get grpcAddresses(): string[] {
     return this.#brokers.map(({ grpcAddress }) => grpcAddress).filter((address) => address !== '')
   }
 
-  /** The same for Kafka clients. */
+  /** `host:port` of each broker that serves Kafka. */
   get kafkaAddresses(): string[] {
     return this.#brokers.map(({ kafkaAddress }) => kafkaAddress).filter((address) => address !== '')
   }
@@ -139,7 +139,7 @@ export class Supervisor {
       this.#brokers.map(async ({ child }) => {
         if (!child) return
         const isOver = new Promise((resolve) => child.once('exit', resolve))
-        // not a signal: on Windows it would kill the process
+        // disconnect instead of sending a signal, which would kill the process on Windows
         if (child.connected) child.disconnect()
         await isOver
       }),

@@ -142,7 +142,7 @@ export class System {
     return this.#budget.memory
   }
 
-  /** Those who can log in. Undefined without authentication, and early in the start. */
+  /** The users who can log in. Undefined without authentication, and early in the start. */
   get users(): Authority | undefined {
     return this.#auth?.users
   }

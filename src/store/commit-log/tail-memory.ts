@@ -58,7 +58,7 @@ export class TailMemory {
   begin(base: number, bytes: number, durableEnd: number): TailChunk {
     const capacity = Math.max(bytes, this.#chunkBytes)
     const buffer = capacity > this.#chunkBytes ? this.#large.take(capacity) : this.#spares.pop()
-    // it drops chunks only now: the next record may be the copy of one in such a chunk
+    // `adopt` drops chunks after the buffer is chosen: the next record may be copied from a dropped chunk
     return this.adopt(base, buffer ?? Buffer.allocUnsafeSlow(capacity), durableEnd)
   }
 

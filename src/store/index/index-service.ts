@@ -307,7 +307,7 @@ export class IndexService {
   }
 
   async #flushFile(file: IndexFile): Promise<void> {
-    // its messages expired while other files were flushed
+    // the file's messages expired while other files were flushed
     if (file.isClosed) return
     await file.flush(new WorkSlices(this.#clock, WRITES_PER_SLICE * STEPS_PER_READING))
     if (file.isFull && !file.isDirty) file.release()

@@ -46,7 +46,7 @@ export function refuseForeignStore(disk: Disk, settings: StoreSettings, isOurs: 
       `the log in ${ledger} has the DLedger format`,
       'Copy its messages with ternmq store convert',
     )
-  // next to files of TernMQ, the databases are outdated
+  // next to TernMQ files, the databases are outdated
   if (acceptsLostLog || isOurs) return
   for (const { dir, isElsewhere } of databases) {
     const path = `${rootDir}/${dir}`

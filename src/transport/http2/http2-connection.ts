@@ -85,7 +85,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #session: ServerHttp2Session | undefined
   /** Requests that are complete, and responses that have waited for room. */
   readonly #ready: (() => void)[] = []
-  /** They are read one after the other. */
+  /** Large requests, which are read one at a time. */
   readonly #large: LargeRequest[] = []
   #isLargeAdmitted = false
   #unreadBytes = 0
@@ -94,7 +94,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   #isRunning = false
   #isBroken = false
   #refusedCount = 0
-  /** It gets no more input, and is destroyed at the end of the turn. */
+  /** Whether the session gets no more input, and is destroyed at the end of the turn. */
   #isSessionOver = false
   #onClosed: (() => void)[] = []
 

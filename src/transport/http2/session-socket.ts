@@ -8,7 +8,7 @@ export interface SocketOwner {
   resumed(): void
 }
 
-/** Stands for a socket, because `node:http2` accepts only streams of Node.js. It buffers nothing. */
+/** Stands for a socket, because `node:http2` accepts only Node.js streams. It buffers nothing. */
 export class SessionSocket extends Duplex {
   readonly #owner: SocketOwner
   #isReading = false

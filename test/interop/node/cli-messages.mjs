@@ -87,6 +87,6 @@ const checks = {
       ['transaction', 'pending'],
     ])
       if (isTernmq) assert(Array.isArray(await cli.value(...words)))
-      else assert.match(await cli.fail(...words), /does not support TERN_\w+\n {2}Only brokers of TernMQ/)
+      else assert.match(await cli.fail(...words), /does not support TERN_\w+\n {2}Only TernMQ brokers/)
   },
 }

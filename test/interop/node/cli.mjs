@@ -291,7 +291,7 @@ const checks = {
     }
     for (const words of [['changes'], ['undo', '1']]) {
       const error = await cli.fail('offset', ...words)
-      assert.match(error, /does not support TERN_\w+\n {2}Only brokers of TernMQ store .*ternmq offset reset/)
+      assert.match(error, /does not support TERN_\w+\n {2}Only TernMQ brokers store .*ternmq offset reset/)
     }
   },
 

@@ -1,4 +1,4 @@
-/** Content of a lock file. All versions of TernMQ can read it. */
+/** Content of a lock file. All TernMQ versions can read it. */
 export interface LockOwner {
   /** Process id in the owner's own namespace: every container has its own process ids. */
   readonly pid: number
@@ -28,7 +28,7 @@ export interface OwnerNote {
   readonly hasSocket: boolean
 }
 
-/** Earlier versions of TernMQ recognise an owner only by exactly this text. */
+/** Earlier TernMQ versions recognise an owner only by exactly this text. */
 export function lockTextOf({ pid, start, boot }: LockOwner): string {
   return `${JSON.stringify({ pid, start, boot })}\n`
 }

@@ -236,7 +236,7 @@ describe('takeLock', () => {
     for (const text of all.warnings)
       assert.match(
         text,
-        /an earlier version of TernMQ \(process 7\).*not closed.*stop it and start this one again/,
+        /an earlier TernMQ version \(process 7\).*not closed.*stop it and start this one again/,
       )
   })
 

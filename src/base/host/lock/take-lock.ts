@@ -16,7 +16,7 @@ const ATTEMPTS_MAX = 20
 export const WATCH_MS = 5000
 
 /**
- * A RocketMQ broker rewrites files every 10 s, and so does an earlier version of TernMQ while it
+ * A RocketMQ broker rewrites files every 10 s, and so does an earlier TernMQ version while it
  * has traffic.
  */
 const STORE_WATCH_MS = 12_000
@@ -132,7 +132,7 @@ class OwnerSearch {
     const note = owner && readNote(world, path, owner)
     if (owner && note) return this.#checkRecordedOwner(owner, note)
     if (owner && world.isProcess(owner)) throw lockedBy(path, earlierText(path, owner))
-    if (owner) await this.#watchStore(`an earlier version of TernMQ (process ${owner.pid})`, EARLIER_HINT)
+    if (owner) await this.#watchStore(`an earlier TernMQ version (process ${owner.pid})`, EARLIER_HINT)
     else await this.#watchStore('RocketMQ')
     return undefined
   }

@@ -9,7 +9,7 @@ import { alignedBuffer, BLOCK_BYTES } from '../zero-tail.ts'
  */
 export function isOnDevice(path: string, from: number, end: number): boolean {
   const { O_RDONLY, O_DIRECT } = fs.constants
-  // not available on every system
+  // O_DIRECT is not available on every system
   if (O_DIRECT === undefined) return true
   let direct: number | undefined
   try {

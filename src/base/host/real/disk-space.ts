@@ -10,7 +10,7 @@ const FUSE_BLOCK_BYTES = 4096
 /**
  * Calculates the space of a file system like `df` and RocketMQ
  * (UtilAll.getDiskPartitionSpaceUsedPercent): blocks reserved for root are neither used nor free.
- * @param stat Newer versions of Node.js provide the block size as `frsize`. `bsize` is the
+ * @param stat Newer Node.js versions provide the block size as `frsize`. `bsize` is the
  *   preferred read size, which often differs on FUSE.
  */
 export function diskSpaceOf(

@@ -15,7 +15,7 @@ export function collectGarbageSoon(): void {
   isPlanned = true
   setTimeout(() => {
     isPlanned = false
-    // it is never written, so it takes no memory
+    // the buffer is never written, so it takes no memory
     Buffer.allocUnsafeSlow(PRESSURE_BYTES)
   }, DELAY_MS).unref()
 }
@@ -25,7 +25,7 @@ const GROWTH_BYTES = 64 * 1024 * 1024
 
 let settledBytes = 0
 
-/** The same, if the process has grown much since the last time. So frequent calls cause no frequent collections. */
+/** Plans a collection only after growth by `GROWTH_BYTES`, so frequent calls are cheap. */
 export function trimMemorySoon(): void {
   const bytes = process.memoryUsage.rss()
   const hasGrown = bytes > settledBytes + GROWTH_BYTES

@@ -5,7 +5,7 @@ import { errnoOf } from '../../errors.ts'
  */
 const PAUSES_MS = [5, 10, 20, 40, 80, 160]
 
-/** Errors of Windows for a file that another program has open. */
+/** Windows errors for a file that another program has open. */
 const IN_USE: ReadonlySet<string | undefined> = new Set(['EPERM', 'EACCES', 'EBUSY'])
 
 const pauser = new Int32Array(new SharedArrayBuffer(4))

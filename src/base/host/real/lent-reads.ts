@@ -48,7 +48,7 @@ export class LentReads {
   /**
    * Moves an accepted connection to a new socket that uses these reads, and is paused like the old
    * one. This is necessary because Node.js offers `onread` only for outgoing connections. Returns
-   * the old socket, with its default reads, if a later version of Node.js stores the handle
+   * the old socket, with its default reads, if a later Node.js version stores the handle
    * elsewhere.
    */
   takeOver(accepted: Socket): Socket {

@@ -35,7 +35,7 @@ type Outcome = 'data' | 'zeros' | 'lost' | 'failed'
 /** See `Disk.isLostSync`. */
 export function isPageLostSync(path: string, at: number, others: readonly string[]): boolean {
   const { O_RDONLY, O_DIRECT } = fs.constants
-  // not available on every system
+  // O_DIRECT is not available on every system
   if (O_DIRECT === undefined) return false
   const buffer = alignedBuffer().subarray(0, PAGE_BYTES)
   const readPage = (page: Page): Outcome => {

@@ -3,7 +3,7 @@ import { dirname } from 'node:path'
 import { errnoOf } from '../../errors.ts'
 
 /**
- * Creates a directory and its parents. The `recursive` option of Node.js never returns if the
+ * Creates a directory and its parents. The Node.js option `recursive` never returns if the
  * system refuses a name in an existing directory, as in `/proc`, and reports ENOENT for a read-only
  * disk.
  * @returns whether it was missing

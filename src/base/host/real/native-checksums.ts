@@ -12,7 +12,7 @@ export function nativeChecksums(): Checksums | undefined {
   try {
     return installed('@node-rs/crc32') as Checksums | undefined
   } catch {
-    // it has no binary for some platforms. The caller's own code has the same results
+    // the package has no binary for some platforms. The caller's own code has the same results
     return undefined
   }
 }

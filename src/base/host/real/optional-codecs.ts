@@ -24,7 +24,7 @@ const BEYOND_LIMIT = 'ERR_BUFFER_TOO_LARGE'
 /** ZSTD_error_dstSize_tooSmall, at the end of an error text of the package. */
 const ZSTD_FULL = 'code -70'
 
-/** That of Node.js and of zstd-jni. */
+/** The default level of Node.js and zstd-jni. */
 const ZSTD_LEVEL = 3
 
 interface Lz4Package {

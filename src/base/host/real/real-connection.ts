@@ -86,7 +86,7 @@ export class RealConnection implements Connection {
   }
 
   /**
-   * Passes bytes to the kernel without the stream of Node.js, which costs more than the system call for
+   * Passes bytes to the kernel without the Node.js stream, which costs more than the system call for
    * a small response. The socket does not block, and its descriptor is open as long as it is writable.
    * @returns the number of bytes that need not be written again
    */

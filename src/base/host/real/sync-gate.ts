@@ -1,4 +1,4 @@
-/** Default size of the thread pool of Node.js, which runs all asynchronous calls of files. */
+/** Default size of the Node.js thread pool, which runs all asynchronous file calls. */
 const POOL_THREADS = 4
 
 /** One thread for syncs of the log, and one for reads and writes. */

@@ -2,7 +2,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { MqError, messageOf } from '../../errors.ts'
 import type { TlsCredentials } from '../../host.ts'
 
-/** Older versions of TLS are refused, independent of the settings of Node.js. */
+/** Older versions of TLS are refused, independent of the Node.js settings. */
 export const TLS_VERSION_MIN = 'TLSv1.2'
 
 /**

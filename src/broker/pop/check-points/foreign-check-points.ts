@@ -69,7 +69,7 @@ export class ForeignCheckPoints {
         this.#import(record, imported)
       } catch (error) {
         if (!(error instanceof MqError)) throw error
-        log.error({ queueId, error: messageOf(error) }, 'cannot import a check point of RocketMQ')
+        log.error({ queueId, error: messageOf(error) }, 'cannot import a RocketMQ check point')
       }
     }
   }

@@ -21,7 +21,7 @@ import type { TelemetryStream } from './telemetry-stream.ts'
 /** The names that RocketMQ's tools have for the languages of the protocol, and of its headers. */
 const LANGUAGES: Readonly<Record<string, string>> = { GOLANG: 'GO', DOT_NET: 'DOTNET', HTTP: 'NODE_JS' }
 
-/** The same as the broker allows groups for a connection. */
+/** Topics per client. Equals the broker's limit of groups per connection. */
 const TOPICS_MAX = 10_000
 
 /** Approximate memory of a topic of a client, here and in the broker's groups. */
@@ -48,9 +48,9 @@ interface Consumer {
 export class ClientSession {
   readonly id: number
   readonly caller: Caller
-  /** The session ends with it. That of its newest stream, or else that of its first heartbeat. */
+  /** Connection of the newest stream, or else of the first heartbeat. The session ends when it closes. */
   connection: Http2Connection
-  /** Its Telemetry streams, oldest first. It has several if it knows this broker by several names. */
+  /** The client's Telemetry streams, oldest first. There are several if it knows this broker by several names. */
   readonly streams = new Set<TelemetryStream>()
   readonly commands: ClientCommands
   /** The part of `bytes` that its connection counts. */
@@ -59,7 +59,7 @@ export class ClientSession {
   readonly #channel: ClientChannel
   #language: string
   #consumer: Consumer | undefined
-  /** It is a producer for each of them, in a group with the name of the topic. */
+  /** Topics that the client produces for. Each has a producer group with the topic's name. */
   readonly #topics = new Set<string>()
   /** As the client has got them last. */
   #sent: Buffer | undefined

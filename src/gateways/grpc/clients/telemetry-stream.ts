@@ -24,7 +24,7 @@ export interface TelemetryOwner {
 export class TelemetryStream extends GrpcStream {
   readonly caller: Caller
   readonly #owner: TelemetryOwner
-  /** They are handled one after the other, because a parsed command takes many times its size. */
+  /** Commands are handled one at a time, because a parsed command takes many times its size. */
   readonly #waiting: Buffer[] = []
   #isInputEnded = false
 

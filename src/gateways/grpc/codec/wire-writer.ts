@@ -1,7 +1,7 @@
 /** Size of the buffer that stays allocated. */
 const KEPT_BYTES = 256 * 1024
 
-/** Shorter texts are copied by a loop, which is faster than a call of Node.js. */
+/** Shorter texts are copied by a loop, which is faster than a Node.js call. */
 const SHORT_LENGTH_MAX = 42
 
 const VARINT_BYTES_MAX = 10

@@ -5,7 +5,7 @@ import type { Broker } from '../../../broker/broker.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 
-/** Both as in RocketMQ's proxy. A listener that hangs loses its message after the second. */
+/** Both times are those of RocketMQ's proxy. A hanging listener loses its message after `RENEWED_MS_MAX`. */
 const AHEAD_MS = 10_000
 const RENEWED_MS_MAX = 3 * 3_600_000
 

@@ -96,7 +96,7 @@ function addTypeProperties(
     throw new Refusal(Code.BAD_REQUEST, `priority must not be negative, got ${priority}`)
   if (priority !== undefined) properties.set(PRIORITY_PROPERTY, String(priority))
   if (messageType !== MessageType.TRANSACTION) return
-  // these producers have no group, so any producer of the topic may get the check
+  // gRPC producers have no group, so any producer of the topic may get the check
   properties.set(PropertyName.TRAN_MSG, 'true').set(PropertyName.PGROUP, topic)
   const seconds = system.orphanedTransactionRecoveryDuration?.seconds
   if (seconds === undefined) return

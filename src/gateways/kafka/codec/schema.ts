@@ -105,7 +105,7 @@ export const records: Type<Buffer | null> = primitive<Buffer | null>(
   (writer, value) => writer.bytes(value),
 )
 
-/** They are read as a copy, which may be kept. */
+/** A field of bytes. Reading returns a copy, which the caller may keep. */
 export const bytes: MayBeNull<Buffer> = notNull<Buffer>(NO_BYTES, {
   fallback: null,
   read: (reader) => {
@@ -115,7 +115,7 @@ export const bytes: MayBeNull<Buffer> = notNull<Buffer>(NO_BYTES, {
   write: records.write,
 })
 
-/** Its default is null. */
+/** Makes a type nullable, with null as its default. */
 export function nullable<Value>(type: MayBeNull<Value>): Type<Value | null> {
   return type.orNull
 }

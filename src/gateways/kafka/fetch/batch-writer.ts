@@ -231,7 +231,7 @@ export class BatchWriter {
 
 /** Returns the time that Kafka's clients see for a message. */
 export function timeOf({ bornTimestampMs, storeTimestampMs }: RecordScan, hasAppendTime: boolean): number {
-  // Java refuses other negative times, which a producer of RocketMQ can send
+  // Java refuses other negative times, which a RocketMQ producer can send
   return hasAppendTime ? storeTimestampMs : Math.max(bornTimestampMs, -1)
 }
 

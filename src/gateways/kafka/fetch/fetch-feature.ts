@@ -30,7 +30,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
   const fetchHandler = defineHandler({
     api: Fetch,
     role: 'leader',
-    // it has only records that the group has confirmed
+    // a fetch returns only records that the Raft group has committed
     isUngated: true,
     handle: (request, call) => {
       // each response has the session id 0, with which clients go on to send all their partitions

@@ -18,7 +18,7 @@ export interface FetchedTopic {
   readonly offsets: GroupTopicState | undefined
 }
 
-/** What a fetch wants of one partition, and what it has so far. */
+/** What a fetch requests from one partition, and what it has read so far. */
 export class FetchedPartition implements BatchTarget {
   readonly of: FetchedTopic
   readonly queue: ConsumeQueue

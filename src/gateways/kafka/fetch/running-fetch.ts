@@ -17,7 +17,7 @@ import { permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 /** The same limit as for pulls. */
 const WAIT_MS_MAX = 60_000
 
-/** Clients pause for as long as they are told. So a changed quota applies after this time at the latest. */
+/** Longest throttle time in a response. A changed quota applies after this time at the latest. */
 const THROTTLE_MS_MAX = 10_000
 
 /** Memory of the objects for one partition of a fetch. */

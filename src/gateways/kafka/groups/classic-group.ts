@@ -189,7 +189,7 @@ export class ClassicGroup {
     const member = this.#current(claim)
     if (typeof member === 'string') return member
     if (isTransactional) return 'NONE'
-    // it has the new generation, but does not know its partitions yet
+    // the member has the new generation, but does not know its partitions yet
     if (this.#state === 'CompletingRebalance') return 'REBALANCE_IN_PROGRESS'
     member.heardMs = nowMs
     return 'NONE'

@@ -110,7 +110,7 @@ export class GroupCoordinator {
     const member = live.group.members.get(claim.memberId)
     if (!member) return error
     live.listed.heard(member)
-    // so it commits what it has processed, and joins again
+    // REBALANCE_IN_PROGRESS makes a paused member commit what it has processed, and join again
     return error === 'NONE' && this.#isPaused(name, member.declared.topics) ? 'REBALANCE_IN_PROGRESS' : error
   }
 

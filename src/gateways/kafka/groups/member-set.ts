@@ -18,7 +18,7 @@ export class Member {
   readonly id: string
   declared: Declared
   assignment: Buffer = NO_BYTES
-  /** When it was last heard of, or was last answered. */
+  /** Time of the member's last request, or of the last response to it. */
   heardMs: number
   /** Whether it has not asked for the assignment of this generation yet. */
   owesSync = false

@@ -73,7 +73,7 @@ export class BatchStore {
         ErrorCode.MESSAGE_TOO_LARGE,
         `the batch has ${count} records, more than ${COUNT_MAX}: send it in parts`,
       )
-    // not in the line of large batches, which would wait with it
+    // wait outside the queue of large batches, so that this batch does not block the others
     await this.#whenKnown(batch)
     const stored = this.#ended.then(() => this.#store(batch))
     this.#ended = Promise.allSettled([stored])

@@ -44,7 +44,7 @@ export class RunningProduce implements BatchOwner {
   readonly #topics: readonly { readonly name: string; readonly partitions: readonly SentBatch[] }[]
   /** Index of the first batch that is neither appended nor refused. */
   #next = 0
-  /** That batch, if it is large. */
+  /** The batch at `#next`, if it is large. */
   #large: AdmittedBatch | undefined
   /** Number of batches without a result, and one more until all are appended. */
   #openCount = 1

@@ -5,7 +5,7 @@ import { type QuotaSubject, quotaExceeded } from '../../../broker/quotas/quotas.
 import { storedTopicOf } from '../names.ts'
 import type { AdmittedBatch, BatchOwner } from './sent-batch.ts'
 
-/** Longest wait of a request, and longest pause that a client is told. Clients give up on a request after 30 s. */
+/** Longest wait of a request, and longest throttle time. Clients give up on a request after 30 s. */
 const WAIT_MS_MAX = 10_000
 
 /** A request that waits looks at the rules this often, because they can be changed. */

@@ -28,7 +28,7 @@ export function isSameSecret(one: Buffer | string, other: Buffer | string): bool
   return timingSafeEqual(digestOf(one), digestOf(other))
 }
 
-/** @throws LoginRefused if a client wants the rights of another user (the authorization id of SASL) */
+/** @throws LoginRefused if a client requests another user's rights (SASL's authorization id) */
 export function checkActsAs(actsAs: string, user: string): void {
   if (actsAs !== '' && actsAs !== user)
     throw new LoginRefused('a user cannot act as another one: leave the authorization id empty')

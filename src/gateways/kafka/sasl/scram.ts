@@ -45,7 +45,7 @@ export class ScramLogin implements Login {
     return this.#challenge ? this.#finish(text, this.#challenge) : this.#begin(text)
   }
 
-  /** It does not look for the user, so all names get the same kind of answer in the same time. */
+  /** Does not look up the user, so all names get the same kind of answer in the same time. */
   #begin(text: string): LoginStep {
     const { keys, random } = this.#parts
     const [, header, actsAs = '', bare, name = '', clientNonce] = CLIENT_FIRST.exec(text) ?? []

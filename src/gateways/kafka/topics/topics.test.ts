@@ -138,7 +138,7 @@ describe('topics of Kafka clients', () => {
       ['x'.repeat(128), {}, {}, 'INVALID_TOPIC_EXCEPTION', /127/],
       ['.RETRY.g', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
       ['TBW102', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
-      ['__consumer_offsets', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved for an internal topic/],
+      ['__consumer_offsets', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved for an internal Kafka topic/],
       ['__transaction_state', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
       ['__share_group_state', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],
       ['__cluster_metadata', {}, {}, 'INVALID_TOPIC_EXCEPTION', /reserved/],

@@ -27,7 +27,7 @@ const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
   aborted: 'CompleteAbort',
 }
 
-/** The others do not occur here, because a decision and its markers are stored together. */
+/** Kafka's states. Only `STATE_NAMES` occur here, because a decision and its markers are stored together. */
 const KNOWN_STATES = [
   ...Object.values(STATE_NAMES),
   'PrepareCommit',

@@ -6,7 +6,7 @@ import { encodeAlertList } from '../../../protocol/body/alerts.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
-/** So many alerts fit into a frame. */
+/** Number of alerts that fit into a frame. */
 const LISTED_MAX = 10_000
 
 /** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */

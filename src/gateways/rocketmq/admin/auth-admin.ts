@@ -25,7 +25,7 @@ export interface AuthAdminPort {
 }
 
 /**
- * Requests for users and policies of ACL 2.0, AUTH_CREATE_USER to AUTH_LIST_ACL
+ * Requests for ACL 2.0 users and policies, AUTH_CREATE_USER to AUTH_LIST_ACL
  * (docs/protocol/requests.md#administration). Only `SecretReads` puts a password into a response (R25).
  */
 export function authAdminHandlers(port: AuthAdminPort): HandlerFamily {

@@ -153,7 +153,7 @@ function haStatus({ files, replication, settings }: Broker): Buffer {
 }
 
 /**
- * Returns the progress of timer messages in the format of RocketMQ's TimerCheckpoint: seven int64.
+ * Returns the progress of timer messages in the RocketMQ format's TimerCheckpoint: seven int64.
  * These are the time up to which messages are delivered, the flushed position of RocketMQ's timer
  * log, the indexed offset of the timer topic (twice, once for the master), and a data version.
  */

@@ -8,7 +8,7 @@ import { type DataVersion, dataVersionJson } from '../../../protocol/model/data-
 /** Fields of an account that a request changes. */
 export type PlainAccountChange = { readonly [Name in keyof PlainAccount]?: PlainAccount[Name] | undefined }
 
-/** Accounts of ACL 1.0 that the requests manage. */
+/** ACL 1.0 accounts that the requests manage. */
 export interface PlainAclPort {
   readonly version: DataVersion
   readonly accounts: readonly PlainAccount[]
@@ -24,7 +24,7 @@ export interface PlainAclPort {
 }
 
 /**
- * Requests for accounts of ACL 1.0: codes 50 to 54 of RocketMQ 4.4 to 5.3.2. Responses never
+ * Requests for ACL 1.0 accounts: codes 50 to 54 of RocketMQ 4.4 to 5.3.2. Responses never
  * contain a secret key (R25).
  */
 export function plainAclHandlers(

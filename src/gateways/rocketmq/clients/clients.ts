@@ -42,7 +42,7 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
       const producerGroup = request.optionalText('producerGroup')
       if (consumerGroup !== undefined) {
         const member = clients.consumerGroup(consumerGroup)?.member(request.peer.id)
-        // it would release them in one step
+        // release the locks in slices first; `unregisterConsumer` would release them all in one step
         if (member) yield* locks.releasing(consumerGroup, member.clientId)
         clients.unregisterConsumer(consumerGroup, request.peer.id)
       }

@@ -164,7 +164,7 @@ const route: Right = (request) => {
 const reads = ['Get', 'Sub'] as const
 
 /**
- * The rights required by all requests of RocketMQ (DefaultAuthorizationContextBuilder and the
+ * The rights required by all RocketMQ requests (DefaultAuthorizationContextBuilder and the
  * annotations of 5.x headers). Stricter where RocketMQ allows a request for every authenticated
  * user: requests without fields, and requests that identify a message by its offset. The type makes
  * sure that each new request code gets a right.

@@ -76,7 +76,7 @@ export class MemberConnection extends RemotingConnection {
   #introduction: Buffer[] = []
   /** What has got them. */
   #introducedTo: object | undefined
-  /** Those that it still has to get. */
+  /** The frames of `#introduction` that `#introducedTo` has not received yet. */
   #unintroduced: Buffer[] = []
   /** Whether the response that is being written is about this member alone. */
   #isOwn = false
@@ -261,7 +261,7 @@ export class MemberConnection extends RemotingConnection {
   #refuse(header: HeaderScan, frame: Buffer): void {
     this.#remember(header, frame.subarray(bodyAtOf(frame)), undefined)
     if (header.isOneway) return
-    // the code of a follower of DLedger
+    // the code that a DLedger follower returns
     super.respond(header.opaque, { code: ResponseCode.SYSTEM_BUSY, remark: this.#routing.problem() })
   }
 

@@ -22,7 +22,7 @@ export interface RemoteLeader {
   connect(client: RemotingConnection, done: (connection: Connection | undefined) => void): void
 }
 
-/** Passes the requests of one client to one leader, and what that one sends back to the client. */
+/** Relays one client's requests to one leader, and the leader's frames back to the client. */
 export class Relay {
   readonly leader: RemoteLeader
   readonly #client: RemotingConnection

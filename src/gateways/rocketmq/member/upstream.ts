@@ -26,7 +26,7 @@ export class Upstream extends PeerConnection {
     this.markDirty()
   }
 
-  /** What it reads goes to the client, so it pauses while that one does not read. */
+  /** Backpressure: input goes to the client, so reading pauses while the client does not read. */
   override isBackedUp(bytesMax?: number): boolean {
     if (this.#client.isClosed || !this.#client.isBackedUp(bytesMax)) return false
     if (!this.#waitsForClient) this.#client.whenWritten(this.#clientHasRead)

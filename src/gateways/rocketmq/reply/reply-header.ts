@@ -8,7 +8,7 @@ export interface FieldName {
   readonly name: Constant
   /** `,"name":"` */
   readonly json: Constant
-  /** The same without the comma. */
+  /** `json` without the leading comma. */
   readonly firstJson: Constant
 }
 
