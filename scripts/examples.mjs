@@ -2,7 +2,8 @@
 // is NAMESRV_ADDR, or one that the script starts: TernMQ, or Apache RocketMQ with --rocketmq
 // (requires a JDK and Maven). --official adds the examples with the official Java and Go clients
 // (requires Maven and Go). With NAMESRV_ADDR, the example for Kafka requires KAFKA_BOOTSTRAP_SERVERS.
-// The last line is: N passed, N failed.
+
+import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,6 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
+import { runSuite } from '#ternmq/test/harness/report.ts'
 
 /** Time limit of an example. */
 const EXAMPLE_MS_MAX = 120_000
@@ -59,20 +61,11 @@ const folder = mkdtempSync(join(tmpdir(), 'ternmq-examples-'))
 const server = process.env.NAMESRV_ADDR
   ? undefined
   : await (options.rocketmq ? startRocketmq() : startTernmq())
-let passed = 0
-let failed = 0
-try {
-  for (const name of names) {
-    process.stdout.write(`--- ${name}\n`)
-    if (await run(name, server)) passed++
-    else failed++
-  }
-} finally {
-  await server?.stop()
-  rmSync(folder, { recursive: true, force: true })
-}
-process.stdout.write(`${passed} passed, ${failed} failed\n`)
-process.exitCode = failed === 0 ? 0 : 1
+await runSuite('examples', async (report) => {
+  for (const name of names) await report.check(name, () => run(name, server))
+})
+await server?.stop()
+rmSync(folder, { recursive: true, force: true })
 
 /** The file that Node.js runs. Undefined for other folders. */
 function programOf(name) {
@@ -81,9 +74,10 @@ function programOf(name) {
   return existsSync(plain) ? plain : undefined
 }
 
-/** Runs an example. Returns whether it ended without an error. */
+/** Runs an example, which must end without an error. */
 async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = {}) {
   const [command, ...args] = official[name] ?? [process.execPath, programOf(name)]
+  const msMax = name in official ? OFFICIAL_MS_MAX : EXAMPLE_MS_MAX
   const child = spawn(command, args, {
     cwd: name in official ? join('examples', name) : undefined,
     env: {
@@ -93,19 +87,11 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = 
       ROCKETMQ_GO_LOG_LEVEL: 'error',
     },
     stdio: ['ignore', 'inherit', 'inherit'],
+    timeout: msMax,
+    killSignal: 'SIGKILL',
   })
-  const msMax = name in official ? OFFICIAL_MS_MAX : EXAMPLE_MS_MAX
-  const timer = setTimeout(() => {
-    process.stdout.write(`not ok ${name}: no end after ${msMax / 1000} s\n`)
-    child.kill('SIGKILL')
-  }, msMax)
-  const code = await new Promise((resolve) => {
-    child.once('exit', resolve)
-    child.once('error', (error) => resolve(error.message))
-  })
-  clearTimeout(timer)
-  if (code !== 0) process.stdout.write(`not ok ${name}: exit status ${code}\n`)
-  return code === 0
+  const [code, signal] = await once(child, 'exit')
+  assert.equal(code, 0, child.killed ? `no end after ${msMax / 1000} s` : `exit status ${signal ?? code}`)
 }
 
 async function startTernmq() {

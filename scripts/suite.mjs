@@ -44,9 +44,13 @@ function runAudit() {
     return
   }
   for (const target of ['ternmq', 'rocketmq']) {
-    const { status } = spawnSync(process.execPath, [...audit, '--target', target, ...words], {
-      stdio: 'inherit',
-    })
+    const { status } = spawnSync(
+      process.execPath,
+      [...process.execArgv, ...audit, '--target', target, ...words],
+      {
+        stdio: 'inherit',
+      },
+    )
     if (status !== 0) process.exitCode = status ?? 1
   }
 }

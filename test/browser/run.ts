@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import type { Browser } from 'playwright-core'
+import { print, type Report, runSuite } from '../harness/report.ts'
 import { allPages } from './all-pages.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
@@ -36,26 +37,24 @@ const { values } = parseArgs({
 const chosen = values.only?.split(',') ?? names.filter((name) => !Object.hasOwn(pictures, name))
 const sizes = (['small', 'large'] as const).filter((size) => (values.size ?? size) === size)
 const unknown = sizes.length === 0 ? values.size : chosen.find((name) => !names.includes(name))
-const counts = { passed: 0, failed: 0 }
 
 if (values.help) process.stdout.write(HELP)
 else if (unknown !== undefined) {
   process.stderr.write(`${unknown} is not known.\n${HELP}`)
   process.exitCode = 2
-} else {
+} else await runSuite('browser', runScenes)
+
+async function runScenes(report: Report): Promise<void> {
   const browser = await launchChromium()
   try {
-    for (const size of sizes) await runScene(browser, size)
+    for (const size of sizes) await runScene(report, browser, size)
   } finally {
     await browser.close()
   }
-  process.stdout.write(
-    `Screenshots are in ${values.out}.\n${counts.passed} passed, ${counts.failed} failed\n`,
-  )
-  process.exitCode = counts.failed === 0 ? 0 : 1
+  print(`Screenshots are in ${values.out}.`)
 }
 
-async function runScene(browser: Browser, size: SceneOptions['size']): Promise<void> {
+async function runScene(report: Report, browser: Browser, size: SceneOptions['size']): Promise<void> {
   const checks = Object.entries(checksBySize[size]).filter(([name]) => chosen.includes(name))
   if (checks.length === 0) return
   const folder = join(values.out, size)
@@ -64,27 +63,19 @@ async function runScene(browser: Browser, size: SceneOptions['size']): Promise<v
   try {
     const visitor = await Visitor.open(browser, scene.url, folder)
     await visitor.logIn(scene)
-    for (const [name, check] of checks) {
-      const startMs = performance.now()
-      const error = await runCheck(name, check, { browser, folder, scene, visitor })
-      const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
-      counts[error === undefined ? 'passed' : 'failed']++
-      process.stdout.write(
-        `${error === undefined ? 'ok' : 'not ok'} ${size} ${name} (${seconds} s)\n${error ?? ''}`,
-      )
-    }
+    for (const [name, check] of checks)
+      await report.check(`${size} ${name}`, () => runCheck(name, check, { browser, folder, scene, visitor }))
     await visitor.close()
   } finally {
     await scene.stop()
   }
 }
 
-/** @returns the error as text */
 async function runCheck(
   name: string,
   check: Checks[string],
   { browser, folder, scene, visitor }: { browser: Browser; folder: string; scene: Scene; visitor: Visitor },
-): Promise<string | undefined> {
+): Promise<void> {
   const others: Visitor[] = []
   const another: CheckParts['another'] = async (options = DESKTOP, url = scene.url) => {
     const other = await Visitor.open(browser, url, folder, options)
@@ -98,11 +89,10 @@ async function runCheck(
     await visitor.page.getByRole('heading', { level: 1, name: 'Overview' }).waitFor()
     await check({ scene, visitor, another })
     for (const each of [visitor, ...others]) each.checkFaults()
-    return undefined
   } catch (error) {
     await (others.at(-1) ?? visitor).saveScreen(`failed-${name}`)
     await visitor.page.goto('about:blank')
-    return `${error instanceof Error ? error.stack : error}\n`.replace(/^(?=.)/gm, '    ')
+    throw error
   } finally {
     for (const other of others) await other.close()
   }

@@ -4,9 +4,9 @@ import { chmod, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { print, runSuite } from '#ternmq/test/harness/report.ts'
 import { buildJava } from '../interop/runner/build.mjs'
 import { killAll } from '../interop/runner/processes.mjs'
-import { print, Report } from '../interop/runner/report.mjs'
 import { targetKinds } from '../interop/runner/targets.mjs'
 import { canal } from './canal/canal.mjs'
 import { debezium } from './debezium/debezium.mjs'
@@ -89,7 +89,7 @@ async function prepareAndEnter({ name, connector, kind }, args, keep) {
   await chmod(dir, 0o711)
   if (connector.needs.includes('mvn')) await download(name, dir)
   if (kind === 'rocketmq') await buildJava(dir)
-  const code = await runIsolated([process.argv[1], ...args, '--inside', dir])
+  const code = await runIsolated([...process.execArgv, process.argv[1], ...args, '--inside', dir])
   if (code === 0 && !keep) await rm(dir, { recursive: true })
   else process.stderr.write(`files and logs: ${dir}\n`)
   return code
@@ -98,13 +98,13 @@ async function prepareAndEnter({ name, connector, kind }, args, keep) {
 async function check({ name, connector, kind, file, dir }) {
   setUpLoopback()
   const broker = await Broker.start({ kind, dir: join(dir, 'broker'), ...connector.broker })
-  const report = new Report()
   try {
     print(`# ${connector.title}, with ${kind}`)
-    await runChecks(name, await connector.checks({ broker, dir, file }), report)
+    await runSuite(name, async (report) =>
+      runChecks(name, await connector.checks({ broker, dir, file }), report),
+    )
   } finally {
     await broker.close()
   }
-  report.close()
-  return report.failedCount === 0 ? 0 : 1
+  return process.exitCode
 }

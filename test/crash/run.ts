@@ -5,7 +5,10 @@
 //
 // `--features` adds delay, timers, retry, transactions, pop (also in order), ordered consumers and
 // deduplication.
+
+import assert from 'node:assert/strict'
 import { parseArgs } from 'node:util'
+import { runSuite } from '../harness/report.ts'
 import { runCrashCycles } from './crash-cycles.ts'
 import { featureTable } from './features/feature-tally.ts'
 import { type Ledger, summaryText } from './ledger.ts'
@@ -34,18 +37,20 @@ if (!Number.isSafeInteger(cycles) || cycles < 1 || modes.length === 0) {
   process.stderr.write(help)
   process.exit(2)
 }
-for (const flush of modes) {
-  const startMs = performance.now()
+await runSuite('crash', async (report) => {
+  for (const flush of modes) await report.check(`${flush} flush`, () => runCycles(flush))
+})
+
+async function runCycles(flush: (typeof modes)[number]): Promise<string> {
   const onCycle = ({ summary }: Ledger): void => {
     if (summary.cycles % 10 === 0) process.stderr.write(`${flush}: ${summaryText(summary)}\n`)
   }
   const { features: hasFeatures, seed } = values
   const options = { flush, cycles, hasFeatures, onCycle, ...(seed !== undefined && { seed }) }
   const { ledger, tallies, isClean, findings } = await runCrashCycles(options)
-  for (const finding of findings.slice(0, 40)) process.stdout.write(`${finding}\n`)
   for (const note of ledger.notes.slice(0, 5)) process.stderr.write(`logged by the broker: ${note}\n`)
-  const seconds = Math.round((performance.now() - startMs) / 1000)
   if (tallies.length > 0) process.stdout.write(`${featureTable(tallies)}\n`)
-  process.stdout.write(`${flush} flush, ${seconds} s: ${summaryText(ledger.summary)}\n`)
-  if (!isClean) process.exitCode = 1
+  const summary = summaryText(ledger.summary)
+  assert.ok(isClean, [summary, ...findings.slice(0, 40)].join('\n'))
+  return summary
 }

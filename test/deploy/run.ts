@@ -2,16 +2,14 @@
 //
 // The program starts itself again with `--inside`, in namespaces of its own: its network, mounts and processes
 // end with it, also after a kill.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, openSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { messageOf } from '#ternmq/base/errors.ts'
 import { Lab } from '../faults/lab.ts'
 import { missingOf } from '../faults/tool.ts'
+import { runInNamespaces } from '../harness/namespaces.ts'
+import { print, type Report, runSuite } from '../harness/report.ts'
 import { checkGroup, checkOneBroker, checkWithUsers } from './compose-checks.ts'
 import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
@@ -89,19 +87,10 @@ if (values.help) process.stdout.write(help)
 else if (unknown !== undefined) {
   process.stderr.write(`--only: there is no part ${unknown}. Parts: ${known.join(', ')}\n`)
   process.exitCode = 2
-} else {
-  const status = await (values.inside ? runParts() : enter()).catch((error) => {
-    print(`not ok deploy: ${messageOf(error)}\n0 passed, 1 failed`)
-    return 1
-  })
-  process.exit(status)
-}
+} else if (values.inside) await runSuite('deploy', runParts)
+else await enter().catch((error) => runSuite('deploy', (report) => report.fail('start', error)))
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
-}
-
-async function enter(): Promise<number> {
+async function enter(): Promise<void> {
   const needed = [...new Set(chosen.flatMap(({ needs }) => needs))].map((name) => tools[name])
   const missing = [
     ...missingOf(['root', 'permission to mount', 'mount', 'unshare', 'nsenter', 'ip']),
@@ -109,14 +98,8 @@ async function enter(): Promise<number> {
   ]
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   if (!values.short && (names.includes('compose') || names.includes('group'))) await buildJavaClient()
-  const apart = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child']
-  const program = [process.execPath, fileURLToPath(import.meta.url), ...process.argv.slice(2), '--inside']
   // see WITH_REGISTRY
-  const network = openSync('/proc/self/ns/net', 'r')
-  const child = spawn('unshare', [...apart, ...program], { stdio: ['ignore', 1, 2, network] })
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => child.kill('SIGKILL'))
-  const [code] = await once(child, 'exit')
-  return code ?? 130
+  process.exitCode = await runInNamespaces(import.meta.url, [openSync('/proc/self/ns/net', 'r')])
 }
 
 async function buildJavaClient(): Promise<void> {
@@ -127,22 +110,19 @@ async function buildJavaClient(): Promise<void> {
   rmSync(logDir, { recursive: true })
 }
 
-async function runParts(): Promise<number> {
+async function runParts(report: Report): Promise<void> {
   // elsewhere, the test would change the network and the mounts of the machine
   if (process.pid !== 1) throw new Error('--inside is for the program itself')
   process.umask(0o022)
-  const lab = new Lab({ cycles: undefined, isKept: true, print })
+  const lab = new Lab({ cycles: undefined, isKept: true, report })
   print(`images, stores and logs: ${lab.dir}`)
   const scene = await sceneOf(lab)
   for (const { check, name } of chosen) {
     await lab.run(name, () => check(scene))
     for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
   }
-  const { dir, failedCount, passedCount } = lab
   scene.site.close()
-  if (failedCount === 0 && !values.keep) rmSync(dir, { recursive: true, force: true })
-  print(`${passedCount} passed, ${failedCount} failed`)
-  return failedCount > 0 ? 1 : 0
+  if (!report.hasFailed && !values.keep) rmSync(lab.dir, { recursive: true, force: true })
 }
 
 async function sceneOf(lab: Lab): Promise<Scene> {

@@ -6,10 +6,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { messageOf } from '#ternmq/base/errors.ts'
 import { runChaos } from '#ternmq/replication/raft/engine/test-chaos.ts'
 import { WasmEngine } from '#ternmq/replication/raft/engine/wasm-engine.ts'
 import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
+import { type Report, runSuite } from '../harness/report.ts'
 import { EtcdEngine } from './etcd-engine.ts'
 import { EtcdProcess } from './etcd-process.ts'
 import { type CreateEngine, runScenario } from './scenario.ts'
@@ -32,29 +32,29 @@ const { values } = parseArgs({
 })
 const committed: CreateEngine = (options) => new WasmEngine(options)
 const parts = { rebuilt: compareWithRebuilt, etcd: compareWithEtcd }
-const counts = { passed: 0, failed: 0 }
+const chosen = Object.entries(parts).filter(([name]) => (values.only ?? name) === name)
 
 if (values.help) process.stdout.write(help)
-else process.exitCode = await main()
+else if (chosen.length === 0)
+  refuse(`--only: there is no part ${values.only}. Parts: ${Object.keys(parts).join(', ')}`)
+else if (![values.seed, values.seeds].every((text) => /^[1-9]\d*$/.test(text)))
+  refuse('--seed and --seeds must be whole numbers from 1')
+else await runSuite('engine', runParts)
 
-async function main(): Promise<number> {
-  const chosen = Object.entries(parts).filter(([name]) => (values.only ?? name) === name)
-  if (chosen.length === 0) {
-    process.stderr.write(`--only: there is no part ${values.only}. Parts: ${Object.keys(parts).join(', ')}\n`)
-    return 2
-  }
-  if (![values.seed, values.seeds].every((text) => /^[1-9]\d*$/.test(text))) {
-    process.stderr.write('--seed and --seeds must be whole numbers from 1\n')
-    return 2
-  }
-  const folder = mkdtempSync(join(tmpdir(), 'ternmq-engine-'))
-  await Promise.all(chosen.map(([name, run]) => run(folder).catch((error) => fail(name, error))))
-  rmSync(folder, { recursive: true, force: true })
-  process.stdout.write(`${counts.passed} passed, ${counts.failed} failed\n`)
-  return counts.failed === 0 ? 0 : 1
+function refuse(reason: string): void {
+  process.stderr.write(`${reason}\n`)
+  process.exitCode = 2
 }
 
-async function compareWithRebuilt(folder: string): Promise<void> {
+async function runParts(report: Report): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), 'ternmq-engine-'))
+  await Promise.all(
+    chosen.map(([name, run]) => run(report, folder).catch((error) => report.fail(name, error))),
+  )
+  rmSync(folder, { recursive: true, force: true })
+}
+
+async function compareWithRebuilt(report: Report, folder: string): Promise<void> {
   await build(process.execPath, ['scripts/engine.mjs', folder], '.')
   const bytes = readFileSync(join(folder, 'raft.wasm'))
   const isSame = bytes.equals(readFileSync('engine/raft.wasm'))
@@ -64,17 +64,17 @@ async function compareWithRebuilt(folder: string): Promise<void> {
   const module = compileEngine(bytes)
   const create: CreateEngine = (options) => new WasmEngine(options, module)
   const advice = 'the traces differ; if the source has changed, run npm run engine'
-  forEachSeed('rebuilt', (seed) => {
+  await forEachSeed(report, 'rebuilt', (seed) => {
     assert.equal(runChaos(seed, { create }).trace, runChaos(seed).trace, advice)
     assert.equal(runScenario(seed, create).trace, runScenario(seed, committed).trace, advice)
   })
 }
 
-async function compareWithEtcd(folder: string): Promise<void> {
+async function compareWithEtcd(report: Report, folder: string): Promise<void> {
   const program = join(folder, 'etcd')
   await build('go', ['build', '-buildvcs=false', '-o', program, '.'], 'test/engine/etcd')
   const etcd = new EtcdProcess(program, folder)
-  forEachSeed('etcd', (seed) => {
+  await forEachSeed(report, 'etcd', (seed) => {
     const expected = runScenario(seed, (options) => new EtcdEngine(etcd, options)).states
     for (const [step, state] of runScenario(seed, committed).states.entries())
       assert.deepEqual(state, expected[step])
@@ -91,20 +91,8 @@ function build(tool: string, args: readonly string[], cwd: string): Promise<void
   })
 }
 
-function forEachSeed(part: string, check: (seed: number) => void): void {
+async function forEachSeed(report: Report, part: string, check: (seed: number) => void): Promise<void> {
   const first = Number(values.seed)
-  for (let seed = first; seed < first + Number(values.seeds); seed++) {
-    try {
-      check(seed)
-      counts.passed++
-      process.stdout.write(`ok ${part}, seed ${seed}\n`)
-    } catch (error) {
-      fail(`${part}, seed ${seed}`, error)
-    }
-  }
-}
-
-function fail(name: string, error: unknown): void {
-  counts.failed++
-  process.stdout.write(`not ok ${name}: ${messageOf(error)}\n`)
+  for (let seed = first; seed < first + Number(values.seeds); seed++)
+    await report.check(`${part}, seed ${seed}`, () => check(seed))
 }

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { messageOf } from '#ternmq/base/errors.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
+import type { Report } from '../harness/report.ts'
 import { BrokerProcess, type BrokerProcessOptions } from './broker-process.ts'
 import { Cleanup } from './cleanup.ts'
 
@@ -11,19 +11,17 @@ export interface LabOptions {
   readonly cycles: number | undefined
   /** Whether to keep the directories. */
   readonly isKept: boolean
-  readonly print: (line: string) => void
+  readonly report: Report
 }
 
 /**
- * Provides directories, brokers and clients for the suites, counts their checks, and removes
+ * Provides directories, brokers and clients for the suites, reports their checks, and removes
  * everything at the end.
  */
 export class Lab {
   readonly cleanup = new Cleanup()
   /** Directory of this run. */
   readonly dir: string
-  passedCount = 0
-  failedCount = 0
   readonly #options: LabOptions
   readonly #clients = new Set<Client>()
   #suite = ''
@@ -46,7 +44,7 @@ export class Lab {
     try {
       await suite(this)
     } catch (error) {
-      this.#failed('suite aborted', error)
+      this.#options.report.fail(`${name} aborted`, error)
     } finally {
       await Promise.all([...this.#clients].map((client) => this.close(client)))
     }
@@ -54,15 +52,7 @@ export class Lab {
 
   /** Runs a check. It has passed if `work` resolves, with figures to print. */
   async check(title: string, work: () => Promise<string>): Promise<void> {
-    const beganMs = performance.now()
-    try {
-      const figures = await work()
-      this.passedCount++
-      const tookS = ((performance.now() - beganMs) / 1000).toFixed(1)
-      this.#options.print(`ok ${this.#suite} ${title}: ${figures} (${tookS} s)`)
-    } catch (error) {
-      this.#failed(title, error)
-    }
+    await this.#options.report.check(`${this.#suite} ${title}`, work)
   }
 
   /** Creates an empty directory. */
@@ -89,10 +79,5 @@ export class Lab {
   async close(client: Client): Promise<void> {
     this.#clients.delete(client)
     await client.close({ drainMs: 200 })
-  }
-
-  #failed(title: string, error: unknown): void {
-    this.failedCount++
-    this.#options.print(`not ok ${this.#suite} ${title}: ${messageOf(error)}`)
   }
 }

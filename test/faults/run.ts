@@ -3,6 +3,7 @@
 //
 //     node dist/test/faults/run.js [--only pause,failed-sync,worn-disk,full-disk,kafka-full-disk,power-cut] [--cycles N] [--keep]
 import { parseArgs } from 'node:util'
+import { type Report, runSuite } from '../harness/report.ts'
 import { Lab } from './lab.ts'
 import { suites } from './suites.ts'
 import { missingOf } from './tool.ts'
@@ -30,22 +31,22 @@ const { values } = parseArgs({
   },
 })
 
-if (values.help) process.stdout.write(help)
-else process.exitCode = await main()
+const names = values.only.split(',')
+const unknown = names.find((name) => !suites.some((each) => each.name === name))
 
-async function main(): Promise<number> {
-  const names = values.only.split(',')
-  const unknown = names.find((name) => !suites.some((each) => each.name === name))
-  if (unknown !== undefined) {
-    const known = suites.map(({ name }) => name).join(', ')
-    process.stderr.write(`--only: there is no suite ${unknown}. Suites: ${known}\n`)
-    return 2
-  }
+if (values.help) process.stdout.write(help)
+else if (unknown !== undefined) {
+  const known = suites.map(({ name }) => name).join(', ')
+  process.stderr.write(`--only: there is no suite ${unknown}. Suites: ${known}\n`)
+  process.exitCode = 2
+} else await runSuite('faults', runChosen)
+
+async function runChosen(report: Report): Promise<void> {
   const chosen = names.flatMap((name) => suites.filter((each) => each.name === name))
   const lab = new Lab({
     cycles: values.cycles === undefined ? undefined : Number(values.cycles),
     isKept: values.keep,
-    print: (line) => process.stdout.write(`${line}\n`),
+    report,
   })
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => void lab.cleanup.all().then(() => process.exit(130)))
@@ -56,14 +57,11 @@ async function main(): Promise<number> {
       const missing = missingOf(suite.needs)
       if (missing.length > 0) {
         skippedCount++
-        process.stdout.write(`skipped ${suite.name}: missing ${missing.join(', ')}\n`)
+        report.skip(suite.name, `missing ${missing.join(', ')}`)
       } else await lab.run(suite.name, suite.run)
     }
   } finally {
     for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
   }
-  const { passedCount, failedCount } = lab
-  process.stdout.write(`${passedCount} passed, ${failedCount} failed, ${skippedCount} suites skipped\n`)
-  if (failedCount > 0) return 1
-  return skippedCount > 0 ? 2 : 0
+  if (skippedCount > 0 && !report.hasFailed) process.exitCode = 2
 }

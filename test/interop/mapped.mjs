@@ -1,17 +1,17 @@
 // `npm run test:addresses`: official clients, dashboard and commands with brokers behind port mappings.
 import assert from 'node:assert/strict'
-import { spawn, spawnSync } from 'node:child_process'
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { runInNamespaces } from '#ternmq/test/harness/namespaces.ts'
+import { print, runSuite } from '#ternmq/test/harness/report.ts'
 import { Cleanup } from '../../dist/test/faults/cleanup.js'
 import { buildJava } from './runner/build.mjs'
 import { containerNetwork, publish, startClients, startServer, ternmq } from './runner/containers.mjs'
-import { print, Report } from './runner/report.mjs'
 
 const HELP = `npm run test:addresses
 Runs one broker and a Raft group in network namespaces with mapped ports, and uses them with the official Java clients.
@@ -20,11 +20,10 @@ Requires Linux, root, iproute2, JDK 17 and Maven.`
 const WAIT_MS_MAX = 60_000
 const TOOLS = { ip: '-V', unshare: '-V', nsenter: '-V', java: '-version', mvn: '-v' }
 
-const report = new Report()
 const [option] = process.argv.slice(2)
 
 // as the first process of its namespace, it takes all others with it when it ends
-if (option === '--inside' && process.pid === 1) process.exit(await runInside())
+if (option === '--inside' && process.pid === 1) await runSuite('addresses', runInside)
 else if (option === undefined) process.exitCode = await enter()
 else {
   print(HELP)
@@ -41,37 +40,31 @@ async function enter() {
   const logDir = mkdtempSync(join(tmpdir(), 'ternmq-build-'))
   await buildJava(logDir)
   rmSync(logDir, { recursive: true })
-  const apart = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child']
-  const program = [process.execPath, fileURLToPath(import.meta.url), '--inside']
-  const child = spawn('unshare', [...apart, ...program], { stdio: 'inherit' })
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => child.kill('SIGKILL'))
-  return (await once(child, 'exit'))[0] ?? 130
+  return runInNamespaces(import.meta.url)
 }
 
-async function runInside() {
+async function runInside(report) {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-mapped-'))
   const network = containerNetwork(new Cleanup())
-  const scene = { dir, network, clients: startClients(undefined, dir) }
+  const scene = { dir, network, report, clients: startClients(undefined, dir) }
   await Promise.all([oneContainer(scene), group(scene)])
-  if (report.failedCount === 0) rmSync(dir, { recursive: true, maxRetries: 5 })
-  else print(`# logs: ${dir}`)
-  report.close()
-  return report.failedCount === 0 ? 0 : 1
+  if (report.hasFailed) print(`# logs: ${dir}`)
+  else rmSync(dir, { recursive: true, maxRetries: 5 })
 }
 
-async function oneContainer({ clients, dir, network }) {
+async function oneContainer({ clients, dir, network, report }) {
   const machine = await network.add()
   await publish(machine, { 29876: 9876, 20911: 10911, 28081: 8081, 28082: 8082 })
   const server = startServer(machine, dir, {
     TERNMQ_ADVERTISED_ADDRESS: 'localhost:20911',
     TERNMQ_ADVERTISED_GRPC_ADDRESS: 'localhost:28081',
   })
-  await checkAll('container', { starts: () => untilReady(28082) })
-  await checkAll('container', {
+  await checkAll(report, 'container', { starts: () => untilReady(28082) })
+  await checkAll(report, 'container', {
     'doctor inside': async () =>
       assert.deepEqual(await addressRows(machine, dir, '127.0.0.1:9876'), ['skipped', 'skipped']),
   })
-  await checkAll('container', {
+  await checkAll(report, 'container', {
     'listening port is out of reach': () =>
       assert.rejects(once(connect(10911, machine.host), 'connect'), { code: 'ENETUNREACH' }),
     'remoting: send, consume, viewMessage': async () =>
@@ -83,21 +76,21 @@ async function oneContainer({ clients, dir, network }) {
   await server.stop()
 }
 
-async function group({ clients, dir, network }) {
+async function group({ clients, dir, network, report }) {
   const members = await startMembers(network, dir)
   const neighbours = startClients(await network.add(), dir)
-  await checkAll('group', { starts: () => Promise.all(members.map(({ http }) => untilReady(http))) })
+  await checkAll(report, 'group', { starts: () => Promise.all(members.map(({ http }) => untilReady(http))) })
   const leader = await leaderOf(members)
   const [follower, other] = members.filter((member) => member !== leader)
   const topic = (name) => topicAt(follower.http, name)
   const { host } = follower.machine
-  await checkAll('group', {
+  await checkAll(report, 'group', {
     'doctor inside': async () => {
       // 127.0.0.1:10911 and :8081 are the addresses of n0, but lead to n1 here
       assert.deepEqual(await addressRows(members[1].machine, dir, '127.0.0.1:9876'), Array(6).fill('skipped'))
     },
   })
-  await checkAll('group', {
+  await checkAll(report, 'group', {
     'remoting: send, consume, viewMessage': async () =>
       assert.equal(await clients('view', follower.namesrv, await topic('group')), leader.address),
     'gRPC at a follower': async () => clients('grpc', follower.grpc, await topic('group-grpc')),
@@ -107,7 +100,7 @@ async function group({ clients, dir, network }) {
       assert.deepEqual(await addressRows(undefined, dir, other.namesrv), Array(6).fill('yes')),
   })
   await leader.server.stop('SIGKILL')
-  await checkAll('group', {
+  await checkAll(report, 'group', {
     'after a failover': async () => {
       const next = await leaderOf([follower, other])
       const [stored] = await Promise.all([
@@ -147,17 +140,8 @@ async function startMembers(network, dir) {
 }
 
 /** Runs checks side by side, and reports each. */
-function checkAll(suite, checks) {
-  const run = async ([name, check]) => {
-    const beganMs = performance.now()
-    try {
-      await check()
-      report.ok(suite, name, Math.round(performance.now() - beganMs))
-    } catch (error) {
-      report.notOk(suite, name, error.message)
-    }
-  }
-  return Promise.all(Object.entries(checks).map(run))
+function checkAll(report, suite, checks) {
+  return Promise.all(Object.entries(checks).map(([name, check]) => report.check(`${suite} ${name}`, check)))
 }
 
 /** Repeats an attempt until it succeeds. */

@@ -8,6 +8,7 @@ import { promisify } from 'node:util'
 import { startScene } from '#ternmq/test/browser/scene.ts'
 import { ServerProcess } from '#ternmq/test/harness/server-process.ts'
 import { testFolder } from '#ternmq/test/harness/test-end.ts'
+import { runSuite } from '#ternmq/test/harness/report.ts'
 
 const PYTHON_SDK = 'mcp==2.4.1'
 const INSPECTOR = '@modelcontextprotocol/inspector@2.12.0'
@@ -17,7 +18,7 @@ const cleanups = []
 const end = { after: (cleanup) => cleanups.unshift(cleanup) }
 const dir = testFolder(end)
 
-try {
+await runSuite('mcp', async (report) => {
   const { namesrv, secret, stop, user } = await startScene({ size: 'small' })
   end.after(stop)
   const words = ['mcp', '-n', namesrv, '--allow-changes']
@@ -27,12 +28,12 @@ try {
     env: { TERNMQ_ACCESS_KEY: user, TERNMQ_SECRET_KEY: secret },
     authorization: `Basic ${btoa(`${user}:${secret}`)}`,
   }
-  await checkPython(target)
-  if (Number.parseInt(process.versions.node, 10) >= 22) await checkInspector(target)
-  else process.stdout.write('skipped  Inspector: it requires Node.js 22.19\n')
-} finally {
-  for (const cleanup of cleanups) await cleanup()
-}
+  await report.check('Python SDK', () => checkPython(target))
+  if (Number.parseInt(process.versions.node, 10) >= 22)
+    await report.check('Inspector', () => checkInspector(target))
+  else report.skip('Inspector', 'requires Node.js 22.19')
+})
+for (const cleanup of cleanups) await cleanup()
 
 async function run(command, args, env = {}) {
   const options = { cwd: dir, env: { ...process.env, ...env }, timeout: 300_000 }
@@ -43,7 +44,7 @@ async function checkPython({ args, env, url }) {
   await run('python3', ['-m', 'venv', 'venv'])
   await run(join(dir, 'venv/bin/pip'), ['install', '--quiet', PYTHON_SDK])
   const words = [pathOf('python-agent.py'), url, process.execPath, ...args]
-  process.stdout.write(await run(join(dir, 'venv/bin/python'), words, env))
+  return run(join(dir, 'venv/bin/python'), words, env)
 }
 
 async function checkInspector({ args, authorization, env, url }) {
@@ -69,6 +70,6 @@ async function checkInspector({ args, authorization, env, url }) {
       'max=2',
     )
     assert.equal(result.structuredContent.rows.length, 2)
-    process.stdout.write(`ok  Inspector, ${name}, ${tools.length} tools\n`)
+    assert.ok(tools.some((tool) => tool.name === 'dlq_list'))
   }
 }

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { messageOf } from '#ternmq/base/errors.ts'
 import { testFolder } from '../harness/test-end.ts'
+import { type Report, runSuite } from '../harness/report.ts'
 import { type Checks, Ending } from './check.ts'
 import { failoverChecks, valueChecks } from './cluster-checks.ts'
 import { EXPORTER_BOARDS, exporterChecks } from './exporter-checks.ts'
@@ -20,23 +20,20 @@ Requires prometheus and promtool (Debian's package prometheus), and Python 3 wit
 `
 
 const { values } = parseArgs({ options: { boards: { type: 'string' }, help: { type: 'boolean' } } })
-const counts = { passed: 0, failed: 0 }
 
 if (values.help) process.stdout.write(HELP)
-else {
+else await runSuite('monitoring', runToEnd)
+
+async function runToEnd(report: Report): Promise<void> {
   const ending = new Ending()
   for (const signal of ['SIGINT', 'SIGTERM'])
     process.once(signal, () => void ending.run().then(() => process.exit(1)))
   try {
     checkNeeds(values.boards)
-    await runAll(ending, values.boards)
-  } catch (error) {
-    report('start', error)
+    await runAll(report, ending, values.boards)
   } finally {
     await ending.run()
   }
-  process.stdout.write(`${counts.passed} passed, ${counts.failed} failed\n`)
-  process.exitCode = counts.failed === 0 ? 0 : 1
 }
 
 function checkNeeds(boards: string | undefined): void {
@@ -47,32 +44,19 @@ function checkNeeds(boards: string | undefined): void {
     throw new Error(`${boards} has no ${file}: --boards must be a checkout of apache/rocketmq-exporter`)
 }
 
-async function runAll(ending: Ending, boards: string | undefined): Promise<void> {
+async function runAll(report: Report, ending: Ending, boards: string | undefined): Promise<void> {
   const dir = testFolder(ending)
   const receiver = await Receiver.prepare(ending)
   const scene = await startScene(ending, dir, receiver.targets)
   const prometheus = await Prometheus.start(ending, dir, scene.brokers)
-  await run(fileChecks(dir))
-  await run(valueChecks(prometheus, scene))
-  await run(exporterChecks(prometheus, scene, boards))
-  await run(shippedChecks(prometheus, scene))
-  await run(otlpChecks(receiver, scene))
-  await run(failoverChecks(prometheus, scene))
+  await run(report, fileChecks(dir))
+  await run(report, valueChecks(prometheus, scene))
+  await run(report, exporterChecks(prometheus, scene, boards))
+  await run(report, shippedChecks(prometheus, scene))
+  await run(report, otlpChecks(receiver, scene))
+  await run(report, failoverChecks(prometheus, scene))
 }
 
-async function run(checks: Checks): Promise<void> {
-  for (const [name, check] of Object.entries(checks)) {
-    try {
-      const note = await check()
-      report(typeof note === 'string' ? `${name}: ${note}` : name)
-    } catch (error) {
-      report(name, error)
-    }
-  }
-}
-
-function report(name: string, error?: unknown): void {
-  counts[error === undefined ? 'passed' : 'failed']++
-  const reason = error === undefined ? '' : `${messageOf(error).replace(/^/gm, '    ')}\n`
-  process.stdout.write(`${error === undefined ? 'ok' : 'not ok'} ${name}\n${reason}`)
+async function run(report: Report, checks: Checks): Promise<void> {
+  for (const [name, check] of Object.entries(checks)) await report.check(name, check)
 }

@@ -1,17 +1,10 @@
 // The checks that the connectors share, and their execution.
-import { print } from '../../interop/runner/report.mjs'
 
 /** Runs checks in order. Each needs the state that the last one left, so the first failure ends the run. */
 export async function runChecks(suite, checks, report) {
   for (const [name, check] of Object.entries(checks)) {
-    const startMs = Date.now()
-    try {
-      const counts = await check()
-      report.ok(suite, `${name}: ${counts}`, Date.now() - startMs)
-    } catch (error) {
-      report.notOk(suite, name, error.message.replaceAll('\n', ' | '))
-      return print('# the remaining checks did not run')
-    }
+    if (report.hasFailed) report.skip(`${suite} ${name}`, 'an earlier check has failed')
+    else await report.check(`${suite} ${name}`, check)
   }
 }
 

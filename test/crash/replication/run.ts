@@ -13,6 +13,7 @@ import { Lab } from '../../faults/lab.ts'
 import { DISK_NEEDS } from '../../faults/small-disk.ts'
 import { missingOf } from '../../faults/tool.ts'
 import { TEST_PORTS } from '../../harness/free-ports.ts'
+import { print, type Report, runSuite } from '../../harness/report.ts'
 import { Cluster } from './cluster.ts'
 import { faultsOf } from './faults.ts'
 import { takeOver } from './takeover.ts'
@@ -43,43 +44,36 @@ const { values } = parseArgs({
 const cycleCount = Number(values.cycles)
 const isValid = Number.isSafeInteger(cycleCount) && cycleCount > 0 && /^\d{0,5}$/.test(values.port ?? '')
 if (values.help) process.stdout.write(help)
-else if (isValid) process.exitCode = await main()
+else if (isValid) await runSuite('replication', main)
 else {
   process.stderr.write(help)
   process.exitCode = 2
 }
 
-async function main(): Promise<number> {
+async function main(report: Report): Promise<void> {
   // kept after a failure
-  const lab = new Lab({
-    cycles: cycleCount,
-    isKept: true,
-    print: (line) => process.stdout.write(`${line}\n`),
-  })
+  const lab = new Lab({ cycles: cycleCount, isKept: true, report })
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => void lab.cleanup.all().then(() => process.exit(130)))
   }
   const missing = missingOf([...DISK_NEEDS, 'fallocate'])
-  if (missing.length > 0) process.stdout.write(`without full disks: missing ${missing.join(', ')}\n`)
+  if (missing.length > 0) report.skip('full disks', `missing ${missing.join(', ')}`)
   try {
-    await lab.run('replication', (suite) => runCycles(suite, missing.length === 0))
+    await lab.run('replication', (suite) => runCycles(suite, report, missing.length === 0))
   } finally {
     for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
   }
-  const { dir, failedCount, passedCount } = lab
-  if (failedCount === 0) rmSync(dir, { recursive: true, force: true })
-  else process.stdout.write(`seed ${values.seed}, stores and logs: ${dir}\n`)
-  process.stdout.write(`${passedCount} passed, ${failedCount} failed\n`)
-  return failedCount > 0 ? 1 : 0
+  if (report.hasFailed) print(`seed ${values.seed}, stores and logs: ${lab.dir}`)
+  else rmSync(lab.dir, { recursive: true, force: true })
 }
 
-async function runCycles(lab: Lab, hasDisks: boolean): Promise<void> {
+async function runCycles(lab: Lab, report: Report, hasDisks: boolean): Promise<void> {
   const random = new SeededRandom(values.seed)
   const first = Number(values.port)
   const ports = values.port === undefined ? TEST_PORTS : { first, count: PORT_COUNT }
   const cluster = await Cluster.start(lab, { hasDisks, ports })
   try {
-    for (let cycle = 1; cycle <= cycleCount && lab.failedCount === 0; cycle++) {
+    for (let cycle = 1; cycle <= cycleCount && !report.hasFailed; cycle++) {
       await cluster.begin(cycle, below(random, 2) === 0 ? 'ASYNC_FLUSH' : 'SYNC_FLUSH')
       for (const { run, title } of faultsOf(cluster, random, cycle)) {
         await lab.check(`cycle ${cycle}, ${title}`, async () => {

@@ -2,15 +2,13 @@
 //
 // The program builds the clients, and then starts itself again with `--inside`, in namespaces of its own: its
 // network, mounts and processes end with it, also after a kill.
-import { spawn } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { messageOf } from '#ternmq/base/errors.ts'
+import { runInNamespaces } from '../../harness/namespaces.ts'
+import { print, type Report, runSuite } from '../../harness/report.ts'
 import { Lab } from '../lab.ts'
 import { DISK_NEEDS } from '../small-disk.ts'
 import { missingOf } from '../tool.ts'
@@ -48,42 +46,28 @@ if (values.help) process.stdout.write(help)
 else if (unknown !== undefined)
   refuse(`--only: there is no scenario ${unknown}. Scenarios: ${known.join(', ')}`)
 else if (!/^[1-9]\d*$/.test(values.changes)) refuse('--changes must be a number, at least 1')
-else if (values.inside) process.exit(await runScenarios())
-else {
-  process.exitCode = await buildAndEnter().catch((error) => {
-    print(`not ok cluster: ${messageOf(error)}\n0 passed, 1 failed`)
-    return 1
-  })
-}
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`)
-}
+else if (values.inside) await runSuite('cluster', runScenarios)
+else await buildAndEnter().catch((error) => runSuite('cluster', (report) => report.fail('start', error)))
 
 function refuse(reason: string): void {
   process.stderr.write(`${reason}\n`)
   process.exitCode = 2
 }
 
-async function buildAndEnter(): Promise<number> {
+async function buildAndEnter(): Promise<void> {
   const missing = missingOf([...DISK_NEEDS, 'fallocate', 'unshare', 'nsenter', 'ip'])
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   await interop.checkTools()
   const logDir = mkdtempSync(join(tmpdir(), 'ternmq-build-'))
   await Promise.all([interop.buildJava(logDir), interop.buildGo(logDir), buildChecker(logDir)])
   rmSync(logDir, { recursive: true })
-  const apart = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child']
-  const program = [process.execPath, fileURLToPath(import.meta.url), ...process.argv.slice(2), '--inside']
-  const child = spawn('unshare', [...apart, ...program], { stdio: 'inherit' })
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => child.kill('SIGKILL'))
-  const [code] = await once(child, 'exit')
-  return code ?? 130
+  process.exitCode = await runInNamespaces(import.meta.url)
 }
 
-async function runScenarios(): Promise<number> {
+async function runScenarios(report: Report): Promise<void> {
   // elsewhere, the test would change the network of the machine
   if (process.pid !== 1) throw new Error('--inside is for the program itself')
-  const lab = new Lab({ cycles: undefined, isKept: true, print })
+  const lab = new Lab({ cycles: undefined, isKept: true, report })
   const { keep, seed, short } = values
   const changeCount = short ? undefined : Number(values.changes)
   const plan = { network: new Network(lab.cleanup), seed, changeCount, print }
@@ -93,8 +77,5 @@ async function runScenarios(): Promise<number> {
     await lab.run(name, () => run(lab, plan))
     for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
   }
-  const { dir, failedCount, passedCount } = lab
-  if (failedCount === 0 && !keep) rmSync(dir, { recursive: true, force: true })
-  print(`${passedCount} passed, ${failedCount} failed`)
-  return failedCount > 0 ? 1 : 0
+  if (!report.hasFailed && !keep) rmSync(lab.dir, { recursive: true, force: true })
 }

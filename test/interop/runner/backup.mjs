@@ -14,7 +14,7 @@ const LIMIT_MS = 300_000
 const settings = { ...featureSettings, ...aclSettings, mappedFileSizeCommitLog: 65_536 }
 
 export async function runBackup({ name, dir, kind, checks, report }) {
-  if (kind !== 'ternmq') return
+  if (kind !== 'ternmq') return report.skip(name, 'only for TernMQ')
   await mkdir(join(dir, 'offsets'))
   const targetDir = join(dir, 'target')
   const ternmq = (...words) =>

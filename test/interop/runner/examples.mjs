@@ -91,16 +91,15 @@ async function runExample({ example, suite, dir, target, report }) {
   const { how, printedCount, hasThrown } = run
   const countIsRight = example.more ? printedCount >= example.count : printedCount === example.count
   if (countIsRight && !hasThrown && (how === undefined || how === 0)) {
-    report.ok(suite, example.main, Date.now() - started)
+    report.pass(`${suite} ${example.main}`, Date.now() - started)
   } else {
     const end = hasThrown
       ? ', and its main method threw an exception'
       : how === undefined
         ? ''
         : `, ended with ${how}`
-    report.notOk(
-      suite,
-      example.main,
+    report.fail(
+      `${suite} ${example.main}`,
       `printed ${printedCount} of ${example.count} (${example.pattern})${end}`,
     )
   }

@@ -1,10 +1,10 @@
-// Runs suites in a temporary folder, prints their results, and stops all that they have started.
+// Runs suites in a temporary folder, reports their results, and stops all that they have started.
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { print, runSuite } from '#ternmq/test/harness/report.ts'
 import { list } from './choice.mjs'
 import { killAll } from './processes.mjs'
-import { print, Report } from './report.mjs'
 import { storeDirs } from './targets.mjs'
 
 const RUN_MS_MAX = 60 * 60_000
@@ -13,28 +13,36 @@ const RUN_MS_MAX = 60 * 60_000
  * @param name start of the folder's name
  * @param prepare checks the tools and builds the programs. It gets a folder for its logs
  * @param more what each suite gets besides the common options
- * @returns exit code: 0 if all checks passed, 1 if a check failed, 2 if the suites could not run
+ * @returns exit code: 2 if the suites could not run. Otherwise `node:test` sets it
  */
 export async function execute({ name, options, chosen, prepare, more }) {
   const dir = await mkdtemp(join(tmpdir(), `${name}-`))
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => endEarly(signal, dir))
   process.on('uncaughtException', (error) => endEarly(`an error of the runner: ${error.stack}`, dir))
-  const limit = setTimeout(() => endEarly(`the time limit of ${RUN_MS_MAX} ms`, dir), RUN_MS_MAX)
-  const report = new Report()
-  const given = { kind: options.target, checks: list(options.check), isShort: options.short, report, ...more }
+  setTimeout(() => endEarly(`the time limit of ${RUN_MS_MAX} ms`, dir), RUN_MS_MAX).unref()
   try {
     await prepare(dir)
-    await runSuites(chosen, Number(options.jobs), (suite) => runSuite(suite, dir, given))
   } catch (error) {
-    print(error.message)
-    return 2
-  } finally {
-    clearTimeout(limit)
+    print(`${error.message}\nlogs: ${dir}`)
     await killAll()
-    await cleanUp(dir, report, options.keep)
+    return 2
   }
-  report.close()
-  return report.failedCount === 0 && report.passedCount > 0 ? 0 : 1
+  await runSuite(name, async (report) => {
+    const given = {
+      kind: options.target,
+      checks: list(options.check),
+      isShort: options.short,
+      report,
+      ...more,
+    }
+    try {
+      await runSuites(chosen, Number(options.jobs), (suite) => runOne(suite, dir, given))
+    } finally {
+      await killAll()
+      await cleanUp(dir, report, options.keep)
+    }
+  })
+  return process.exitCode
 }
 
 /**
@@ -50,14 +58,14 @@ async function runSuites(chosen, jobs, run) {
   await Promise.all([...Array(jobs).fill(others), beside].map(worker))
 }
 
-async function runSuite(suite, runDir, given) {
+async function runOne(suite, runDir, given) {
   const dir = join(runDir, suite.name)
   await mkdir(dir)
   const started = Date.now()
   try {
     await suite.run({ name: suite.name, dir, ...given })
   } catch (error) {
-    given.report.notOk(suite.name, 'target', error.message)
+    given.report.fail(`${suite.name} target`, error.message)
   }
   print(`# ${suite.name}: ${Math.round((Date.now() - started) / 1000)} s`)
 }
@@ -65,7 +73,7 @@ async function runSuite(suite, runDir, given) {
 /** Deletes the stores. Keeps the logs if a check failed. */
 async function cleanUp(dir, report, keeps) {
   if (keeps) return print(`kept: ${dir}`)
-  if (report.failedCount === 0) return rm(dir, { recursive: true })
+  if (!report.hasFailed) return rm(dir, { recursive: true })
   for (const storeDir of storeDirs) await rm(storeDir, { recursive: true, force: true })
   print(`logs: ${dir}`)
 }

@@ -1,4 +1,6 @@
 // The Java client behind the real HAProxy, which uses the PROXY protocol.
+
+import assert from 'node:assert/strict'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { javaProgram } from './java-program.mjs'
@@ -33,8 +35,7 @@ export function haproxySuite(tls) {
         })
       if (kind !== 'ternmq') return
       const warning = /.*PROXY.*/.exec(await readFile(join(dir, 'target/ternmq.log'), 'utf8'))
-      if (warning) report.notOk(name, 'quiet health checks', warning[0])
-      else report.ok(name, 'quiet health checks', 0)
+      await report.check(`${name} quiet health checks`, () => assert.equal(warning?.[0], undefined))
     })
   }
 }

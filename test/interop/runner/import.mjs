@@ -339,16 +339,8 @@ export async function runImport({ name, dir, checks, report }) {
   const move = new Move(dir)
   try {
     await move.start()
-    for (const check of importNames.slice(0, last + 1)) {
-      const started = Date.now()
-      try {
-        await story[check](move)
-        report.ok(name, check, Date.now() - started)
-      } catch (error) {
-        report.notOk(name, check, error.message.replaceAll('\n', ' | '))
-        return
-      }
-    }
+    for (const check of importNames.slice(0, last + 1))
+      if (!(await report.check(`${name} ${check}`, () => story[check](move)))) return
   } finally {
     await move.stop()
   }

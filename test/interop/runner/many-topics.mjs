@@ -1,4 +1,6 @@
 // A broker of TernMQ with more topics than fit into one frame, and a NameServer of RocketMQ.
+
+import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -22,10 +24,10 @@ export async function runManyTopics({ name, dir, report }) {
       try {
         for (const check of manyTopicsNames) {
           if (check === 'namesrv-restart') await namesrv.killAndStart()
-          const startMs = Date.now()
-          const count = await missingCount(namesrv, topics)
-          if (count === 0) report.ok(name, check, Date.now() - startMs)
-          else report.notOk(name, check, `the NameServer lacks ${count} topics`)
+          await report.check(`${name} ${check}`, async () => {
+            const count = await missingCount(namesrv, topics)
+            assert.equal(count, 0, `the NameServer lacks ${count} topics`)
+          })
         }
       } finally {
         await broker.kill()

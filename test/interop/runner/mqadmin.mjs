@@ -1,5 +1,7 @@
 // Runs the sub-commands of the official mqadmin one after the other against one target.
 // mqadmin/*.txt contain the expected output.
+
+import assert from 'node:assert/strict'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -64,17 +66,13 @@ async function writeConf(dir, signer) {
 }
 
 async function checkCoverage({ tools, folders, suite, report }) {
-  const started = Date.now()
-  const missing = uncovered(await tools.run({ words: [], modes: [] }), folders)
-  if (missing.length === 0) report.ok(suite, 'all sub-commands', Date.now() - started)
-  else report.notOk(suite, 'all sub-commands', missing.join(' | '))
+  await report.check(`${suite} all sub-commands`, async () =>
+    assert.deepEqual(uncovered(await tools.run({ words: [], modes: [] }), folders), []),
+  )
 }
 
 async function checkAuditLog({ suite, report, ...given }) {
-  const started = Date.now()
-  const faults = await auditFaults(given)
-  if (faults.length === 0) report.ok(suite, 'audit log', Date.now() - started)
-  else report.notOk(suite, 'audit log', faults.join(' | '))
+  await report.check(`${suite} audit log`, async () => assert.deepEqual(await auditFaults(given), []))
 }
 
 async function transcriptsIn(folder) {
@@ -114,8 +112,8 @@ async function checkStep({ step, tools, suite, kind, report }) {
     differing = transcript.differences(step, kind, await tools.run(step, tries++))
   } while (differing.length > 0 && Date.now() < deadline)
   const check = step.words.join(' ')
-  if (differing.length === 0) report.ok(suite, check, Date.now() - started)
-  else report.notOk(suite, check, differing.join(' | '))
+  if (differing.length === 0) report.pass(`${suite} ${check}`, Date.now() - started)
+  else report.fail(`${suite} ${check}`, differing.join(' | '))
 }
 
 /**

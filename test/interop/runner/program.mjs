@@ -24,14 +24,14 @@ export async function runProgram({ suite, command, args, env, cwd, logFile, limi
     if (!line.startsWith('@')) return
     const [word, ...rest] = line.slice(1).split(' ')
     if (word === 'plan') planned = rest
-    else if (word === 'ok') verdict(rest[0], () => report.ok(suite, rest[0], rest[1]))
+    else if (word === 'ok') verdict(rest[0], () => report.pass(`${suite} ${rest[0]}`, rest[1]))
     else if (word === 'not-ok') verdict(rest[0], () => notOk(rest[0], rest.slice(1).join(' ')))
     else if (controls[word]) runControl(controls[word], child)
   }
   let allHeld = true
   const notOk = (check, reason) => {
     allHeld = false
-    report.notOk(suite, check, reason)
+    report.fail(`${suite} ${check}`, reason)
   }
   const verdict = (check, tell) => {
     if (verdicts.has(check)) return

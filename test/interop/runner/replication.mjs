@@ -281,17 +281,9 @@ async function runStory({ name, dir, kinds, chosen, report }) {
   let pair
   try {
     pair = await Pair.start({ dir: storyDir, kinds })
-    for (const check of chosen) {
-      const started = Date.now()
-      try {
-        await story[check](pair)
-        report.ok(suite, check, Date.now() - started)
-      } catch (error) {
-        report.notOk(suite, check, error.message.replaceAll('\n', ' | '))
-      }
-    }
+    for (const check of chosen) await report.check(`${suite} ${check}`, () => story[check](pair))
   } catch (error) {
-    report.notOk(suite, 'target', error.message)
+    report.fail(`${suite} target`, error.message)
   } finally {
     await pair?.stop()
   }

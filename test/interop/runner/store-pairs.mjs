@@ -33,7 +33,7 @@ export async function runStorePairs({ name, dir, kind, isShort, report }) {
       try {
         await runPair({ suite, dir: join(dir, suite), writer, reader, end, report })
       } catch (error) {
-        report.notOk(suite, 'target', error.message)
+        report.fail(`${suite} target`, error.message)
       }
     }
   }
@@ -42,8 +42,8 @@ export async function runStorePairs({ name, dir, kind, isShort, report }) {
 async function runPair({ suite, dir, writer, reader, end, report }) {
   await mkdir(dir, { recursive: true })
   const isWritten = await onTarget({ suite, dir, kind: writer, program: 'store-write', end, report })
-  if (!isWritten) return report.notOk(suite, 'read', 'not run, because writing the store failed')
-  if (writer === 'rocketmq') await onStopped({ suite, dir, report })
+  if (!isWritten) return report.fail(`${suite} read`, 'not run, because writing the store failed')
+  if (writer === 'rocketmq') await report.check(`${suite} store-check`, () => onStopped(dir))
   await onTarget({ suite, dir, kind: reader, program: 'store-read', end: 'killed', report })
 }
 
@@ -51,8 +51,7 @@ async function runPair({ suite, dir, writer, reader, end, report }) {
  * Runs `ternmq store` on the store of the stopped writer: checks it, and rebuilds queues and index
  * in a copy.
  */
-async function onStopped({ suite, dir, report }) {
-  const started = Date.now()
+async function onStopped(dir) {
   const [store, copy] = [join(dir, 'store'), join(dir, 'copy')]
   const run = (command, ...args) =>
     runToEnd({
@@ -75,9 +74,6 @@ async function onStopped({ suite, dir, report }) {
     await ternmq('rebuild', copy, '--yes')
     const after = await ternmq('check', copy)
     if (JSON.stringify(after) !== JSON.stringify(before)) throw new Error('the rebuilt copy differs')
-    report.ok(suite, 'store-check', Date.now() - started)
-  } catch (error) {
-    report.notOk(suite, 'store-check', error.message.replaceAll('\n', ' | '))
   } finally {
     await rm(copy, { recursive: true, force: true })
   }

@@ -234,7 +234,7 @@ function aclSuite(module, serialization) {
 
 /** Accounts of ACL 1.0, which RocketMQ 5.5.0 no longer supports. */
 async function runPlain({ kind, ...options }) {
-  if (kind !== 'ternmq') return
+  if (kind !== 'ternmq') return options.report.skip(options.name, 'only for TernMQ')
   const suite = javaSuite({
     module: 'client4',
     serialization: 'ROCKETMQ',
@@ -248,7 +248,7 @@ async function runPlain({ kind, ...options }) {
 
 /** The sub-commands of mqadmin 4 that change such accounts. */
 async function runPlainTools({ kind, ...options }) {
-  if (kind !== 'ternmq') return
+  if (kind !== 'ternmq') return options.report.skip(options.name, 'only for TernMQ')
   const settings = await plainSettings(options.dir)
   await mqadminSuite({ module: 'client4', folder: 'mqadmin/4.9/acl', settings, signer: credentials })({
     kind,
@@ -267,7 +267,7 @@ async function plainSettings(dir) {
  * such gateway.
  */
 async function runGateways({ kind, ...options }) {
-  if (kind !== 'ternmq') return
+  if (kind !== 'ternmq') return options.report.skip(options.name, 'only for TernMQ')
   const suite = javaSuite({
     module: 'client5',
     serialization: 'JSON',

@@ -21,16 +21,9 @@ export function scenarioSuite({ checks, short, settings, ...suite }) {
         wanted.length > 0 ? wanted.includes(name) : !isShort || short.includes(name)
       for (const name of Object.keys(checks).filter(isChosen)) {
         const scenario = new Scenario(name, join(dir, name), cluster, new Topics(cluster.plain))
-        const startMs = Date.now()
-        try {
-          await mkdir(scenario.dir)
-          await checks[name](scenario)
-          report.ok(suiteName, name, Date.now() - startMs)
-        } catch (error) {
-          report.notOk(suiteName, name, error.message.replaceAll('\n', ' | '))
-        } finally {
-          await scenario.close()
-        }
+        await mkdir(scenario.dir)
+        await report.check(`${suiteName} ${name}`, () => checks[name](scenario))
+        await scenario.close()
       }
     })
   return { needs: ['java4', 'node'], names: () => Object.keys(checks), run, ...suite }

@@ -3,7 +3,6 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Child } from '../../interop/runner/processes.mjs'
-import { print } from '../../interop/runner/report.mjs'
 import { inSuite, java } from '../runner/build.mjs'
 import { FaultLedger } from './fault-ledger.mjs'
 import { raft, single, slave } from './fault-shapes.mjs'
@@ -47,17 +46,11 @@ export const faultsSuite = {
     const isChosen = ({ name, client }) =>
       wanted.length > 0 ? wanted.includes(name) : !isShort || client === 'librdkafka'
     for (const { name, shape, client } of checks.filter(isChosen)) {
-      const startMs = Date.now()
-      try {
+      await report.check(`${suiteName} ${name}`, async () => {
         const faults = plans[shape][isShort ? 'short' : 'all']
         const { acked, copied, aborted } = await runCheck({ dir: join(dir, name), shape, client, faults })
-        print(
-          `# ${name}: ${faults.length} faults, ${acked} records, ${copied} commits, ${aborted} forced aborts`,
-        )
-        report.ok(suiteName, name, Date.now() - startMs)
-      } catch (error) {
-        report.notOk(suiteName, name, error.message.replaceAll('\n', ' | '))
-      }
+        return `${faults.length} faults, ${acked} records, ${copied} commits, ${aborted} forced aborts`
+      })
     }
   },
 }

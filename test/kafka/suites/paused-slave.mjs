@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { eventually } from '../../connectors/runner/eventually.mjs'
 import { Child } from '../../interop/runner/processes.mjs'
-import { print } from '../../interop/runner/report.mjs'
 import { inSuite } from '../runner/build.mjs'
 import { slave } from './fault-shapes.mjs'
 
@@ -18,18 +17,14 @@ export const pausedSlaveSuite = {
   isTernmqOnly: true,
   names: () => [CHECK],
   async run({ name, dir, report }) {
-    const startMs = Date.now()
-    try {
+    await report.check(`${name} ${CHECK}`, async () => {
       const { defaults, impatient } = await sendThroughPause(dir)
       assert.deepEqual(audit(defaults), { lost: 0, duplicates: 0 })
       // it repeats batches in a new epoch when its messages time out, so it stores duplicates in Kafka too
       const { duplicates, lost } = audit(impatient)
       assert.equal(lost, 0)
-      print(`# ${name}: ${duplicates} duplicates of the producer whose messages time out`)
-      report.ok(name, CHECK, Date.now() - startMs)
-    } catch (error) {
-      report.notOk(name, CHECK, error.message.replaceAll('\n', ' | '))
-    }
+      return `${duplicates} duplicates of the producer whose messages time out`
+    })
   },
 }
 

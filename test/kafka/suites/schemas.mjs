@@ -37,13 +37,9 @@ export const schemasSuite = {
       limitMs: 120_000,
     })
     for (const api of await gatewayApis()) {
-      const startedMs = Date.now()
-      try {
+      await report.check(`${name} layouts ${api.name}`, () => {
         for (const side of ['Request', 'Response']) compare(api, side, definitionOf(dir, api.name + side))
-        report.ok(name, `layouts ${api.name}`, Date.now() - startedMs)
-      } catch (error) {
-        report.notOk(name, `layouts ${api.name}`, error.message)
-      }
+      })
     }
   },
 }
