@@ -1,0 +1,72 @@
+// The steps of `.ci/run` and `npm run test:all`. The stages run one after the other. The lanes of a stage run side by
+// side, and the steps of a lane in order. A step has:
+//
+//     name, command   the command runs in bash, and must print `N passed, N failed`
+//     hasNoTests      the command prints no such line, so only its exit code counts
+//     isRequired      if the step fails, the later stages do not run
+//     isBackground    the step only computes, so it runs at the lowest priority
+//     isLong          only `--all` or its name chooses the step
+
+const npm = (name, words) => ({ name, command: `npm run --silent ${words}` })
+const background = (step) => ({ ...step, isBackground: true })
+const long = (step) => ({ ...step, isLong: true })
+
+/** Without `npm test`, which would build dist/ again for this version while other steps use it. */
+const onNode24 = (name, words) => ({
+  name,
+  command: `PATH="$CI_TOOLS/node24/bin:$PATH" "$CI_TOOLS/node24/bin/node" scripts/test.mjs ${words}`,
+})
+
+export const stages = [
+  [
+    [{ name: 'install', command: 'npm ci', hasNoTests: true, isRequired: true }],
+    [{ name: 'tools', command: '.ci/install-tools "$CI_TOOLS"', hasNoTests: true }],
+  ],
+  [
+    [{ ...npm('lint', 'lint'), hasNoTests: true }],
+    [{ name: 'clients', command: 'node .ci/build-clients.mjs', hasNoTests: true, isRequired: true }],
+  ],
+  // these steps measure CPU time, so nothing runs beside them
+  [[npm('gate', 'bench -- gate'), npm('commands', 'bench -- commands')]],
+  [
+    [
+      { name: 'test', command: 'npm test' },
+      onNode24('node24-unit', '--tier unit'),
+      onNode24('node24-gateways', 'e2e/send-and-consume e2e/grpc-port e2e/kafka-port'),
+      npm('browser', 'test:browser -- --size small'),
+      // `examples` writes into a folder that the next two steps pack
+      npm('examples', 'examples -- --official'),
+      npm('packed', 'test:packed'),
+      npm('deploy', 'test:deploy -- --short'),
+    ],
+    [npm('interop', 'test:interop -- --short'), npm('kafka', 'test:kafka -- --short')],
+    [
+      npm('replication', 'test:crash -- replication --cycles 1'),
+      npm('cluster', 'test:faults -- cluster --short'),
+      npm('upgrade', 'test:upgrade'),
+      npm('monitoring', 'test:monitoring'),
+      npm('addresses', 'test:addresses'),
+      npm('soak', 'bench -- soak --short'),
+      npm('sweeps', 'test:sweeps'),
+    ],
+    [npm('engine', 'test:faults -- engine'), npm('simulation', 'test:faults -- simulation --short')].map(background),
+  ],
+  // one lane, because some scenarios depend on the speed of the machine
+  [
+    [
+      npm('simulation-full', 'test:faults -- simulation'),
+      npm('interop-full', 'test:interop'),
+      npm('kafka-full', 'test:kafka'),
+      npm('cluster-full', 'test:faults -- cluster'),
+      npm('deploy-full', 'test:deploy'),
+      npm('browser-large', 'test:browser -- --size large'),
+      npm('faults', 'test:faults'),
+      npm('crash', 'test:crash'),
+      npm('crash-features', 'test:crash -- --features'),
+      npm('crash-loss', 'test:crash -- loss'),
+      npm('mcp', 'test:mcp'),
+      npm('terminal', 'test:terminal'),
+      npm('soak-full', 'bench -- soak'),
+    ].map(long),
+  ],
+]
