@@ -17,7 +17,8 @@ ${steps.map(({ command, isLong, name }) => `  ${name.padEnd(16)}${isLong ? '*' :
 const words = process.argv.slice(2)
 const names = words.filter((word) => word !== '--all')
 const unknown = names.find((name) => !steps.some((step) => step.name === name))
-const isChosen = ({ isLong, name }) => (names.length > 0 ? names.includes(name) : !isLong || words.includes('--all'))
+const isChosen = ({ isLong, name }) =>
+  names.length > 0 ? names.includes(name) : !isLong || words.includes('--all')
 
 if (words.includes('--help')) process.stdout.write(help)
 else if (unknown !== undefined) {

@@ -32,7 +32,8 @@ export async function runStages(stages) {
   // again at the end, because only the end of a long log may be shown
   print(`\n${results.map(lineOf).join('\n')}`)
   print(`--- all steps: ${Math.round(process.uptime())} s, CPU ${sum('cpuS')} s`)
-  for (const { failed, name, output } of results) if (failed > 0) print(`--- failed in ${name}\n${failuresOf(output)}`)
+  for (const { failed, name, output } of results)
+    if (failed > 0) print(`--- failed in ${name}\n${failuresOf(output)}`)
   if (sum('failed') > 0) print(`--- logs: ${dir}`)
   else rmSync(dir, { recursive: true })
   print(`${sum('passed')} passed, ${sum('failed')} failed, ${sum('skipped')} skipped`)
@@ -73,9 +74,9 @@ function cpuSecondsIn(path) {
   return Math.round(times.reduce((sum, [, minutes, seconds]) => sum + 60 * minutes + Number(seconds), 0))
 }
 
-function lineOf({ beganS, cpuS, failed, name, passed, wallS }) {
+function lineOf({ beganS, cpuS, failed, name, wallS }) {
   const [wall, cpu, began] = [wallS, cpuS, beganS].map((seconds) => `${String(seconds).padStart(4)} s`)
-  const verdict = failed > 0 ? 'FAILED' : `ok, ${passed} tests`
+  const verdict = failed > 0 ? 'FAILED' : 'ok'
   return `--- ${name.padEnd(16)}${wall}, CPU ${cpu}, began at ${began}: ${verdict}`
 }
 

@@ -49,7 +49,9 @@ export const stages = [
       npm('soak', 'bench -- soak --short'),
       npm('sweeps', 'test:sweeps'),
     ],
-    [npm('engine', 'test:faults -- engine'), npm('simulation', 'test:faults -- simulation --short')].map(background),
+    [npm('engine', 'test:faults -- engine'), npm('simulation', 'test:faults -- simulation --short')].map(
+      background,
+    ),
   ],
   // one lane, because some scenarios depend on the speed of the machine
   [

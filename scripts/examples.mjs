@@ -6,12 +6,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
+import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { runSuite } from '#ternmq/test/harness/report.ts'
+import { Ending, testFolder } from '#ternmq/test/harness/test-end.ts'
 
 /** Time limit of an example. */
 const EXAMPLE_MS_MAX = 120_000
@@ -57,7 +57,8 @@ const names = [
   .filter((name) => !lacksKafka || name !== KAFKA_EXAMPLE)
 if (names.length === 0) throw new Error(`no example in examples/ matches "${only.join(' ')}"`)
 
-const folder = mkdtempSync(join(tmpdir(), 'ternmq-examples-'))
+const ending = new Ending()
+const folder = testFolder(ending)
 const server = process.env.NAMESRV_ADDR
   ? undefined
   : await (options.rocketmq ? startRocketmq() : startTernmq())
@@ -65,7 +66,7 @@ await runSuite('examples', async (report) => {
   for (const name of names) await report.check(name, () => run(name, server))
 })
 await server?.stop()
-rmSync(folder, { recursive: true, force: true })
+await ending.run()
 
 /** The file that Node.js runs. Undefined for other folders. */
 function programOf(name) {
@@ -95,28 +96,16 @@ async function run(name, { namesrv = process.env.NAMESRV_ADDR, kafkaServers } = 
 }
 
 async function startTernmq() {
-  const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0', '--kafka-listen-port', '0']
-  const conf = join(folder, 'broker.conf')
-  const lines = Object.entries({ ...settings, dedupWindowMs: 600_000 }).map(
-    ([key, value]) => `${key}=${value}\n`,
-  )
-  writeFileSync(conf, lines.join(''))
-  const args = ['start', ...ports, '-c', conf, '--store-path-root-dir', join(folder, 'store')]
-  const child = spawn(process.execPath, ['dist/program/main.js', ...args, '--log-format', 'json'], {
-    stdio: ['ignore', 'pipe', 'inherit'],
+  const broker = await BrokerProcess.create(ending, {
+    protocols: ['kafka'],
+    settings: { ...settings, dedupWindowMs: 600_000 },
   })
-  const exited = once(child, 'exit')
-  for await (const line of createInterface({ input: child.stdout })) {
-    const { clients, kafkaServers } = JSON.parse(line)
-    if (clients === undefined) continue
-    child.stdout.resume()
-    const stop = async () => {
-      child.kill('SIGTERM')
-      await exited
-    }
-    return { namesrv: clients.replace('NAMESRV_ADDR=', ''), kafkaServers, stop }
+  await broker.start()
+  return {
+    namesrv: broker.namesrv,
+    kafkaServers: `${broker.host}:${broker.ports.kafka}`,
+    stop: () => broker.stop(),
   }
-  throw new Error('the server did not start')
 }
 
 /** Starts RocketMQ as the interop suite does (test/interop/README.md). */

@@ -1,7 +1,8 @@
 // What docs/tools/dashboard.md promises beyond the ten tasks.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { type Checks, eventually } from './check.ts'
+import { eventually } from '../harness/eventually.ts'
+import type { Checks } from './check.ts'
 import { DESKTOP, type Visitor } from './visitor.ts'
 
 export const promises: Checks = {

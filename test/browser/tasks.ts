@@ -1,7 +1,8 @@
 // Ten tasks of operators. Each uses only the page, and checks its effect with the command line or a client.
 import assert from 'node:assert/strict'
 import { connect } from '#ternmq/client/index.ts'
-import { type Checks, eventually } from './check.ts'
+import { eventually } from '../harness/eventually.ts'
+import type { Checks } from './check.ts'
 import type { Scene } from './scene.ts'
 import type { Visitor } from './visitor.ts'
 

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 import { print, runSuite } from '#ternmq/test/harness/report.ts'
 import { buildJava } from '../interop/runner/build.mjs'
 import { killAll } from '../interop/runner/processes.mjs'
-import { targetKinds } from '../interop/runner/targets.mjs'
+import { killTargets, targetKinds } from '../interop/runner/targets.mjs'
 import { canal } from './canal/canal.mjs'
 import { debezium } from './debezium/debezium.mjs'
 import { logback } from './logback/logback.mjs'
@@ -38,7 +38,7 @@ try {
   process.stderr.write(`${error.message}\n`)
   process.exitCode = 2
 } finally {
-  await killAll()
+  await Promise.all([killAll(), killTargets()])
 }
 
 async function main(args) {

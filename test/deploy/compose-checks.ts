@@ -138,7 +138,7 @@ export async function checkWithUsers(scene: Scene): Promise<void> {
       passwords.add(access.user.secretKey)
       return `doctor passes as root; gRPC at ${grpc.join(' ')}`
     })
-    await lab.cleanup.all()
+    await lab.cleanUp()
   }
 }
 

@@ -66,7 +66,7 @@ export class Container {
       child.stdio[3]?.once('data', (line: Buffer) => resolve(Number(line.toString())))
       void this.ended.then(() => resolve(0))
     })
-    lab.cleanup.add(() => this.kill())
+    lab.cleanup.after(() => this.kill())
   }
 
   get log(): string {

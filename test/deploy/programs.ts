@@ -1,7 +1,6 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { setTimeout as pause } from 'node:timers/promises'
-import { waitFor } from '../crash/replication/wait-for.ts'
+import * as polling from '../harness/eventually.ts'
 
 /** Longest wait for anything but a build. */
 export const PATIENCE_MS = 90_000
@@ -61,20 +60,12 @@ export async function run(command: Command, options?: Options): Promise<string> 
 }
 
 export function until(isDone: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  return waitFor(isDone, what, PATIENCE_MS)
+  return polling.until(isDone, { what, withinMs: PATIENCE_MS })
 }
 
 /** Repeats steps until they succeed. On a busy machine, a request can time out, and a group can change its leader. */
-export async function eventually<T>(steps: () => Promise<T>): Promise<T> {
-  const deadlineMs = performance.now() + PATIENCE_MS
-  for (;;) {
-    try {
-      return await steps()
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-    }
-    await pause(RETRY_MS)
-  }
+export function eventually<T>(steps: () => Promise<T>): Promise<T> {
+  return polling.eventually(steps, { withinMs: PATIENCE_MS, everyMs: RETRY_MS })
 }
 
 /** The first of some commands that exists and succeeds with these arguments. */

@@ -119,7 +119,7 @@ async function runParts(report: Report): Promise<void> {
   const scene = await sceneOf(lab)
   for (const { check, name } of chosen) {
     await lab.run(name, () => check(scene))
-    for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
+    await lab.cleanUp()
   }
   scene.site.close()
   if (!report.hasFailed && !values.keep) rmSync(lab.dir, { recursive: true, force: true })

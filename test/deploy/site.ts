@@ -70,7 +70,7 @@ export class Site {
       this.#files.delete(hosts)
       await run([...network, 'ip', 'link', 'set', 'dev', device, 'down'])
     }
-    this.#lab.cleanup.add(() => void this.#files.delete(hosts))
+    this.#lab.cleanup.after(() => void this.#files.delete(hosts))
     return { address, network, mounts, remove }
   }
 
@@ -79,7 +79,7 @@ export class Site {
     if (address === undefined) this.#names.delete(name)
     else {
       this.#names.set(name, address)
-      this.#lab.cleanup.add(() => this.name(name, undefined))
+      this.#lab.cleanup.after(() => this.name(name, undefined))
     }
     for (const path of this.#files.keys()) this.#write(path)
   }
@@ -104,7 +104,7 @@ export class Site {
       pass(inner, outer)
     })
     await once(server.listen(at), 'listening')
-    this.#lab.cleanup.add(() => {
+    this.#lab.cleanup.after(() => {
       server.close()
       for (const socket of sockets) socket.destroy()
     })

@@ -129,7 +129,7 @@ export class Traffic {
   constructor(lab: Lab, access: Access) {
     this.#access = access
     this.#running = this.#send()
-    lab.cleanup.add(() => this.#stop())
+    lab.cleanup.after(() => this.#stop())
   }
 
   /** Waits until some more messages are acknowledged. */

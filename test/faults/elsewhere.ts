@@ -1,46 +1,34 @@
+// Prefixes of commands that run a broker at a simulated place.
+import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { BrokerProcess } from '../harness/broker-process.ts'
 
-/**
- * Simulated place of a process. `container`: its own process ids. `machine`: also the boot id of
- * another kernel.
- */
-export type Elsewhere = 'container' | 'machine'
+/** A container has its own process ids. */
+export const IN_CONTAINER: readonly string[] = ['unshare', '--pid', '--fork', '--mount-proc', '--kill-child']
 
-/**
- * Wraps a command so that it runs at another place.
- * @param path of a new file, for the boot id
- */
-export function commandElsewhere(
-  place: Elsewhere,
-  path: string,
-  command: readonly string[],
-): readonly [string, ...string[]] {
-  const apart = ['--pid', '--fork', '--mount-proc', '--kill-child'] as const
-  if (place === 'container') return ['unshare', ...apart, ...command]
-  writeFileSync(path, `${randomUUID()}\n`)
-  const script = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
-  return ['unshare', ...apart, 'sh', '-c', script, path, ...command]
+/** A container in which `from` is also available at the existing path `at`. */
+export function withVolume({ from, at }: { from: string; at: string }): string[] {
+  return [...IN_CONTAINER, 'sh', '-c', 'mount --bind "$0" "$1" && shift && exec "$@"', from, at]
 }
 
-/** A directory that is also available at a second path. */
-export interface Volume {
-  readonly from: string
-  /** An empty directory. */
-  readonly at: string
+/** A container with the boot id of another kernel, which is written to `dir`. */
+export function onOtherMachine(dir: string): string[] {
+  const from = join(dir, 'boot_id')
+  writeFileSync(from, `${randomUUID()}\n`)
+  return withVolume({ from, at: '/proc/sys/kernel/random/boot_id' })
 }
 
-/** Wraps a command so that it runs in a container with a volume. */
-export function commandWithVolume(
-  { from, at }: Volume,
-  command: readonly string[],
-): readonly [string, ...string[]] {
-  const script = 'mount --bind "$0" "$1" && shift && exec "$@"'
-  return commandElsewhere('container', '', ['sh', '-c', script, from, at, ...command])
+/** Signals a broker in a container. `unshare` passes no signal on. */
+export function signalInside({ process: { pid } }: BrokerProcess, signal: NodeJS.Signals): void {
+  const [child] = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ')
+  assert.ok(child, 'the broker has ended')
+  process.kill(Number(child), signal)
 }
 
-/** Process id, in this container, of the process that a wrapped command has started. */
-export function innerPidOf(pid: number): number {
-  const child = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ', 1)
-  return Number(child)
+/** Stops a broker in a container. Its exit code must be 0. */
+export async function stopInside(broker: BrokerProcess): Promise<void> {
+  signalInside(broker, 'SIGTERM')
+  assert.equal((await broker.process.ended).code, 0, broker.process.tail)
 }

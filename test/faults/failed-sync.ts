@@ -2,8 +2,9 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '#ternmq/client/index.ts'
+import type { BrokerProcess } from '../harness/broker-process.ts'
+import { until } from '../harness/eventually.ts'
 import { Auditor, assertNothingLost, assertSound } from './audit.ts'
-import type { BrokerProcess } from './broker-process.ts'
 import { smallFiles } from './fault-store.ts'
 import { History } from './history.ts'
 import type { Lab } from './lab.ts'
@@ -54,16 +55,12 @@ async function send(client: Client, history: History, count: number): Promise<vo
     await Promise.all(Array.from({ length: Math.min(left, SENDS_AT_ONCE) }, one))
 }
 
-async function until(what: string, isSo: () => boolean): Promise<void> {
-  for (let waitedMs = 0; !isSo(); waitedMs += 50) {
-    if (waitedMs > WAIT_MS_MAX) throw new Error(`timeout while waiting until ${what}`)
-    await pause(50)
-  }
-}
-
 /** Waits for a line in the broker's log. */
 async function logged(broker: BrokerProcess, text: string): Promise<void> {
-  await until(`the broker logs "${text}"`, () => broker.log().some(({ msg }) => msg.includes(text)))
+  await until(() => broker.process.log().some(({ msg }) => msg.includes(text)), {
+    what: `the broker logs "${text}"`,
+    withinMs: WAIT_MS_MAX,
+  })
 }
 
 /** Waits for the next successful checkpoint. */
@@ -71,7 +68,7 @@ async function checkpoint(dir: string): Promise<void> {
   const path = join(dir, 'ternmq', 'positions')
   const writtenMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs
   const beforeMs = writtenMs()
-  await until('a checkpoint is written', () => writtenMs() !== beforeMs)
+  await until(() => writtenMs() !== beforeMs, { what: 'a checkpoint is written', withinMs: WAIT_MS_MAX })
 }
 
 /**
@@ -185,10 +182,10 @@ async function keepsTopics(lab: Lab): Promise<string> {
   await client.admin.createTopic({ topic: 'before' })
   // once this file exists, changes are written to a new one
   const topicsPath = join(options.dir, 'config', 'topics.json')
-  await until(
-    'topics are written',
-    () => existsSync(topicsPath) && readFileSync(topicsPath, 'utf8').includes('"before"'),
-  )
+  await until(() => existsSync(topicsPath) && readFileSync(topicsPath, 'utf8').includes('"before"'), {
+    what: 'topics are written',
+    withinMs: WAIT_MS_MAX,
+  })
   disk.fill()
   await client.admin.createTopic({ topic: 'meanwhile' })
   disk.free()

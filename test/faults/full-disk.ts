@@ -2,8 +2,8 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Client } from '#ternmq/client/index.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import type { BrokerProcess } from '../harness/broker-process.ts'
 import { Auditor, assertNothingLost, assertSound } from './audit.ts'
-import type { BrokerProcess } from './broker-process.ts'
 import { smallFiles } from './fault-store.ts'
 import { History } from './history.ts'
 import type { Lab } from './lab.ts'
@@ -96,7 +96,8 @@ async function fillAndFree(lab: Lab): Promise<void> {
       const tookMs = await again.waitForAck(WRITABLE_MS_MAX)
       await again.stop()
       await lab.close(nextClient)
-      return `started in ${broker.startMs} ms, ${report.readCount} read, sends accepted ${tookMs} ms after space was freed`
+      const { startMs } = await broker.process.logged('ready')
+      return `started in ${startMs} ms, ${report.readCount} read, sends accepted ${tookMs} ms after space was freed`
     },
   )
   await broker.stop()
@@ -154,5 +155,5 @@ async function commits(client: Client, cycle: number): Promise<void> {
 }
 
 function deletedFiles(broker: BrokerProcess): number {
-  return broker.log().filter(({ msg }) => msg === 'log file deleted').length
+  return broker.process.log().filter(({ msg }) => msg === 'log file deleted').length
 }

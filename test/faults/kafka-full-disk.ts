@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { BrokerProcess } from '../harness/broker-process.ts'
 import { freePorts } from '../harness/free-ports.ts'
-import type { BrokerProcess } from './broker-process.ts'
 import { smallFiles } from './fault-store.ts'
 import { KafkaLoad } from './kafka-load.ts'
 import type { Lab } from './lab.ts'
@@ -76,7 +76,7 @@ class Scene {
     await this.load.until('free space', async () => (await this.broker.readiness()).status === 200)
     await this.load.progress()
     this.#disk.dropAllBallast()
-    const lines = this.broker.log().map(({ msg }) => msg)
+    const lines = this.broker.process.log().map(({ msg }) => msg)
     const refusedAt = lines.findIndex((line) => line.startsWith('rejecting messages'))
     assert.ok(
       lines.lastIndexOf(TIMED_OUT) > refusedAt,
@@ -111,6 +111,6 @@ class Scene {
   }
 
   #countOf(text: string): number {
-    return this.broker.log().filter(({ msg }) => msg === text).length
+    return this.broker.process.log().filter(({ msg }) => msg === text).length
   }
 }

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { until } from '../harness/eventually.ts'
 import { interop, type Program } from './cluster/interop.ts'
 import type { Lab } from './lab.ts'
 
@@ -75,13 +75,13 @@ export class KafkaLoad {
 
   /** @throws Error if a program ends, or the time is over */
   async until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-    const endMs = performance.now() + WAIT_MS_MAX
-    while (!(await isDone())) {
+    const isReached = async (): Promise<boolean> => {
+      if (await isDone()) return true
       const [ended] = [...this.#programs].find(([, { hasEnded }]) => hasEnded) ?? []
       if (ended) throw new Error(`the load has ended: see ${this.#logOf(ended)}, with --keep`)
-      if (performance.now() > endMs) throw new Error(`waited ${WAIT_MS_MAX} ms for ${what}`)
-      await pause(50)
+      return false
     }
+    await until(isReached, { what, withinMs: WAIT_MS_MAX })
   }
 
   async #finish(name: string, command: string): Promise<void> {
@@ -104,7 +104,7 @@ export class KafkaLoad {
       onLine,
     })
     this.#programs.set(name, program)
-    this.#lab.cleanup.add(() => program.stop('SIGKILL'))
+    this.#lab.cleanup.after(() => program.stop('SIGKILL'))
   }
 
   #logOf(name: string): string {

@@ -1,10 +1,11 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { messageOf } from '#ternmq/base/errors.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
+import { type BrokerOptions, BrokerProcess } from '../harness/broker-process.ts'
 import type { Report } from '../harness/report.ts'
-import { BrokerProcess, type BrokerProcessOptions } from './broker-process.ts'
-import { Cleanup } from './cleanup.ts'
+import { Ending } from '../harness/test-end.ts'
 
 export interface LabOptions {
   /** Number of repetitions. Default: each suite has its own. */
@@ -19,7 +20,7 @@ export interface LabOptions {
  * everything at the end.
  */
 export class Lab {
-  readonly cleanup = new Cleanup()
+  readonly cleanup = new Ending()
   /** Directory of this run. */
   readonly dir: string
   readonly #options: LabOptions
@@ -30,7 +31,7 @@ export class Lab {
   constructor(options: LabOptions) {
     this.#options = options
     this.dir = mkdtempSync(join(tmpdir(), 'ternmq-faults-'))
-    if (!options.isKept) this.cleanup.add(() => rmSync(this.dir, { recursive: true, force: true }))
+    if (!options.isKept) this.cleanup.after(() => rmSync(this.dir, { recursive: true, force: true }))
   }
 
   /** Returns the number of repetitions. */
@@ -55,6 +56,11 @@ export class Lab {
     await this.#options.report.check(`${this.#suite} ${title}`, work)
   }
 
+  /** Stops and removes all that the suites have started so far. */
+  async cleanUp(): Promise<void> {
+    await this.cleanup.run().catch((error) => process.stderr.write(`${messageOf(error)}\n`))
+  }
+
   /** Creates an empty directory. */
   newDir(name: string): string {
     const dir = join(this.dir, `${this.#suite}-${this.#nextNumber++}-${name}`)
@@ -63,7 +69,7 @@ export class Lab {
   }
 
   /** Starts a broker; see `BrokerProcess.start`. */
-  broker(options: Omit<BrokerProcessOptions, 'logPath'>): Promise<BrokerProcess> {
+  broker(options: Omit<BrokerOptions, 'logPath'>): Promise<BrokerProcess> {
     const logPath = join(this.dir, `${this.#suite}-${this.#nextNumber++}-broker.log`)
     return BrokerProcess.start(this.cleanup, { ...options, logPath })
   }

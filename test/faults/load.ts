@@ -1,6 +1,8 @@
+import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Client, ClientError, type Producer } from '#ternmq/client/index.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
+import { eventually } from '../harness/eventually.ts'
 import { type History, monotonicMs } from './history.ts'
 
 /** Pause of a sender after a failure, which limits CPU use while the broker is down. */
@@ -60,13 +62,10 @@ export class Load {
    */
   async waitForAck(withinMs: number): Promise<number> {
     const beganMs = monotonicMs()
-    while (this.lastSentMs < beganMs) {
-      if (monotonicMs() - beganMs > withinMs) {
-        const reason = this.#lastFailure?.message ?? 'there was no error'
-        throw new Error(`no message was acknowledged within ${withinMs} ms; last error: ${reason}`)
-      }
-      await pause(10)
-    }
+    await eventually(
+      () => assert.ok(this.lastSentMs >= beganMs, this.#lastFailure?.message ?? 'there was no error'),
+      { what: 'an acknowledged message', withinMs, everyMs: 10 },
+    )
     return Math.round(monotonicMs() - beganMs)
   }
 
@@ -75,16 +74,13 @@ export class Load {
    * @returns the error
    */
   async waitForRefusal(isExpected: (error: ClientError) => boolean, withinMs: number): Promise<ClientError> {
-    const beganMs = monotonicMs()
     const earlier = this.#lastFailure
-    for (;;) {
+    const refusal = (): ClientError => {
       const failure = this.#lastFailure
       if (failure && failure !== earlier && isExpected(failure)) return failure
-      if (monotonicMs() - beganMs > withinMs) {
-        throw new Error(`no send was refused within ${withinMs} ms; failures: ${this.failureText}`)
-      }
-      await pause(10)
+      throw new Error(`failures: ${this.failureText}`)
     }
+    return eventually(refusal, { what: 'a refused send', withinMs, everyMs: 10 })
   }
 
   async #send(index: number): Promise<void> {

@@ -1,6 +1,7 @@
-import { setTimeout as pause } from 'node:timers/promises'
 import { messageOf } from '#ternmq/base/errors.ts'
+import { until } from '../harness/eventually.ts'
 import { Auditor, assertNothingLost, assertSound } from './audit.ts'
+import { IN_CONTAINER, onOtherMachine, signalInside, stopInside, withVolume } from './elsewhere.ts'
 import { smallFiles } from './fault-store.ts'
 import { History } from './history.ts'
 import type { Lab } from './lab.ts'
@@ -20,17 +21,19 @@ export const owners: Suite = {
   needs: ['root', 'permission to mount', 'unshare', 'mount'],
   async run(lab) {
     const dir = lab.newDir('store')
-    const first = await lab.broker({ dir, settings: smallFiles, place: 'container' })
-    for (const place of ['container', 'machine', undefined] as const) {
-      await lab.check(`a second broker is refused: ${place ?? 'outside of containers'}`, () => {
-        return refusalOf(lab, { dir, settings: smallFiles, place })
+    const first = await lab.broker({ dir, settings: smallFiles, prefix: IN_CONTAINER })
+    const machine = onOtherMachine(lab.newDir('kernel'))
+    const places = { container: IN_CONTAINER, machine, 'outside of containers': [] }
+    for (const [place, prefix] of Object.entries(places)) {
+      await lab.check(`a second broker is refused: ${place}`, () => {
+        return refusalOf(lab, { dir, settings: smallFiles, prefix })
       })
     }
     await lab.check('a second broker is refused if only its log, in a volume, is the same', async () => {
       const volume = lab.newDir('volume')
       const one = await lab.broker(withLogVolume(lab, volume))
       const refusal = await refusalOf(lab, withLogVolume(lab, volume))
-      await one.stop()
+      await stopInside(one)
       return refusal
     })
     await lab.check(
@@ -40,16 +43,17 @@ export const owners: Suite = {
         const client = await lab.client(first)
         const load = new Load(client, history, { topics: TOPICS, timeoutMs: 1000 })
         await load.waitForAck(10_000)
-        first.signal('SIGSTOP')
-        const second = await lab.broker({ dir, settings: smallFiles, place: 'machine' })
+        signalInside(first, 'SIGSTOP')
+        const second = await lab.broker({ dir, settings: smallFiles, prefix: machine })
         const secondClient = await lab.client(second)
         const secondLoad = new Load(secondClient, history, { topics: TOPICS })
         await secondLoad.waitForAck(10_000)
-        first.signal('SIGCONT')
-        const endMs = performance.now() + END_MS_MAX
-        while (first.isAlive && performance.now() < endMs) await pause(20)
-        if (first.exit?.code !== 1)
-          throw new Error(`expected exit code 1 of the first broker, got ${JSON.stringify(first.exit)}`)
+        signalInside(first, 'SIGCONT')
+        await until(() => !first.isAlive, { withinMs: END_MS_MAX })
+        if (first.process.exit?.code !== 1)
+          throw new Error(
+            `expected exit code 1 of the first broker, got ${JSON.stringify(first.process.exit)}`,
+          )
         await secondLoad.waitForAck(10_000)
         await Promise.all([load.stop(), secondLoad.stop()])
         await lab.close(client)
@@ -57,7 +61,7 @@ export const owners: Suite = {
         assertSound(report)
         assertNothingLost(report)
         await lab.close(secondClient)
-        await second.stop()
+        await stopInside(second)
         return `${load.ackedCount} and ${secondLoad.ackedCount} acknowledged, 0 lost`
       },
     )
@@ -72,7 +76,7 @@ function withLogVolume(lab: Lab, from: string): Place {
   return {
     dir: lab.newDir('store'),
     settings: { ...smallFiles, storePathCommitLog: at },
-    volume: { from, at },
+    prefix: withVolume({ from, at }),
   }
 }
 
@@ -84,7 +88,7 @@ async function refusalOf(lab: Lab, place: Place): Promise<string> {
   let refusal: string
   try {
     const broker = await lab.broker(place)
-    await broker.stop()
+    await broker.kill()
     refusal = 'the second broker started'
   } catch (error) {
     refusal = messageOf(error)

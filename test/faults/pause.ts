@@ -34,10 +34,10 @@ export const pauseSuite: Suite = {
       let backMs = 0
       for (let cycle = 1; cycle <= lab.cycles(CYCLES); cycle++) {
         await load.waitForAck(10_000)
-        broker.signal('SIGSTOP')
+        broker.process.signal('SIGSTOP')
         await pause(PAUSE_MS)
         const { ackedCount } = load
-        broker.signal('SIGCONT')
+        broker.process.signal('SIGCONT')
         backMs = Math.max(backMs, await load.waitForAck(BACK_MS_MAX))
         if (load.ackedCount === ackedCount) throw new Error('no message was acknowledged after the pause')
       }
@@ -52,7 +52,7 @@ export const pauseSuite: Suite = {
       const client = await lab.client(broker)
       const load = new Load(client, history, { topics: TOPICS, timeoutMs: TIMEOUT_MS })
       await load.waitForAck(10_000)
-      broker.signal('SIGSTOP')
+      broker.process.signal('SIGSTOP')
       await pause(200)
       await broker.kill()
       await load.stop()

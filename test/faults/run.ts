@@ -49,7 +49,7 @@ async function runChosen(report: Report): Promise<void> {
     report,
   })
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.once(signal, () => void lab.cleanup.all().then(() => process.exit(130)))
+    process.once(signal, () => void lab.cleanUp().then(() => process.exit(130)))
   }
   let skippedCount = 0
   try {
@@ -61,7 +61,7 @@ async function runChosen(report: Report): Promise<void> {
       } else await lab.run(suite.name, suite.run)
     }
   } finally {
-    for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
+    await lab.cleanUp()
   }
   if (skippedCount > 0 && !report.hasFailed) process.exitCode = 2
 }

@@ -55,7 +55,7 @@ export class SmallDisk {
     mkdirSync(dir)
     const disk = new SmallDisk(image, dir)
     disk.#mount()
-    lab.cleanup.add(() => run('umount', [dir]))
+    lab.cleanup.after(() => run('umount', [dir]))
     return disk
   }
 
@@ -63,7 +63,7 @@ export class SmallDisk {
   static inMemory(lab: Lab, sizeBytes: number): SmallDisk {
     const dir = lab.newDir('tmpfs')
     run('mount', ['-t', 'tmpfs', '-o', `size=${sizeBytes}`, 'tmpfs', dir])
-    lab.cleanup.add(() => run('umount', [dir]))
+    lab.cleanup.after(() => run('umount', [dir]))
     return new SmallDisk('', dir)
   }
 

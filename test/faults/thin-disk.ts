@@ -31,14 +31,14 @@ export class ThinDisk {
     mkdirSync(back)
     mkdirSync(this.dir)
     run('mount', ['-t', 'tmpfs', '-o', `size=${ROOM_MIB}m`, 'tmpfs', back])
-    lab.cleanup.add(() => void run('umount', [back]))
+    lab.cleanup.after(() => void run('umount', [back]))
     const image = openSync(this.#image, 'w')
     ftruncateSync(image, DEVICE_BYTES)
     closeSync(image)
     const features = ['-O', '^has_journal', '-E', 'lazy_itable_init=0,nodiscard']
     run('mkfs.ext4', ['-q', '-F', '-b', '4096', ...features, this.#image])
     this.#mount()
-    lab.cleanup.add(() => void run('umount', [this.dir]))
+    lab.cleanup.after(() => void run('umount', [this.dir]))
   }
 
   /** Uses up the space of the device. The file system does not notice it. */

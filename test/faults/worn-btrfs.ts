@@ -31,7 +31,7 @@ export class WornBtrfs {
     closeSync(image)
     run('mkfs.btrfs', ['-q', '-d', 'single', '-m', 'single', this.#image])
     run('mount', ['-o', 'loop,noatime', this.#image, this.dir])
-    lab.cleanup.add(() => void run('umount', [this.dir]))
+    lab.cleanup.after(() => void run('umount', [this.dir]))
   }
 
   /**

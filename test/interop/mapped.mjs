@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { runInNamespaces } from '#ternmq/test/harness/namespaces.ts'
 import { print, runSuite } from '#ternmq/test/harness/report.ts'
-import { Cleanup } from '../../dist/test/faults/cleanup.js'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { buildJava } from './runner/build.mjs'
 import { containerNetwork, publish, startClients, startServer, ternmq } from './runner/containers.mjs'
 
@@ -20,6 +20,7 @@ Requires Linux, root, iproute2, JDK 17 and Maven.`
 const WAIT_MS_MAX = 60_000
 const TOOLS = { ip: '-V', unshare: '-V', nsenter: '-V', java: '-version', mvn: '-v' }
 
+const ending = new Ending()
 const [option] = process.argv.slice(2)
 
 // as the first process of its namespace, it takes all others with it when it ends
@@ -45,7 +46,7 @@ async function enter() {
 
 async function runInside(report) {
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-mapped-'))
-  const network = containerNetwork(new Cleanup())
+  const network = containerNetwork(ending)
   const scene = { dir, network, report, clients: startClients(undefined, dir) }
   await Promise.all([oneContainer(scene), group(scene)])
   if (report.hasFailed) print(`# logs: ${dir}`)
@@ -55,7 +56,7 @@ async function runInside(report) {
 async function oneContainer({ clients, dir, network, report }) {
   const machine = await network.add()
   await publish(machine, { 29876: 9876, 20911: 10911, 28081: 8081, 28082: 8082 })
-  const server = startServer(machine, dir, {
+  const server = startServer(ending, machine, dir, {
     TERNMQ_ADVERTISED_ADDRESS: 'localhost:20911',
     TERNMQ_ADVERTISED_GRPC_ADDRESS: 'localhost:28081',
   })
@@ -73,7 +74,7 @@ async function oneContainer({ clients, dir, network, report }) {
     'doctor outside': async () =>
       assert.deepEqual(await addressRows(undefined, dir, '127.0.0.1:29876'), ['yes', 'yes']),
   })
-  await server.stop()
+  await server.stop('SIGTERM')
 }
 
 async function group({ clients, dir, network, report }) {
@@ -123,7 +124,7 @@ async function startMembers(network, dir) {
       grpc: `127.0.0.1:${grpc}`,
       namesrv: `127.0.0.1:${namesrv}`,
     }
-    const server = startServer(machine, dir, {
+    const server = startServer(ending, machine, dir, {
       TERNMQ_ADVERTISED_ADDRESS: member.address,
       TERNMQ_ADVERTISED_GRPC_ADDRESS: member.grpc,
       TERNMQ_BROKER_IP1: machine.host,
@@ -142,19 +143,6 @@ async function startMembers(network, dir) {
 /** Runs checks side by side, and reports each. */
 function checkAll(report, suite, checks) {
   return Promise.all(Object.entries(checks).map(([name, check]) => report.check(`${suite} ${name}`, check)))
-}
-
-/** Repeats an attempt until it succeeds. */
-async function eventually(attempt) {
-  const deadlineMs = performance.now() + WAIT_MS_MAX
-  for (;;) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (performance.now() > deadlineMs) throw error
-    }
-    await pause(100)
-  }
 }
 
 async function call(port, path, input, limitMs = WAIT_MS_MAX) {

@@ -1,7 +1,6 @@
 import { execFile } from 'node:child_process'
-import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import type { TestEnd } from '../harness/test-end.ts'
+import * as polling from '../harness/eventually.ts'
 
 /** By name. A check may return a text for its line. */
 export type Checks = Readonly<Record<string, () => Promise<unknown>>>
@@ -16,17 +15,11 @@ let patienceMs = PATIENCE_MS
 
 /** Repeats an assertion until it holds, as metrics arrive with the next scrape. */
 export async function eventually<Result>(assertion: () => Result | Promise<Result>): Promise<Result> {
-  const deadlineMs = performance.now() + patienceMs
-  for (;;) {
-    try {
-      return await assertion()
-    } catch (error) {
-      if (performance.now() > deadlineMs) {
-        patienceMs = 5000
-        throw error
-      }
-    }
-    await pause(200)
+  try {
+    return await polling.eventually(assertion, { withinMs: patienceMs, everyMs: 200 })
+  } catch (error) {
+    patienceMs = 5000
+    throw error
   }
 }
 
@@ -40,17 +33,4 @@ export function outputOf(command: string, args: readonly string[]): Promise<stri
       error ? reject(new Error(`${error.message}${stdout}`)) : resolve(stdout),
     )
   })
-}
-
-/** What must be stopped or deleted at the end of the suite, in reverse order. */
-export class Ending implements TestEnd {
-  readonly #steps: (() => unknown)[] = []
-
-  after(step: () => unknown): void {
-    this.#steps.push(step)
-  }
-
-  async run(): Promise<void> {
-    for (let step = this.#steps.pop(); step; step = this.#steps.pop()) await step()
-  }
 }

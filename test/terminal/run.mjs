@@ -1,21 +1,20 @@
 // Checks the layout of the command line. Runs each command in tmux at 80 and 160 columns against a
 // broker that it starts, prints the output, and fails if a table is wider than the terminal. Needs
-// tmux and a build:
-//     npm run build && node test/terminal/run.mjs [words of a command ...]
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+// tmux:
+//     npm run test:terminal -- [words of a command ...]
+
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
+import { runSuite } from '#ternmq/test/harness/report.ts'
+import { MAIN } from '#ternmq/test/harness/server-process.ts'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { connect, Reject } from '../../dist/client/index.js'
 
 const WIDTHS = [80, 160]
 const HEIGHT = 400
 const COMMAND_MS_MAX = 30_000
-const program = fileURLToPath(new URL('../../dist/program/main.js', import.meta.url))
 const socket = `ternmq-${process.pid}`
 
 /** All commands that print tables, fields, a progress bar or help. */
@@ -66,52 +65,30 @@ const commands = [
   'topic status nothing',
 ]
 
-if (spawnSync('tmux', ['-V']).error) {
-  process.stdout.write('skipped: tmux is not installed\n')
-  process.exit(0)
-}
 const chosen = process.argv.length > 2 ? [process.argv.slice(2).join(' ')] : commands
-const dir = mkdtempSync(join(tmpdir(), 'ternmq-terminal-'))
-const server = await start()
-let wrapped = 0
-try {
+const ending = new Ending()
+await runSuite('terminal', async (report) => {
+  if (spawnSync('tmux', ['-V']).error) return report.skip('layout', 'tmux is not installed')
+  const { namesrv } = await BrokerProcess.start(ending)
   // the tmux server ends with its last session
   tmux('-f', '/dev/null', 'new-session', '-d', 'sleep', '600')
-  await fill(server.namesrv)
-  for (const width of WIDTHS) for (const command of chosen) wrapped += show(command, width)
-} finally {
-  spawnSync('tmux', ['-L', socket, 'kill-server'])
-  server.child.kill()
-  await once(server.child, 'exit')
-  rmSync(dir, { recursive: true, force: true })
-}
-process.stdout.write(`${chosen.length * WIDTHS.length} outputs checked, ${wrapped} with wrapped lines\n`)
-process.exit(wrapped === 0 ? 0 : 1)
-
-async function start() {
-  const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
-  const child = spawn(
-    process.execPath,
-    [program, 'start', ...ports, '--store-path-root-dir', join(dir, 'store')],
-    {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    },
-  )
-  for await (const line of createInterface({ input: child.stdout })) {
-    const namesrv = /NAMESRV_ADDR=([\d.:]+)/.exec(line)?.[1]
-    if (namesrv) return { child, namesrv }
-  }
-  throw new Error('the broker has ended')
-}
+  ending.after(() => tmux('kill-server'))
+  const client = await connect({ namesrv })
+  ending.after(() => client.close())
+  await fill(client)
+  for (const width of WIDTHS)
+    for (const command of chosen)
+      await report.check(`${command}, ${width} columns`, () => show(namesrv, command, width))
+})
+await ending.run()
 
 /**
  * Creates messages of different lengths, and three groups: one without lag, one with dead letters,
  * one with a large lag.
  */
-async function fill(namesrv) {
-  const client = await connect({ namesrv })
+async function fill(client) {
   await client.admin.createTopic({ topic: 'orders', queueCount: 2 })
-  while ((await client.admin.queues('orders').catch(() => [])).length !== 2) await pause(20)
+  await eventually(async () => (await client.admin.queues('orders')).length === 2)
   const producer = client.sequencedProducer()
   const texts = [
     'short',
@@ -149,10 +126,10 @@ async function drain(client, options, count, handler = () => undefined) {
   await consumer.close()
 }
 
-/** Prints the terminal output of a command. @returns 1 if lines wrap, else 0 */
-function show(command, width) {
+/** Prints the terminal output of a command, whose lines must not wrap. */
+function show(namesrv, command, width) {
   const session = `s${width}`
-  const line = `NAMESRV_ADDR=${server.namesrv} ${process.execPath} ${program} ${command}; tmux -L ${socket} wait-for -S done; sleep 60`
+  const line = `NAMESRV_ADDR=${namesrv} ${process.execPath} ${MAIN} ${command}; tmux -L ${socket} wait-for -S done; sleep 60`
   tmux('new-session', '-d', '-s', session, '-x', width, '-y', HEIGHT, 'sh', '-c', line)
   tmux('wait-for', 'done')
   // -J joins wrapped lines
@@ -160,8 +137,7 @@ function show(command, width) {
   tmux('kill-session', '-t', session)
   process.stdout.write(`${'─'.repeat(width)}\n$ ternmq ${command}\n${shown}\n`)
   const tooLong = shown.split('\n').filter((each) => each.trimEnd().length > width && !isMessage(each))
-  if (tooLong.length > 0) process.stdout.write(`WRAPS: ${tooLong.join('\n')}\n`)
-  return tooLong.length > 0 ? 1 : 0
+  assert.deepEqual(tooLong, [], `these lines wrap:\n${tooLong.join('\n')}`)
 }
 
 /** Lines that contain a message may be longer than the terminal. */

@@ -1,19 +1,12 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import * as polling from '#ternmq/test/harness/eventually.ts'
 
 /** Enough for the start of a JVM on a busy machine. */
 const WAIT_MS_MAX = 180_000
 
-/** Repeats `attempt` until it throws no error. @throws its last error */
-export async function eventually(attempt) {
-  const deadlineMs = Date.now() + WAIT_MS_MAX
-  for (;;) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (error instanceof FinalError || Date.now() > deadlineMs) throw error
-    }
-    await pause(500)
-  }
+/** Polls slowly, because many attempts start a program. A `FinalError` ends the wait. */
+export function eventually(attempt) {
+  const isFinal = (error) => error instanceof FinalError
+  return polling.eventually(attempt, { withinMs: WAIT_MS_MAX, everyMs: 500, isFinal })
 }
 
 /** An error after which another attempt cannot succeed. */

@@ -4,10 +4,10 @@ import type { Random } from '#ternmq/base/host.ts'
 import type { ClientError } from '#ternmq/client/index.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { monotonicMs } from '../../faults/history.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Cluster } from './cluster.ts'
 import type { LinkState } from './ha-link.ts'
 import { assertCommitted } from './offsets.ts'
-import { waitFor } from './wait-for.ts'
 
 /** How long a process is suspended: longer than any timeout of clients and brokers. */
 const SUSPENDED_MS = 20_000
@@ -67,9 +67,9 @@ async function killed(cluster: Cluster, role: Role, random: Random): Promise<voi
 
 async function suspended(cluster: Cluster, role: Role): Promise<void> {
   const { broker } = cluster[role]
-  broker.signal('SIGSTOP')
+  broker.process.signal('SIGSTOP')
   await pause(SUSPENDED_MS)
-  broker.signal('SIGCONT')
+  broker.process.signal('SIGCONT')
 }
 
 async function disturbed({ link }: Cluster, state: LinkState): Promise<void> {
@@ -85,7 +85,11 @@ async function full(cluster: Cluster, role: Role): Promise<void> {
   const { unsureCount } = history
   disk.fill(LEFT_BYTES)
   if (role === 'master') await load.waitForRefusal(isFull, FULL_MS_MAX)
-  else await waitFor(() => history.unsureCount > unsureCount, 'a message without a copy', FULL_MS_MAX)
+  else
+    await until(() => history.unsureCount > unsureCount, {
+      what: 'a message without a copy',
+      withinMs: FULL_MS_MAX,
+    })
   await pause(STILL_FULL_MS)
   disk.dropBallast()
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Cleanup } from '../../faults/cleanup.ts'
+import type { TestEnd } from '../../harness/test-end.ts'
 
 /**
  * What happens to the connection between master and slave. `reports` and `log`: that direction
@@ -27,11 +27,11 @@ export class HaLink {
     this.#server = createServer({ pauseOnConnect: true }, (slave) => this.#accept(slave))
   }
 
-  static async listen(port: number, cleanup: Cleanup): Promise<HaLink> {
+  static async listen(port: number, cleanup: TestEnd): Promise<HaLink> {
     const link = new HaLink()
     link.#server.listen(port, '127.0.0.1')
     await once(link.#server, 'listening')
-    cleanup.add(() => {
+    cleanup.after(() => {
       link.set('closed')
       link.#server.close()
     })

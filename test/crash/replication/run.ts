@@ -54,14 +54,14 @@ async function main(report: Report): Promise<void> {
   // kept after a failure
   const lab = new Lab({ cycles: cycleCount, isKept: true, report })
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-    process.once(signal, () => void lab.cleanup.all().then(() => process.exit(130)))
+    process.once(signal, () => void lab.cleanUp().then(() => process.exit(130)))
   }
   const missing = missingOf([...DISK_NEEDS, 'fallocate'])
   if (missing.length > 0) report.skip('full disks', `missing ${missing.join(', ')}`)
   try {
     await lab.run('replication', (suite) => runCycles(suite, report, missing.length === 0))
   } finally {
-    for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
+    await lab.cleanUp()
   }
   if (report.hasFailed) print(`seed ${values.seed}, stores and logs: ${lab.dir}`)
   else rmSync(lab.dir, { recursive: true, force: true })

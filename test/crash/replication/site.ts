@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import type { BrokerProcess, BrokerProcessOptions } from '../../faults/broker-process.ts'
 import { smallFiles } from '../../faults/fault-store.ts'
 import type { Lab } from '../../faults/lab.ts'
 import { SmallDisk } from '../../faults/small-disk.ts'
+import type { BrokerOptions, BrokerProcess } from '../../harness/broker-process.ts'
 import type { Ports } from '../../harness/free-ports.ts'
 
 /** Sparse: it takes only the space of its files. */
@@ -20,7 +20,7 @@ const common = {
 }
 
 type Settings = Readonly<Record<string, string>>
-type Launch = Pick<BrokerProcessOptions, 'args' | 'prefix'>
+type Launch = Pick<BrokerOptions, 'args' | 'prefix'>
 
 /** The place of one broker: its disk, its ports and its process. */
 export class Site {

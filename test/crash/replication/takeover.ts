@@ -4,13 +4,13 @@ import { promisify } from 'node:util'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import { Auditor, assertNothingLost, assertSound } from '../../faults/audit.ts'
-import { MAIN } from '../../faults/broker-process.ts'
+import { until } from '../../harness/eventually.ts'
+import { MAIN } from '../../harness/server-process.ts'
 import { retryRequest } from '../retry-request.ts'
 import type { Cluster } from './cluster.ts'
 import type { LinkState } from './ha-link.ts'
 import { assertCommitted } from './offsets.ts'
 import type { Site } from './site.ts'
-import { waitFor } from './wait-for.ts'
 
 /** State of the connection in the last moments of the master. */
 const LAST_STATES: readonly LinkState[] = ['open', 'log', 'reports', 'slow']
@@ -68,11 +68,13 @@ async function audit(cluster: Cluster): Promise<string> {
       if (reader.received.get(place) === sequence) missing.delete(place)
     return missing.size === 0
   }
-  await waitFor(isReceived, 'the group to receive all messages', RECEIVED_MS_MAX).catch((error: Error) => {
-    throw new Error(
-      `${error.message}; missing: ${missing.size}, ${[...missing.keys()].slice(0, 5).join('; ')}`,
-    )
-  })
+  await until(isReceived, { what: 'the group to receive all messages', withinMs: RECEIVED_MS_MAX }).catch(
+    (error: Error) => {
+      throw new Error(
+        `${error.message}; missing: ${missing.size}, ${[...missing.keys()].slice(0, 5).join('; ')}`,
+      )
+    },
+  )
   if (reader.faults.length > 0) throw new Error(reader.faults.slice(0, 5).join('; '))
   return `${history.acked.size} messages with SEND_OK, 0 lost, ${report.readCount} stored`
 }

@@ -23,9 +23,9 @@ export async function shortPauses(lab: Lab, { network }: Plan): Promise<void> {
     const { leader, term } = group
     for (let count = 1; count <= PAUSE_COUNT; count++) {
       const beganMs = performance.now()
-      leader.site.broker.signal('SIGSTOP')
+      leader.site.broker.process.signal('SIGSTOP')
       await pause(PAUSE_MS)
-      leader.site.broker.signal('SIGCONT')
+      leader.site.broker.process.signal('SIGCONT')
       const tookMs = Math.round(performance.now() - beganMs)
       await load.untilAcked()
       await group.untilWhole()
@@ -44,7 +44,9 @@ export async function rollingRestart(lab: Lab, { network }: Plan): Promise<void>
       // the leader whenever possible, as the harder case
       const [member = group.leader] = left.has(group.leader) ? [] : left
       left.delete(member)
-      stopsMs.push(await member.site.broker.stop())
+      const beganMs = performance.now()
+      await member.site.broker.stop()
+      stopsMs.push(Math.round(performance.now() - beganMs))
       await member.site.start()
       await group.untilWhole()
       await load.untilAcked()

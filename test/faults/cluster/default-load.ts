@@ -1,4 +1,4 @@
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import { History } from '../history.ts'
 import type { Lab } from '../lab.ts'
 import type { Group } from './group.ts'
@@ -47,7 +47,7 @@ export class DefaultLoad {
   /** Waits for some more acknowledged messages. */
   async untilAcked(): Promise<void> {
     const count = this.#acked.length + 100
-    await waitFor(() => this.#acked.length >= count, 'acknowledged messages', PATIENCE_MS)
+    await until(() => this.#acked.length >= count, { what: 'acknowledged messages', withinMs: PATIENCE_MS })
   }
 
   /**

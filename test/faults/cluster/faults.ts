@@ -78,9 +78,9 @@ async function stopped({ group }: Scene): Promise<void> {
 
 async function suspended({ group }: Scene, forMs: number): Promise<void> {
   const { broker } = group.leader.site
-  broker.signal('SIGSTOP')
+  broker.process.signal('SIGSTOP')
   await Promise.all([group.untilReplaced(), pause(forMs)])
-  broker.signal('SIGCONT')
+  broker.process.signal('SIGCONT')
 }
 
 async function full({ group }: Scene): Promise<void> {

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { decodeReplicationStatus, type RaftStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { Site } from '../../crash/replication/site.ts'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import { freePorts } from '../../harness/free-ports.ts'
 import type { Lab } from '../lab.ts'
 import { interop } from './interop.ts'
@@ -107,7 +107,8 @@ export class Group {
     let views: (RaftStatus | undefined)[] = []
     const isWhole = async (): Promise<boolean> => {
       const ended = this.members.find(({ site }) => !site.broker.isAlive)
-      if (ended) throw new Error(`${ended.name} has ended with ${JSON.stringify(ended.site.broker.exit)}`)
+      if (ended)
+        throw new Error(`${ended.name} has ended with ${JSON.stringify(ended.site.broker.process.exit)}`)
       views = await Promise.all(this.members.map((member) => this.statusAt(member)))
       const view = views.find((each) => each && each.leader === each.name)
       if (!view || views.some((each) => each?.leader !== view.leader || each.term !== view.term)) return false
@@ -116,16 +117,18 @@ export class Group {
       const { length } = this.members
       return view.voterCount === length && view.members.filter(({ isInSync }) => isInSync).length === length
     }
-    await waitFor(isWhole, `a whole group ${this.brokerName}`, PATIENCE_MS).catch((error: Error) => {
-      throw new Error(`${error.message}: ${JSON.stringify(views)}`, { cause: error })
-    })
+    await until(isWhole, { what: `a whole group ${this.brokerName}`, withinMs: PATIENCE_MS }).catch(
+      (error: Error) => {
+        throw new Error(`${error.message}: ${JSON.stringify(views)}`, { cause: error })
+      },
+    )
   }
 
   /** Waits until one of the followers leads. */
   async untilReplaced(): Promise<void> {
     const leads = async (member: Member) => (await this.statusAt(member))?.leader === member.name
     const isReplaced = async () => (await Promise.all(this.followers.map(leads))).includes(true)
-    await waitFor(isReplaced, `a successor of ${this.leader.name}`, PATIENCE_MS)
+    await until(isReplaced, { what: `a successor of ${this.leader.name}`, withinMs: PATIENCE_MS })
   }
 
   /**
@@ -145,9 +148,11 @@ export class Group {
       }
       return true
     }
-    await waitFor(areIdentical, 'identical commit logs', PATIENCE_MS).catch((error: Error) => {
-      throw new Error(`${error.message}. ${difference}`, { cause: error })
-    })
+    await until(areIdentical, { what: 'identical commit logs', withinMs: PATIENCE_MS }).catch(
+      (error: Error) => {
+        throw new Error(`${error.message}. ${difference}`, { cause: error })
+      },
+    )
     return bytes
   }
 }

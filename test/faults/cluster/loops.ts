@@ -1,5 +1,5 @@
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Cleanup } from '../cleanup.ts'
+import type { TestEnd } from '../../harness/test-end.ts'
 
 /** Repeats steps in the background. */
 export class Loops {
@@ -7,8 +7,8 @@ export class Loops {
   readonly #errors: unknown[] = []
   #isStopped = false
 
-  constructor(cleanup: Cleanup) {
-    cleanup.add(() => {
+  constructor(cleanup: TestEnd) {
+    cleanup.after(() => {
       this.#isStopped = true
     })
   }

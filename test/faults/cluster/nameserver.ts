@@ -1,6 +1,6 @@
 import { type Client, connect } from '#ternmq/client/index.ts'
-import { waitFor } from '../../crash/replication/wait-for.ts'
 import { retryRequest } from '../../crash/retry-request.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import type { Group } from './group.ts'
 import type { Machine } from './network.ts'
@@ -30,11 +30,12 @@ export async function untilRegistered(namesrv: string, groups: readonly Group[])
     return found === String(entriesOf(group))
   }
   for (const group of groups) {
-    await waitFor(() => isRegistered(group), `the members at ${namesrv}`, PATIENCE_MS).catch(
-      (error: Error) => {
-        throw new Error(`${error.message}: expected ${entriesOf(group)}, found ${found}`, { cause: error })
-      },
-    )
+    await until(() => isRegistered(group), {
+      what: `the members at ${namesrv}`,
+      withinMs: PATIENCE_MS,
+    }).catch((error: Error) => {
+      throw new Error(`${error.message}: expected ${entriesOf(group)}, found ${found}`, { cause: error })
+    })
   }
 }
 
@@ -57,6 +58,6 @@ export async function createTopic(
   for (const namesrv of namesrvs) {
     await untilRegistered(namesrv, groups)
     await using client = await connect({ namesrv })
-    await waitFor(() => isRouted(client), `the route of ${topic.topic}`, PATIENCE_MS)
+    await until(() => isRouted(client), { what: `the route of ${topic.topic}`, withinMs: PATIENCE_MS })
   }
 }

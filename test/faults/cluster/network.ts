@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { Cleanup } from '../cleanup.ts'
+import type { TestEnd } from '../../harness/test-end.ts'
 import { pathOf } from '../tool.ts'
 
 /** A place with an address. */
@@ -25,11 +25,11 @@ const NOWHERE = '02:00:00:00:00:01'
  * is changed or can be reached.
  */
 export class Network {
-  readonly #cleanup: Cleanup
+  readonly #cleanup: TestEnd
   #lastNumber = 1
   #cuts: (readonly [from: Machine, to: Machine])[] = []
 
-  constructor(cleanup: Cleanup) {
+  constructor(cleanup: TestEnd) {
     this.#cleanup = cleanup
     // without an address of its own, the switch would change it whenever a machine is added
     ip(HUB, [`link add name ${HUB.device} address 02:00:00:00:00:02 type bridge`, ...startOf(HUB)])
@@ -40,7 +40,7 @@ export class Network {
     const number = ++this.#lastNumber
     const keeper = spawn('unshare', ['--net', 'sh', '-c', 'echo && exec cat'])
     const ended = once(keeper, 'exit')
-    this.#cleanup.add(async () => {
+    this.#cleanup.after(async () => {
       keeper.kill('SIGKILL')
       await ended
     })

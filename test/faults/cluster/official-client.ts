@@ -9,7 +9,7 @@
 //     @failed NUMBER REASON
 //     @got NUMBER QUEUE_ID OFFSET           the consumer has received a message
 import { join } from 'node:path'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import { interop, type Program } from './interop.ts'
 import { PATIENCE_MS } from './patience.ts'
@@ -71,16 +71,15 @@ export class OfficialClient {
     void this.#program.ended.then((how) => {
       for (const resolve of this.#waiting.values()) resolve({ failure: `the program ended with ${how}` })
     })
-    lab.cleanup.add(() => this.stop())
+    lab.cleanup.after(() => this.stop())
   }
 
   static async start(lab: Lab, options: ClientOptions): Promise<OfficialClient> {
     const client = new OfficialClient(lab, options)
-    await waitFor(
-      () => client.#isReady || client.#program.hasEnded,
-      `the ${options.language} client`,
-      PATIENCE_MS,
-    )
+    await until(() => client.#isReady || client.#program.hasEnded, {
+      what: `the ${options.language} client`,
+      withinMs: PATIENCE_MS,
+    })
     client.assertRunning()
     return client
   }
@@ -114,9 +113,11 @@ export class OfficialClient {
       takenCount = this.received.length
       return missing.size === 0
     }
-    await waitFor(hasAll, `the ${this.language} consumer`, PATIENCE_MS).catch((error: Error) => {
-      throw new Error(`${error.message}: it lacks ${missing.size} acknowledged messages`, { cause: error })
-    })
+    await until(hasAll, { what: `the ${this.language} consumer`, withinMs: PATIENCE_MS }).catch(
+      (error: Error) => {
+        throw new Error(`${error.message}: it lacks ${missing.size} acknowledged messages`, { cause: error })
+      },
+    )
   }
 
   stop(): Promise<void> {

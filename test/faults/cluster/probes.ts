@@ -7,7 +7,7 @@ import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { decodeTopicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Group } from './group.ts'
 import type { Loops } from './loops.ts'
 import { nowUs, type Operation } from './operations.ts'
@@ -155,7 +155,7 @@ export async function createProbesGroup(group: Group, requests: Requests): Promi
   const request = { code: RequestCode.UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, body }
   const isCreated = async (): Promise<boolean> =>
     (await requests.ask(group.leader.address, request, RESPONSE_MS_MAX))?.code === ResponseCode.SUCCESS
-  await waitFor(isCreated, `the creation of group ${GROUP}`, PATIENCE_MS)
+  await until(isCreated, { what: `the creation of group ${GROUP}`, withinMs: PATIENCE_MS })
 }
 
 /** Request for the committed offset of a queue of the load. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import { Group } from './group.ts'
 import { interop } from './interop.ts'
@@ -20,14 +20,14 @@ export async function registrations(lab: Lab): Promise<void> {
     logFile: join(dir, 'client.log'),
     limitMs: 5 * PATIENCE_MS,
   })
-  lab.cleanup.add(() => tools.kill())
+  lab.cleanup.after(() => tools.kill())
   const startTheirs = async (): Promise<string> => {
     const server = await interop.Target.start({
       kind: 'rocketmq',
       dir: lab.newDir('rocketmq'),
       runs: 'namesrv',
     })
-    lab.cleanup.add(() => server.kill())
+    lab.cleanup.after(() => server.kill())
     return server.namesrv
   }
   const [theirs] = await Promise.all([startTheirs(), tools.started])
@@ -51,7 +51,7 @@ export async function registrations(lab: Lab): Promise<void> {
         await untilRegistered(namesrv, [group])
         return String((await listAt(namesrv)).sort()) === String(entriesOf(group))
       }
-      await waitFor(isListed, `the members in clusterList -n ${namesrv}`, PATIENCE_MS)
+      await until(isListed, { what: `the members in clusterList -n ${namesrv}`, withinMs: PATIENCE_MS })
     }
     return `leader ${group.leader.name}: ${entriesOf(group).join(', ')}`
   }

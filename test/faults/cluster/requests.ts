@@ -6,13 +6,13 @@ import type { AdminRequest } from '#ternmq/client/index.ts'
 import type { RemotingCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { RemotingClient } from '#ternmq/remoting/remoting-client.ts'
 import { RequestDispatcher } from '#ternmq/remoting/request-dispatcher.ts'
-import type { Cleanup } from '../cleanup.ts'
+import type { TestEnd } from '../../harness/test-end.ts'
 
 /** Sends requests to chosen members: without routes, and never twice. */
 export class Requests {
   readonly #client: RemotingClient
 
-  constructor(cleanup: Cleanup) {
+  constructor(cleanup: TestEnd) {
     const clock = new RealClock()
     const log = { debug() {}, info() {}, warn() {}, error() {} }
     const dispatcher = new RequestDispatcher(log)
@@ -23,7 +23,7 @@ export class Requests {
       turn: new Turn(clock),
       dispatcher,
     })
-    cleanup.add(() => this.#client.close())
+    cleanup.after(() => this.#client.close())
   }
 
   /** Whether there is a connection now. If not, one is opened for a later call. */

@@ -75,7 +75,7 @@ async function runScenarios(report: Report): Promise<void> {
   for (const { isLong, name, run } of scenarios) {
     if (names ? !names.includes(name) : short && isLong) continue
     await lab.run(name, () => run(lab, plan))
-    for (const failure of await lab.cleanup.all()) process.stderr.write(`cleanup failed: ${failure}\n`)
+    await lab.cleanUp()
   }
   if (!report.hasFailed && !keep) rmSync(lab.dir, { recursive: true, force: true })
 }

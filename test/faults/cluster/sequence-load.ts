@@ -1,5 +1,5 @@
 import { parseOffsetMessageId } from '#ternmq/protocol/message/message-id.ts'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import { History } from '../history.ts'
 import type { Loops } from './loops.ts'
 import type { Language, OfficialClient } from './official-client.ts'
@@ -46,7 +46,10 @@ export class SequenceLoad {
     const counts = (send: Send): boolean =>
       send.ack !== undefined && (language ?? send.language) === send.language
     const isReached = (): boolean => this.sends.slice(length).filter(counts).length >= count
-    await waitFor(isReached, `acknowledged messages of ${language ?? 'any client'}`, PATIENCE_MS)
+    await until(isReached, {
+      what: `acknowledged messages of ${language ?? 'any client'}`,
+      withinMs: PATIENCE_MS,
+    })
   }
 
   async #send(client: OfficialClient, queueId: number): Promise<void> {

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { shuffled } from '../../crash/replication/faults.ts'
-import { waitFor } from '../../crash/replication/wait-for.ts'
+import { until } from '../../harness/eventually.ts'
 import type { Lab } from '../lab.ts'
 import { assertLinearizable } from './checker.ts'
 import { faults, type Scene } from './faults.ts'
@@ -55,11 +55,10 @@ export async function underFaults(lab: Lab, plan: Plan): Promise<void> {
   await lab.check('the group continues after each fault', () => causeFaults(scene, audit, plan))
   network.repair()
   // a short run on a slow machine may not have seen all that the checks need
-  await waitFor(
-    () => offsets.hasMoved && missingKinds(probes.operations).length === 0,
-    'results of each kind',
-    PATIENCE_MS,
-  )
+  await until(() => offsets.hasMoved && missingKinds(probes.operations).length === 0, {
+    what: 'results of each kind',
+    withinMs: PATIENCE_MS,
+  })
   await loops.stop()
   await untilRegistered(namesrv, [group])
 

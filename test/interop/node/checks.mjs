@@ -1,16 +1,12 @@
 // Shared by the test programs in Node.js. They run their checks one after the other and report to
 // the runner (runner/program.mjs) in lines that begin with @.
 import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
+import * as polling from '#ternmq/test/harness/eventually.ts'
 
 const CHECK_MS_MAX = 120_000
 
-export async function until(isSo) {
-  const deadlineMs = Date.now() + CHECK_MS_MAX
-  while (!(await isSo())) {
-    if (Date.now() > deadlineMs) throw new Error(`timeout while waiting for ${isSo}`)
-    await pause(20)
-  }
+export function until(isSo) {
+  return polling.until(isSo, { withinMs: CHECK_MS_MAX, everyMs: 20 })
 }
 
 const responses = createInterface({ input: process.stdin })[Symbol.asyncIterator]()

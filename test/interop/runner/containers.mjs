@@ -6,11 +6,10 @@ import { connect, createServer } from 'node:net'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
+import { MAIN, ServerProcess } from '#ternmq/test/harness/server-process.ts'
 import { HUB, Network } from '../../../dist/test/faults/cluster/network.js'
-import { jarsOf, projectDir } from './places.mjs'
+import { jarsOf } from './places.mjs'
 import { Child } from './processes.mjs'
-
-const main = join(projectDir, 'dist/program/main.js')
 
 /** The process must have a network namespace of its own. */
 export function containerNetwork(cleanup) {
@@ -45,17 +44,17 @@ function startIn(machine, words, options) {
 }
 
 /** Runs `ternmq start` with its default ports. */
-export function startServer(machine, dir, variables) {
-  const env = {
+export function startServer(ending, machine, dir, variables) {
+  const environment = {
     ...{ TERNMQ_BIND_ADDRESS: '0.0.0.0', TERNMQ_RUN_DIR: dir, ...variables },
     TERNMQ_STORE_PATH_ROOT_DIR: join(dir, machine.host),
     TERNMQ_MAPPED_FILE_SIZE_COMMIT_LOG: String(16 * 1024 * 1024),
   }
-  const logFile = join(dir, `${machine.host}.log`)
-  return startIn(machine, [process.execPath, main, 'start', '--insecure-open'], {
-    name: 'ternmq',
-    env,
-    logFile,
+  const logPath = join(dir, `${machine.host}.log`)
+  return new ServerProcess(ending, ['start', '--insecure-open'], {
+    prefix: machine.prefix,
+    environment,
+    logPath,
   })
 }
 
@@ -63,7 +62,7 @@ export function startServer(machine, dir, variables) {
 export async function ternmq(machine, dir, words) {
   const lines = []
   const options = { name: 'ternmq', logFile: join(dir, 'commands.log'), onLine: (line) => lines.push(line) }
-  const child = startIn(machine, [process.execPath, main, ...words, '--json'], options)
+  const child = startIn(machine, [process.execPath, MAIN, ...words, '--json'], options)
   await child.ended
   if (lines.length === 0) throw new Error(await child.tail(3))
   return JSON.parse(lines.join('\n'))

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { print, runSuite } from '#ternmq/test/harness/report.ts'
 import { list } from './choice.mjs'
 import { killAll } from './processes.mjs'
-import { storeDirs } from './targets.mjs'
+import { killTargets, storeDirs } from './targets.mjs'
 
 const RUN_MS_MAX = 60 * 60_000
 
@@ -38,7 +38,7 @@ export async function execute({ name, options, chosen, prepare, more }) {
     try {
       await runSuites(chosen, Number(options.jobs), (suite) => runOne(suite, dir, given))
     } finally {
-      await killAll()
+      await Promise.all([killAll(), killTargets()])
       await cleanUp(dir, report, options.keep)
     }
   })

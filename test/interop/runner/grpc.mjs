@@ -9,14 +9,14 @@
 //     NAMESRV_ADDR     for clients of the remoting protocol and the command line
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { Recorder } from './grpc-recorder.mjs'
 import { projectDir } from './places.mjs'
-import { freePorts } from './ports.mjs'
 import { runToEnd } from './processes.mjs'
 import { runProgram } from './program.mjs'
 import { startProxy } from './proxy.mjs'
 import { certificates, featureSettings, tlsServer } from './settings.mjs'
-import { withTarget } from './targets.mjs'
+import { brokerCountOf, withTarget } from './targets.mjs'
 
 const STEP_MS_MAX = 600_000
 const RETRY_SOON = { type: 'CUSTOMIZED', customizedRetryPolicy: { next: Array(18).fill(1000) } }
@@ -76,7 +76,7 @@ export function grpcSuite({ name, names, isOptional, mostlyWaits, ternmqOnly = [
 
 /** Starts the target, and the proxy if there is one. `use` gets the target and the gRPC port. */
 async function withServer({ dir, kind, hasProxy, signer, gatewaySettings, ...suite }, use) {
-  const ports = await freePorts()
+  const ports = await freePorts({ brokerCount: brokerCountOf(suite.settings ?? {}) })
   const own = {
     grpcServerPort: ports.broker,
     ...(!suite.createsCertificate && tlsServer),

@@ -1,7 +1,7 @@
 // `ternmq import` moves two brokers of RocketMQ to one of TernMQ, while the official Java client uses them.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { until } from '#ternmq/test/harness/eventually.ts'
 import { javaProgram, signedBy } from './java-program.mjs'
 import { LineProgram } from './line-program.mjs'
 import { projectDir } from './places.mjs'
@@ -11,6 +11,7 @@ import { Target } from './targets.mjs'
 
 const STORY_MS_MAX = 900_000
 const WAIT_MS_MAX = 90_000
+const POLLING = { withinMs: WAIT_MS_MAX, everyMs: 100 }
 
 /** Limits of `Move.lateMs`, in seconds. */
 const LATE = { min: 12, max: 50 }
@@ -57,22 +58,22 @@ const story = {
   },
   killed: async (move) => {
     const running = move.startImport('--follow', '--rate', '40')
-    await eventually('imported messages', async () => (await move.stored('orders')) > 0)
+    await until(async () => (await move.stored('orders')) > 0, { what: 'imported messages', ...POLLING })
     await running.child.stop('SIGKILL')
     assert((await move.stored('orders')) < (await move.sent()).length)
   },
   'follow-over-restart': async (move) => {
     const { child, rows } = move.startImport('--follow')
     const caughtUp = () => rows.filter(({ state }) => state === 'caughtUp').length
-    await eventually('the state caughtUp', () => caughtUp() > 0)
+    await until(() => caughtUp() > 0, { what: 'the state caughtUp', ...POLLING })
     await move.target.killAndStart()
     const before = caughtUp()
     await move.java('send', 'level', 2, 1)
     await move.java('send', 'timer', 2, 1000)
-    await eventually('the state caughtUp after the restart', () => caughtUp() > before)
-    await eventually(
-      'retries',
+    await until(() => caughtUp() > before, { what: 'the state caughtUp after the restart', ...POLLING })
+    await until(
       async () => (await move.received('billing')).filter(({ retries }) => retries > 0).length >= 3,
+      { what: 'retries', ...POLLING },
     )
     await child.stop('SIGINT')
     assert.equal(await child.ended, 0)
@@ -80,7 +81,7 @@ const story = {
   'last-run': async (move) => {
     await move.java('send', 'late', 2)
     const count = async () => (await move.received('billing')).filter(({ kind }) => kind === 'late').length
-    await eventually('messages that fail', async () => (await count()) === 2)
+    await until(async () => (await count()) === 2, { what: 'messages that fail', ...POLLING })
     await move.java('stop-consuming', 'billing')
     await move.java('stop-producing')
     await move.java('send', 'plain', 50)
@@ -102,7 +103,10 @@ const story = {
     await move.java('consume', 'billing')
     await move.java('consume', 'audit')
     const expected = await move.deliveries()
-    await eventually('all messages', async () => (await move.received('billing')).length >= expected.length)
+    await until(async () => (await move.received('billing')).length >= expected.length, {
+      what: 'all messages',
+      ...POLLING,
+    })
     assert.deepEqual(namesOf(await move.received('billing')), expected)
   },
   'due-times': async (move) => {
@@ -118,17 +122,20 @@ const story = {
   },
   'delivered-at-source-too': async (move) => {
     const count = (await move.sent()).length - 2 * CUSTOMERS
-    await eventually(
-      'the delayed messages at the source',
-      async () => (await move.stored('orders', move.source)) === count,
-    )
+    await until(async () => (await move.stored('orders', move.source)) === count, {
+      what: 'the delayed messages at the source',
+      ...POLLING,
+    })
     const { messages, delays, offsets } = await move.import()
     assert.deepEqual({ messages, delays, offsets }, { messages: 0, delays: 0, offsets: 0 })
     assert.deepEqual(namesOf(await move.received('billing')), await move.deliveries())
   },
   'same-messages': async (move) => {
     const sent = new Map((await move.sent()).map((message) => [message.key, message]))
-    await eventually('all messages', async () => (await move.received('audit')).length >= sent.size)
+    await until(async () => (await move.received('audit')).length >= sent.size, {
+      what: 'all messages',
+      ...POLLING,
+    })
     const received = await move.received('audit')
     assert.deepEqual(received.map(({ key }) => key).sort(), [...sent.keys()].sort())
     for (const { key, id, bornMs, isWhole } of received) {
@@ -320,14 +327,6 @@ async function resultOf({ child, lines }) {
 function partsOf(key) {
   const [kind, number] = key.split('-')
   return { key, kind, number: Number(number) }
-}
-
-async function eventually(what, isThere) {
-  const deadline = Date.now() + WAIT_MS_MAX
-  while (!(await isThere())) {
-    if (Date.now() > deadline) throw new Error(`waited in vain for ${what}`)
-    await sleep(100)
-  }
 }
 
 export const importNames = Object.keys(story)

@@ -1,8 +1,8 @@
 // A proxy between clients and target that introduces one error, to see which checks detect it. It
 // supports JSON headers only: use it with the suites java4-json, java5-json, strict and go.
 import { connect, createServer } from 'node:net'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { lies } from './lies.mjs'
-import { freePorts } from './ports.mjs'
 
 /** Shorter waits: with an injected error most checks wait for nothing. */
 const ARRIVE_SECONDS_MAX = 8

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { topicList } from './remoting-probe.mjs'
 import { withTarget } from './targets.mjs'
 
@@ -24,10 +24,9 @@ export async function runManyTopics({ name, dir, report }) {
       try {
         for (const check of manyTopicsNames) {
           if (check === 'namesrv-restart') await namesrv.killAndStart()
-          await report.check(`${name} ${check}`, async () => {
-            const count = await missingCount(namesrv, topics)
-            assert.equal(count, 0, `the NameServer lacks ${count} topics`)
-          })
+          await report.check(`${name} ${check}`, () =>
+            eventually(() => assertRegistered(namesrv, topics), { withinMs: WAIT_MS_MAX, everyMs: 500 }),
+          )
         }
       } finally {
         await broker.kill()
@@ -43,15 +42,9 @@ async function writeTopics(configDir, topics) {
   await writeFile(join(configDir, 'topics.json'), JSON.stringify({ topicConfigTable }))
 }
 
-/** Waits until the NameServer has all topics. @returns how many it lacks in the end */
-async function missingCount(namesrv, topics) {
+async function assertRegistered(namesrv, topics) {
   const port = Number(namesrv.namesrv.split(':')[1])
-  const deadline = Date.now() + WAIT_MS_MAX
-  for (;;) {
-    // a busy NameServer may need longer than one request has
-    const known = new Set(await topicList(port).catch(() => []))
-    const count = topics.filter((topic) => !known.has(topic)).length
-    if (count === 0 || Date.now() > deadline) return count
-    await sleep(500)
-  }
+  const known = new Set(await topicList(port))
+  const count = topics.filter((topic) => !known.has(topic)).length
+  assert.equal(count, 0, `the NameServer lacks ${count} topics`)
 }

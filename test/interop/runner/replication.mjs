@@ -1,8 +1,11 @@
 // A master and its slave, one of them TernMQ and the other one RocketMQ, with the traffic of
 // official clients.
+
+import assert from 'node:assert/strict'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { javaProgram } from './java-program.mjs'
 import { LineProgram } from './line-program.mjs'
 import { differenceOf, logFiles } from './log-files.mjs'
@@ -170,7 +173,7 @@ const story = {
     await pair.slave.stop()
     await pair.master.startAs(roles.asyncMaster)
     // a longer one, so that the slave ends within it. The client first has the old route
-    await eventually(() => pair.send('send', 'now', 1, 200).then(() => undefined, messageOf))
+    await untilNoProblem(() => pair.send('send', 'now', 1, 200).then(() => undefined, messageOf))
     await pair.send('send', 'now', 20, 200)
     await pair.master.restart()
     await pair.slave.startAs(roles.slave)
@@ -227,7 +230,7 @@ class Pair {
 
   /** Waits until both brokers have the same log, byte for byte. */
   async expectEqualLogs() {
-    await eventually(async () =>
+    await untilNoProblem(async () =>
       differenceOf(await logFiles(this.master.storeDir), await logFiles(this.slave.storeDir)),
     )
   }
@@ -236,7 +239,7 @@ class Pair {
   async expectRefused(hasReason = ({ isDiverged }) => isDiverged) {
     const isSlave = this.kinds.slave === 'ternmq'
     const port = (isSlave ? this.slave : this.master).broker.split(':')[1]
-    await eventually(async () => {
+    await untilNoProblem(async () => {
       const status = await replicationStatus(Number(port))
       const replicas = isSlave ? [status.self] : status.slaves
       return replicas.some(hasReason) ? undefined : `the slave was not refused: ${JSON.stringify(status)}`
@@ -251,14 +254,13 @@ class Pair {
 const messageOf = ({ message }) => message
 
 /** @param probe returns what is wrong; undefined if nothing is */
-async function eventually(probe) {
-  const deadline = Date.now() + COPY_MS_MAX
-  for (;;) {
-    const problem = await probe()
-    if (problem === undefined) return
-    if (Date.now() > deadline) throw new Error(problem)
-    await sleep(100)
-  }
+async function untilNoProblem(probe) {
+  const isFinal = (error) => !(error instanceof assert.AssertionError)
+  await eventually(async () => assert.ifError(await probe()), {
+    withinMs: COPY_MS_MAX,
+    everyMs: 100,
+    isFinal,
+  })
 }
 
 export const replicationNames = Object.keys(story)

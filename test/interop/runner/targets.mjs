@@ -1,10 +1,13 @@
 // Starts and stops the servers under test.
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { BrokerProcess, flagsOf } from '#ternmq/test/harness/broker-process.ts'
+import { until } from '#ternmq/test/harness/eventually.ts'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
+import { ServerProcess } from '#ternmq/test/harness/server-process.ts'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { lieAbout } from './liar.mjs'
 import { jarsOf, projectDir } from './places.mjs'
-import { freePorts } from './ports.mjs'
 import { Child } from './processes.mjs'
 import { clusterInfo, hasRuntimeInfo } from './remoting-probe.mjs'
 
@@ -47,6 +50,13 @@ const traits = {
 /** Store directories of this run. They are large, and are deleted after the run. */
 export const storeDirs = new Set()
 
+const created = new Set()
+
+/** Kills the targets that a failed suite has left. */
+export async function killTargets() {
+  await Promise.all([...created].map((target) => target.kill()))
+}
+
 /** Values of `--target`. */
 export const targetKinds = Object.keys(traits)
 
@@ -80,6 +90,7 @@ export class Target {
   #runs
   #hasLineGateway
   #children = []
+  #ending = new Ending()
 
   constructor({
     kind,
@@ -92,6 +103,7 @@ export class Target {
     runs = 'both',
     hasLineGateway = false,
   }) {
+    created.add(this)
     this.#kind = kind
     this.#dir = dir
     this.#storeDir = storeDir
@@ -121,7 +133,7 @@ export class Target {
     runs,
   }) {
     const place = {
-      ports: await freePorts(brokerCountOf(settings)),
+      ports: await freePorts({ brokerCount: brokerCountOf(settings) }),
       brokerName: BROKER_NAME,
       hasLineGateway,
       runs,
@@ -163,7 +175,7 @@ export class Target {
 
   /** Port of the line gateway. */
   get linePort() {
-    return this.#ports.line
+    return this.#ports.spare
   }
 
   get storeDir() {
@@ -187,11 +199,13 @@ export class Target {
   }
 
   async stop() {
-    for (const child of this.#children.splice(0).reverse()) await child.stop()
+    for (const child of this.#children.splice(0).reverse()) await child.stop('SIGTERM')
+    await this.#ending.run()
   }
 
   async kill() {
     await Promise.all(this.#children.splice(0).map((child) => child.stop('SIGKILL')))
+    await this.#ending.run()
   }
 
   /** Lets the next start use another store. */
@@ -212,13 +226,16 @@ export class Target {
     await this.#start()
   }
 
+  /** Leaves no process behind if the start fails. */
   async #start() {
     await mkdir(this.#dir, { recursive: true })
-    const commands = this.#kind === 'ternmq' ? await this.#ternmq() : await this.#rocketmq()
-    this.#children = commands.map(
-      (each) => new Child({ ...each, env: noClientSettings, logFile: join(this.#dir, `${each.name}.log`) }),
-    )
-    await this.#ready()
+    this.#children = this.#kind === 'ternmq' ? [await this.#ternmq()] : await this.#rocketmq()
+    try {
+      await this.#ready()
+    } catch (error) {
+      await this.kill()
+      throw error
+    }
   }
 
   /**
@@ -226,14 +243,16 @@ export class Target {
    * info.
    */
   async #ready() {
-    const deadline = Date.now() + START_MS_MAX
-    while (Date.now() < deadline) {
-      const dead = this.#children.find((child) => child.hasEnded)
-      if (dead) throw new Error(`${dead.name} ended (${await dead.ended})\n${await dead.tail()}`)
-      if (await this.#isInBusiness().catch(() => false)) return
-      await sleep(50)
-    }
-    throw new Error(`${this.#kind} was not ready after ${START_MS_MAX} ms, see ${this.#dir}`)
+    let hasEnded = false
+    for (const { ended } of this.#children)
+      void ended.then(() => {
+        hasEnded = true
+      })
+    const options = { what: `${this.#kind} in ${this.#dir}`, withinMs: START_MS_MAX }
+    await until(() => hasEnded || this.#isInBusiness().catch(() => false), options)
+    if (!hasEnded) return
+    const tails = this.#children.map((child) => (child instanceof Child ? child.tail() : child.tail))
+    throw new Error(`${this.#kind} ended during its start\n${(await Promise.all(tails)).join('\n')}`)
   }
 
   async #isInBusiness() {
@@ -244,38 +263,36 @@ export class Target {
 
   /** TernMQ as started by its users: one process of the built program. */
   async #ternmq() {
-    if (this.#hasLineGateway) return [this.#withLineGateway()]
-    const verbs = {
-      both: ['start', '--namesrv-port', this.#ports.namesrv],
-      broker: ['broker', '--namesrv-addr', this.namesrv, '--broker-name', this.#brokerName],
-      namesrv: ['namesrv', '--namesrv-port', this.#ports.namesrv],
-    }
-    const args = [
-      join(projectDir, 'dist/program/main.js'),
-      ...verbs[this.#runs],
-      ...(this.#runs === 'namesrv' ? [] : ['--listen-port', this.#ports.broker]),
-      // shards and replicas would take the ports after it
-      ...['--http-port', brokerCountOf(this.#settings) === 1 ? this.#ports.http : 0],
-      ...['--store-path-root-dir', this.#storeDir],
-    ]
+    const place = { cwd: this.#dir, logPath: join(this.#dir, 'ternmq.log') }
+    if (this.#hasLineGateway) return this.#withLineGateway(place)
     const { shards, replicas, ...settings } = this.#settings
-    if (shards) args.push('--shards', shards)
-    if (replicas) args.push('--replicas', replicas)
-    if (Object.keys(settings).length > 0) {
-      const file = join(this.#dir, 'broker.conf')
-      await writeFile(file, properties(settings))
-      args.push('-c', file)
-    }
-    return [{ name: 'ternmq', command: process.execPath, args: args.map(String), cwd: this.#dir }]
+    const file = join(this.#dir, 'broker.conf')
+    await writeFile(file, properties({ grpcServerPort: this.#ports.grpc, ...settings }))
+    const server = await BrokerProcess.create(this.#ending, {
+      ...{ ...place, dir: this.#storeDir, ports: this.#ports, args: ['-c', file] },
+      command: this.#runs === 'both' ? 'start' : this.#runs,
+      settings: {
+        ...{ shards, replicas, grpcServerPort: undefined },
+        ...(this.#runs === 'broker' && { namesrvAddr: this.namesrv, brokerName: this.#brokerName }),
+        // shards and replicas would take the ports after it
+        ...(brokerCountOf(this.#settings) > 1 && { httpPort: 0 }),
+      },
+    })
+    return server.spawn()
   }
 
-  #withLineGateway() {
-    const args = [
-      ...[join(projectDir, 'dist/test/gateways/serve.js'), '--line-port', this.linePort],
-      ...['--namesrv-port', this.#ports.namesrv, '--listen-port', this.#ports.broker],
-      ...['--store-path-root-dir', this.#storeDir],
-    ]
-    return { name: 'ternmq', command: process.execPath, args: args.map(String), cwd: this.#dir }
+  #withLineGateway(place) {
+    const { broker: listenPort, namesrv: namesrvPort } = this.#ports
+    const args = flagsOf({
+      linePort: this.linePort,
+      namesrvPort,
+      listenPort,
+      storePathRootDir: this.#storeDir,
+    })
+    return new ServerProcess(this.#ending, args, {
+      ...place,
+      main: join(projectDir, 'dist/test/gateways/serve.js'),
+    })
   }
 
   /** The real RocketMQ with jars from Maven: a NameServer and a broker with small heaps. */
@@ -312,30 +329,35 @@ export class Target {
     )
     // without TLS, no server creates a certificate, which takes most of the time of its start
     const tlsMode = this.#settings.tlsServerCertPath ? 'permissive' : 'disabled'
-    const java = (name, main, heap) => ({
-      name,
-      command: 'java',
-      args: [
-        ...[`-Xmx${heap}`, '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:MaxDirectMemorySize=512m'],
-        ...[
-          '--add-opens',
-          'java.base/java.nio=ALL-UNNAMED',
-          '--add-opens',
-          'java.base/sun.nio.ch=ALL-UNNAMED',
+    const java = (name, main, heap) =>
+      new Child({
+        name,
+        command: 'java',
+        args: [
+          ...[`-Xmx${heap}`, '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:MaxDirectMemorySize=512m'],
+          ...[
+            '--add-opens',
+            'java.base/java.nio=ALL-UNNAMED',
+            '--add-opens',
+            'java.base/sun.nio.ch=ALL-UNNAMED',
+          ],
+          `-Dtls.server.mode=${tlsMode}`,
+          ...[`-Duser.home=${home}`, `-Drocketmq.home.dir=${home}`, `-Djava.io.tmpdir=${home}`],
+          ...['-cp', jarsOf('rocketmq'), main, '-c', join(this.#dir, `${name}.conf`)],
         ],
-        `-Dtls.server.mode=${tlsMode}`,
-        ...[`-Duser.home=${home}`, `-Drocketmq.home.dir=${home}`, `-Djava.io.tmpdir=${home}`],
-        ...['-cp', jarsOf('rocketmq'), main, '-c', join(this.#dir, `${name}.conf`)],
-      ],
-      cwd: this.#dir,
-    })
-    const namesrv = java('namesrv', 'org.apache.rocketmq.namesrv.NamesrvStartup', '128m')
-    const broker = java('broker', 'org.apache.rocketmq.broker.BrokerStartup', '768m')
-    return { both: [namesrv, broker], broker: [broker], namesrv: [namesrv] }[this.#runs]
+        cwd: this.#dir,
+        env: noClientSettings,
+        logFile: join(this.#dir, `${name}.log`),
+      })
+    const namesrv = () => java('namesrv', 'org.apache.rocketmq.namesrv.NamesrvStartup', '128m')
+    const broker = () => java('broker', 'org.apache.rocketmq.broker.BrokerStartup', '768m')
+    return { both: [namesrv, broker], broker: [broker], namesrv: [namesrv] }[this.#runs].map((start) =>
+      start(),
+    )
   }
 }
 
-function brokerCountOf({ shards = 1, replicas = 1 }) {
+export function brokerCountOf({ shards = 1, replicas = 1 }) {
   return shards * replicas
 }
 

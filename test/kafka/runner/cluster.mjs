@@ -1,6 +1,6 @@
 // Starts what a suite runs against: TernMQ, or the real Kafka.
 import { join } from 'node:path'
-import { freePorts } from '../../interop/runner/ports.mjs'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { aclSettings, certificates, credentials, tlsServer } from '../../interop/runner/settings.mjs'
 import { Target } from '../../interop/runner/targets.mjs'
 import { startRealKafka } from './real-kafka.mjs'
@@ -56,14 +56,14 @@ async function startTernmq({ dir, settings = {}, hasUsers = false }, stops) {
 }
 
 async function startBroker(dir, settings, stops, signer) {
-  const { broker: kafkaListenPort, line: grpcServerPort } = await freePorts()
+  const { kafka: kafkaListenPort, grpc: grpcServerPort } = await freePorts()
   const all = { kafkaListenPort, grpcServerPort, ...tlsServer, ...settings }
   const target = await Target.start({ kind: 'ternmq', dir, settings: all, signer })
   stops.push(() => target.kill())
   return { target, settings: all, kafka: `127.0.0.1:${kafkaListenPort}`, grpc: `127.0.0.1:${grpcServerPort}` }
 }
 
-/** TernMQ's command line for a `Target`. It is loaded late, since `--help` works without a build. */
+/** TernMQ's command line for a `Target`. It is loaded late, since most suites do not use it. */
 export async function commandLineOf(target, signer) {
   const { CommandLine } = await import('../../interop/node/command-line.mjs')
   return new CommandLine(target.namesrv, signer)

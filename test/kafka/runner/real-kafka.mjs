@@ -1,7 +1,7 @@
 // One node of the real Kafka in KRaft mode, on loopback, with the users and quotas that the checks expect.
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts } from '../../interop/runner/ports.mjs'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { Child, runToEnd } from '../../interop/runner/processes.mjs'
 import { tlsServer } from '../../interop/runner/settings.mjs'
 import { properties, storeDirs } from '../../interop/runner/targets.mjs'

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts } from '../../interop/runner/ports.mjs'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { properties } from '../../interop/runner/targets.mjs'
 import { scenarioSuite } from '../runner/scenarios.mjs'
 

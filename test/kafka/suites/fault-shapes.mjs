@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
-import { freePorts } from '../../interop/runner/ports.mjs'
 import { Target } from '../../interop/runner/targets.mjs'
 import { commandLineOf } from '../runner/cluster.mjs'
 

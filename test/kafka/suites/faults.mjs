@@ -1,14 +1,13 @@
 // Kills brokers and changes leaders under the load of real clients, and audits each record.
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { until } from '#ternmq/test/harness/eventually.ts'
 import { Child } from '../../interop/runner/processes.mjs'
 import { inSuite, java } from '../runner/build.mjs'
 import { FaultLedger } from './fault-ledger.mjs'
 import { raft, single, slave } from './fault-shapes.mjs'
 
 const WAIT_MS_MAX = 120_000
-const LOOK_MS = 20
 
 /** What the load must have done before the next fault. */
 const PROGRESS = { acked: 300, copied: 6, committed: 3 }
@@ -70,9 +69,9 @@ async function runCheck({ dir, shape, client, faults }) {
       await progress(load, ledger, `fault ${index + 1} (${fault})`)
     }
     load.write('stop')
-    await until(load, () => ledger.isRead, 'the group has not read the last numbers')
+    await whileRunning(load, () => ledger.isRead, 'the group to read the last numbers')
     load.write('dump')
-    await until(load, () => load.hasEnded, 'the topics were not read to their ends')
+    await whileRunning(load, () => load.hasEnded, 'the dump of the topics')
     ledger.audit(brokers)
     return ledger.counts
   } finally {
@@ -84,16 +83,16 @@ async function runCheck({ dir, shape, client, faults }) {
 async function progress(load, { counts }, after) {
   const before = { ...counts }
   for (const [word, count] of Object.entries(PROGRESS))
-    await until(load, () => counts[word] >= before[word] + count, `too little was ${word} after ${after}`)
+    await whileRunning(
+      load,
+      () => counts[word] >= before[word] + count,
+      `${count} more ${word} after ${after}`,
+    )
 }
 
-async function until(load, isMet, problem) {
-  const deadlineMs = Date.now() + WAIT_MS_MAX
-  while (!isMet()) {
-    if (load.hasEnded) throw new Error(`the load ended with ${await load.ended}\n${await load.tail()}`)
-    if (Date.now() > deadlineMs) throw new Error(problem)
-    await pause(LOOK_MS)
-  }
+async function whileRunning(load, isMet, what) {
+  await until(() => isMet() || load.hasEnded, { what, withinMs: WAIT_MS_MAX })
+  if (!isMet()) throw new Error(`the load ended with ${await load.ended}\n${await load.tail()}`)
 }
 
 function repeat(faults, times) {
