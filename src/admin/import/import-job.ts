@@ -29,7 +29,7 @@ export interface ImportJob {
   readonly accepted: Set<string>
 }
 
-/** Whether a server is down, has restarted or has lost its role, so that the import can go on later. */
+/** Whether a server is down, has restarted or has lost its role, so that the import can continue later. */
 export function isTemporary(error: unknown): error is ClientError {
   return error instanceof ClientError && (error.retriable || error.code === 'notMaster')
 }

@@ -33,7 +33,7 @@ export const SPARE_IN_RETRY: readonly string[] = [
 ]
 
 /**
- * The same for a dead letter. Without all of them it is no larger than the message that the broker
+ * Properties that a dead letter may drop. Without all of them it is no larger than the message that the broker
  * has accepted, so it always fits into a record (R14).
  */
 export const SPARE_IN_DEAD_LETTER: readonly string[] = [...SPARE_IN_RETRY, PropertyName.RETRY_TOPIC]

@@ -243,7 +243,7 @@ export class ProducerTransactions {
     const hasBooted = bootId !== this.#table.progress.bootId
     if (hasCrashed) this.#table.fillGaps(this.#log)
     const hasLost = this.#table.reconcile(this.#log) || mayHaveLost || (isUnsynced && hasBooted)
-    // a producer would go on with a transaction that has lost some of its messages, or even its beginning
+    // a producer would continue a transaction that has lost some of its messages, or even its beginning
     if (hasLost) {
       ids.retire(
         highestOf(

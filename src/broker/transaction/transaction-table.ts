@@ -10,7 +10,7 @@ export type EndDecision =
   /** The transaction has already ended with this outcome. */
   | 'repeat'
   /**
-   * It has ended, or is about to end, in another way; or it ended so long ago that the result is
+   * The transaction has ended, or is ending, with another outcome; or it ended so long ago that the result is
    * unknown.
    */
   | 'refuse'

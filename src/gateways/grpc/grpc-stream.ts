@@ -93,7 +93,7 @@ export abstract class GrpcStream implements ServedStream {
     return true
   }
 
-  /** Whether the call cannot go on without a further message. */
+  /** Whether the call cannot continue without a further message. */
   protected abstract get needsMessage(): boolean
 
   /** Called before a message is read. It must end the response if it returns false. */

@@ -157,7 +157,7 @@ export function popRetryTopicOf(group: string, topic: string): string {
 }
 
 /**
- * The same with `enableRetryTopicV2`. Names cannot contain `+`, so group and topic can be
+ * The pop retry topic with `enableRetryTopicV2`. Names cannot contain `+`, so group and topic can be
  * separated.
  */
 export function popRetryTopicV2Of(group: string, topic: string): string {

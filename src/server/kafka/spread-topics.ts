@@ -70,7 +70,7 @@ export class SpreadTopics {
     await inTime(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
   }
 
-  /** Called once per second. Without clients, rounds go on until no result is left that could get old. */
+  /** Called once per second. Without clients, rounds continue until no result is left that could get old. */
   tick(hasClients: boolean): void {
     if (!hasClients && this.#known.size === 0 && !this.#isSilent) return
     const nowMs = this.#parts.host.clock.monoMs()

@@ -464,7 +464,7 @@ export class AppendPipeline {
     if (queue && !queue.isDeleted) {
       const queueOffset = pending.queueOffsets[index] as number
       const tagsCode = pending.tagsCodes[index] as number
-      // the queue of a copy may begin later, or anew after the topic was deleted
+      // the queue of a copy may begin later, or again after the topic was deleted
       if (this.isCopy) queue.appendAgain(queueOffset, physicalOffset, bytes, tagsCode)
       else queue.append(queueOffset, physicalOffset, bytes, tagsCode)
       queue.lastStoreTimestampMs = storedMs

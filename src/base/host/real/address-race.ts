@@ -3,7 +3,7 @@ export const HEAD_START_MS = 250
 
 /**
  * Connects to the first address of a name that responds. The next address is tried when one has failed, or
- * has had its head start. Earlier attempts go on: Node.js would give them up, and so never connect over a
+ * has had its head start. Earlier attempts continue: Node.js would give them up, and so never connect over a
  * link that needs more time.
  * @param attempt must reject when its signal is aborted, which is when another one has won
  * @throws AggregateError with the errors in the order of the addresses, if all attempts fail

@@ -32,7 +32,7 @@ export interface GatheringParts extends GatewayParts {
 export class Gathering {
   /** Size of all batches. */
   bytes = 0
-  /** Whether waiting would not add anything that the client wants: a limit is reached, or a partition has an error. */
+  /** Whether waiting would not add anything to the response: a limit is reached, or a partition has an error. */
   isComplete = false
   readonly #parts: GatheringParts
   readonly #connection: KafkaConnection

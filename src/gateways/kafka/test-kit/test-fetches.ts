@@ -15,7 +15,7 @@ export interface FetchedRecord {
 
 export interface FetchedBatch {
   readonly baseOffset: number
-  /** Where a consumer goes on after it. */
+  /** The offset at which a consumer continues. */
   readonly nextOffset: number
   readonly attributes: number
   readonly maxMs: number

@@ -19,7 +19,7 @@ export const slaveRules = {
   ],
   /** Refused as busy unless `slaveReadEnable` is on. */
   read: ['PULL_MESSAGE', 'LITE_PULL_MESSAGE'],
-  /** Refused as busy until the slave has copied tables: a group without an offset starts anew. */
+  /** Refused as busy until the slave has copied tables: a group without an offset starts over. */
   copied: ['QUERY_CONSUMER_OFFSET'],
   /** Refused with the address of the master. */
   change: [
