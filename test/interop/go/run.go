@@ -21,6 +21,8 @@ type phase int
 const (
 	// together: in parallel with others. The check uses only its own topics and groups.
 	together phase = iota
+	// alone: after those checks, so that their load does not delay its responses.
+	alone
 	// restart: in two parts, with a clean restart of the broker in between.
 	restart
 	// kill: in two parts, with a kill -9 and a start of the broker in between.
@@ -50,7 +52,7 @@ func runAll(checks []check) {
 	}
 	printLine("@plan " + strings.Join(names, " "))
 	responses := bufio.NewScanner(os.Stdin)
-	for _, p := range []phase{together, restart, kill} {
+	for _, p := range []phase{together, alone, restart, kill} {
 		var ours []*running
 		for _, c := range checks {
 			if c.phase == p {
@@ -65,7 +67,7 @@ func runAll(checks []check) {
 
 func runPhase(p phase, checks []*running, responses *bufio.Scanner) {
 	going := each(checks, func(r *running) { r.body(r.t) })
-	if p != together {
+	if p == restart || p == kill {
 		if err := requestRestart(p, responses); err != nil {
 			for _, r := range going {
 				r.failed(err)

@@ -13,7 +13,8 @@ import (
 
 var sendChecks = []check{
 	{"send-sync", together, checkSendSync},
-	{"send-async", together, checkSendAsync},
+	// the client has a fixed timeout of 3 s for these sends, and panics after it
+	{"send-async", alone, checkSendAsync},
 	{"send-oneway", together, checkSendOneway},
 	{"send-batch", together, checkSendBatch},
 	{"send-selector", together, checkSendSelector},

@@ -48,7 +48,7 @@ export function goNames(program) {
   const files = filesIn('go', '.go').filter(
     (file) => file.endsWith('features.go') === (program === 'features'),
   )
-  return namesIn(files, /^\t\{"([\w-]+)", (?:together|restart|kill),/gm)
+  return namesIn(files, /^\t\{"([\w-]+)", (?:together|alone|restart|kill),/gm)
 }
 
 /** Checks of a program in Node.js and of the local modules that it imports. */
