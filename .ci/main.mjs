@@ -34,7 +34,8 @@ else if (unknown !== undefined) {
 function useCache() {
   const { env } = process
   const version = createHash('sha256').update(readFileSync('.ci/install-tools')).digest('hex').slice(0, 12)
-  env.CI_TOOLS = join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'ternmq-ci', `tools-${version}`)
+  env.CI_CACHE = join(env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'ternmq-ci')
+  env.CI_TOOLS = join(env.CI_CACHE, `tools-${version}`)
   env.PATH = `${env.PATH}:${env.CI_TOOLS}/bin`
   // Maven ends before the optimizing compiler pays off
   env.MAVEN_OPTS = `-XX:TieredStopAtLevel=1 ${env.MAVEN_OPTS ?? ''}`

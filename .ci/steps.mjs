@@ -39,19 +39,19 @@ export const stages = [
       npm('packed', 'test:packed'),
       npm('deploy', 'test:deploy -- --short'),
     ],
-    [npm('interop', 'test:interop -- --short'), npm('kafka', 'test:kafka -- --short')],
+    // `npm test` keeps the cores busiest, so the steps with short timeouts come late in these two lanes
+    [npm('kafka', 'test:kafka -- --short'), npm('interop', 'test:interop -- --short')],
     [
-      npm('replication', 'test:crash -- replication --cycles 1'),
-      npm('cluster', 'test:faults -- cluster --short'),
-      npm('upgrade', 'test:upgrade'),
-      npm('monitoring', 'test:monitoring'),
-      npm('addresses', 'test:addresses'),
       npm('soak', 'bench -- soak --short'),
+      npm('monitoring', 'test:monitoring'),
+      npm('replication', 'test:crash -- replication --cycles 1'),
+      npm('addresses', 'test:addresses'),
+      npm('upgrade', 'test:upgrade'),
+      npm('cluster', 'test:faults -- cluster --short'),
       npm('sweeps', 'test:sweeps'),
     ],
-    [npm('engine', 'test:faults -- engine'), npm('simulation', 'test:faults -- simulation --short')].map(
-      background,
-    ),
+    [background(npm('simulation', 'test:faults -- simulation --short'))],
+    [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
   ],
   // one lane, because some scenarios depend on the speed of the machine
   [

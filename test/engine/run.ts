@@ -1,7 +1,6 @@
 // `npm run test:faults -- engine`: compares the committed Raft engine with a new build of its source, and
 // with etcd's engine (engine/README.md).
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,12 +11,14 @@ import { compileEngine } from '#ternmq/replication/raft/engine/wasm-instance.ts'
 import { type Report, runSuite } from '../harness/report.ts'
 import { EtcdEngine } from './etcd-engine.ts'
 import { EtcdProcess } from './etcd-process.ts'
+import { rebuiltEngine, runTool } from './rebuilt.ts'
 import { type CreateEngine, runScenario } from './scenario.ts'
 
 const help = `npm run test:faults -- engine [options]
   --only rebuilt|etcd   compare only with a new build, or only with etcd's engine
   --seed N              first seed (default 1)
   --seeds N             number of seeds (default 20)
+  --cache FOLDER        keep the new build there, until its source or the compiler changes
 
 Requires cargo with the target wasm32-unknown-unknown, Go, and their registries.
 `
@@ -27,6 +28,7 @@ const { values } = parseArgs({
     only: { type: 'string' },
     seed: { type: 'string', default: '1' },
     seeds: { type: 'string', default: '20' },
+    cache: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
 })
@@ -55,8 +57,7 @@ async function runParts(report: Report): Promise<void> {
 }
 
 async function compareWithRebuilt(report: Report, folder: string): Promise<void> {
-  await build(process.execPath, ['scripts/engine.mjs', folder], '.')
-  const bytes = readFileSync(join(folder, 'raft.wasm'))
+  const bytes = await rebuiltEngine(folder, values.cache)
   const isSame = bytes.equals(readFileSync('engine/raft.wasm'))
   process.stdout.write(
     `the new build has ${isSame ? 'the same bytes as' : 'other bytes than'} engine/raft.wasm\n`,
@@ -72,7 +73,7 @@ async function compareWithRebuilt(report: Report, folder: string): Promise<void>
 
 async function compareWithEtcd(report: Report, folder: string): Promise<void> {
   const program = join(folder, 'etcd')
-  await build('go', ['build', '-buildvcs=false', '-o', program, '.'], 'test/engine/etcd')
+  await runTool('go', ['build', '-buildvcs=false', '-o', program, '.'], 'test/engine/etcd')
   const etcd = new EtcdProcess(program, folder)
   await forEachSeed(report, 'etcd', (seed) => {
     const expected = runScenario(seed, (options) => new EtcdEngine(etcd, options)).states
@@ -80,15 +81,6 @@ async function compareWithEtcd(report: Report, folder: string): Promise<void> {
       assert.deepEqual(state, expected[step])
   })
   etcd.close()
-}
-
-function build(tool: string, args: readonly string[], cwd: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    execFile(tool, args, { cwd }, (error) => {
-      if (error === null) resolve()
-      else reject(error.code === 'ENOENT' ? new Error(`missing tool: ${tool}`) : error)
-    })
-  })
 }
 
 async function forEachSeed(report: Report, part: string, check: (seed: number) => void): Promise<void> {

@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import { downloadJars } from '../../interop/runner/build.mjs'
+import { QUICK_JVM } from '../../interop/runner/jvm.mjs'
 import { runToEnd } from '../../interop/runner/processes.mjs'
 import { sourceOf } from './files.mjs'
 
@@ -22,7 +23,7 @@ export function download(name, logDir) {
 /** Options of each JVM: small, and with the logs of RocketMQ's client in `dir`. */
 export function jvmOptions(dir) {
   return [
-    ...['-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:-UsePerfData'],
+    ...['-Xmx512m', ...QUICK_JVM],
     ...[`-Duser.home=${dir}`, `-Djava.io.tmpdir=${dir}`, '-Dfile.encoding=UTF-8'],
   ]
 }

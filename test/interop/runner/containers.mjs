@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { MAIN, ServerProcess } from '#ternmq/test/harness/server-process.ts'
 import { HUB, Network } from '../../../dist/test/faults/cluster/network.js'
+import { QUICK_JVM } from './jvm.mjs'
 import { jarsOf } from './places.mjs'
 import { Child } from './processes.mjs'
 
@@ -75,8 +76,7 @@ export function startClients(machine, dir) {
   const hosts = join(dir, `hosts-${machine?.host ?? 'outside'}`)
   writeFileSync(hosts, `127.0.0.1 localhost ${hostname()}\n`)
   const options = [
-    '-XX:+UseSerialGC',
-    '-XX:TieredStopAtLevel=1',
+    ...QUICK_JVM,
     '-Xmx512m',
     `-Duser.home=${dir}`,
     `-Djdk.net.hosts.file=${hosts}`,

@@ -2,6 +2,7 @@
 // checks what they print.
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { QUICK_JVM } from './jvm.mjs'
 import { jarsOf } from './places.mjs'
 import { Child } from './processes.mjs'
 import { withTarget } from './targets.mjs'
@@ -121,7 +122,7 @@ async function runOnce({ example, home, target }) {
     name: example.main,
     command: 'java',
     args: [
-      ...['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx256m', `-Duser.home=${home}`],
+      ...[...QUICK_JVM, '-Xmx256m', `-Duser.home=${home}`],
       ...['-cp', jarsOf('example'), `${PACKAGE}.${example.main}`],
     ],
     env: { NAMESRV_ADDR: target.namesrv },

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { grpcJavaNames } from './check-names.mjs'
 import { grpcSuite } from './grpc.mjs'
 import { signedBy } from './java-program.mjs'
+import { QUICK_JVM } from './jvm.mjs'
 import { jarsOf, projectDir } from './places.mjs'
 import { aclSettings, credentials } from './settings.mjs'
 
@@ -76,7 +77,7 @@ function javaProgram(properties = []) {
   return ({ dir, checks }) => ({
     command: 'java',
     args: [
-      ...['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx768m', `-Duser.home=${dir}`],
+      ...[...QUICK_JVM, '-Xmx768m', `-Duser.home=${dir}`],
       ...[
         `-Dinterop.node=${process.execPath}`,
         `-Dinterop.ternmq=${join(projectDir, 'dist/program/main.js')}`,

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { QUICK_JVM } from './jvm.mjs'
 import { jarsOf } from './places.mjs'
 
 /**
@@ -19,7 +20,7 @@ export function javaProgram({
   return {
     command: 'java',
     args: [
-      ...['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx768m'],
+      ...[...QUICK_JVM, '-Xmx768m'],
       ...[`-Duser.home=${dir}`, `-Drocketmq.client.localOffsetStoreDir=${join(dir, 'offsets')}`],
       ...[
         `-Drocketmq.serialize.type=${serialization}`,

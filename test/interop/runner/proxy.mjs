@@ -1,6 +1,7 @@
 // RocketMQ's proxy in cluster mode, in front of a target.
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { QUICK_JVM } from './jvm.mjs'
 import { jarsOf } from './places.mjs'
 import { Child } from './processes.mjs'
 
@@ -40,7 +41,7 @@ export async function startProxy({ dir, namesrv, ports, signer, settings }) {
       name: 'proxy',
       command: 'java',
       args: [
-        ...['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xmx512m'],
+        ...[...QUICK_JVM, '-Xmx512m'],
         ...[`-Duser.home=${dir}`, `-Djava.io.tmpdir=${dir}`, '-cp', jarsOf('proxy')],
         ...['org.apache.rocketmq.proxy.ProxyStartup', '-pc', join(dir, 'rmq-proxy.json')],
       ],

@@ -6,6 +6,7 @@ import { until } from '#ternmq/test/harness/eventually.ts'
 import { freePorts } from '#ternmq/test/harness/free-ports.ts'
 import { ServerProcess } from '#ternmq/test/harness/server-process.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
+import { QUICK_JVM } from './jvm.mjs'
 import { lieAbout } from './liar.mjs'
 import { jarsOf, projectDir } from './places.mjs'
 import { Child } from './processes.mjs'
@@ -334,7 +335,7 @@ export class Target {
         name,
         command: 'java',
         args: [
-          ...[`-Xmx${heap}`, '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-XX:MaxDirectMemorySize=512m'],
+          ...[`-Xmx${heap}`, ...QUICK_JVM, '-XX:MaxDirectMemorySize=512m'],
           ...[
             '--add-opens',
             'java.base/java.nio=ALL-UNNAMED',
