@@ -80,6 +80,8 @@ it('a server without users serves the verbs on loopback, and only to its own pag
     assert.equal((await call('topic/delete', { ...topic, confirm: 'other' })).status, 400)
     const { confirm } = await call('topic/delete', { ...topic, preview: true })
     assert.equal((await call('topic/delete', { ...topic, confirm })).status, 200)
+    assert.equal((await call('topic/delete', { ...topic, confirm })).status, 404)
+    assert.equal((await call('topic/delete', { ...topic, confirm, ifExists: true })).status, 200)
     await call('topic/create', { ...topic, queues: 2 })
     await until(async () => (await call('topic/status', topic)).rows?.length === 2)
   })

@@ -234,6 +234,7 @@ describe('ternmq mcp on standard input and output', () => {
       assert.match(await agent.refusal('topic_delete', { topic, confirm: topic }), /no option "confirm"/)
       await agent.call('topic_delete', { topic, previewToken })
       await assert.rejects(client.admin.queues(topic), { code: 'topicNotExist' })
+      assert.equal((await agent.change('topic_delete', { topic, ifExists: true })).record.isMissing, true)
     })
     assert.deepEqual(agent.errors, [])
   })

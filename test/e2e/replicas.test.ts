@@ -146,6 +146,7 @@ describe('The commands for a Raft group', () => {
 
     const remove = (name: string): Promise<CliRun> => run('broker', 'remove-member', name, '--yes')
     assert.match((await remove('n7')).error, /no member n7. Its members are: n0, n1, n2/)
+    assert.match(await succeeds(run('broker', 'remove-member', 'n7', '--yes', '--if-exists')), /^Nothing to/)
     assert.equal((await remove(next.member)).exitCode, 1)
     assert.match(await succeeds(remove(other.member)), /2 voters, of which none may fail/)
     await server.stop('SIGTERM')

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { MqError } from '../../base/errors.ts'
 import { addressesOf } from '../../base/written/address.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
+import { IF_EXISTS, nothingDeletedText } from '../deletion.ts'
 import { table } from '../verb.ts'
 import { printOutput } from './command-output.ts'
 import { readContexts, unknownContext, writeContexts } from './contexts.ts'
@@ -61,12 +62,21 @@ export function addContexts(program: Command, environment: CliEnvironment): void
           : `Commands now use ${name} (${namesrvByName.get(name)}).\n`,
       )
     })
+  addRemoval(command, environment)
+}
+
+function addRemoval(command: Command, environment: CliEnvironment): void {
   command
     .command('remove <name>')
     .description('remove a context')
-    .action(async (name: string) => {
+    .option('--if-exists', IF_EXISTS.about)
+    .action(async (name: string, { ifExists }: { readonly ifExists?: boolean }) => {
       const { current, namesrvByName } = await readContexts(environment)
-      if (!namesrvByName.has(name)) throw unknownContext(name, namesrvByName)
+      if (!namesrvByName.has(name)) {
+        const missing = unknownContext(name, namesrvByName)
+        if (!ifExists) throw missing
+        return show(environment, `${nothingDeletedText(missing.message)}\n`)
+      }
       const left = new Map([...namesrvByName].filter(([each]) => each !== name))
       await writeContexts(environment, {
         current: current === name ? undefined : current,

@@ -33,10 +33,16 @@ export class Cluster implements Servers {
   readonly client: Client
   readonly #hints: Hints | undefined
   readonly #told = new Set<string>()
+  #hasLeftOutBroker = false
 
   constructor(client: Client, hints?: Hints) {
     this.client = client
     this.#hints = hints
+  }
+
+  /** Whether `masters` or `mastersOf` has left out a broker that has no running master. */
+  get hasLeftOutBroker(): boolean {
+    return this.#hasLeftOutBroker
   }
 
   /** Sends a request to a NameServer. Undefined header fields are left out. */
@@ -225,6 +231,7 @@ export class Cluster implements Servers {
     const masters = firstOfEach(brokers).filter(isMaster)
     const slaves = slavesWithoutMaster(brokers)
     if (masters.length === 0 && slaves.length > 0) throw await noMaster(this, slaves, brokers)
+    this.#hasLeftOutBroker ||= slaves.length > 0
     for (const { brokerName } of slaves)
       this.#tell('warn', `${brokerName} has no running master now, so this command leaves it out.`)
     return masters

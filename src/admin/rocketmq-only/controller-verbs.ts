@@ -3,6 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { deletion } from '../deletion.ts'
 import { flag, required, requiredInteger, text } from '../option.ts'
 import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
 import { choice } from '../verbs/topic-verbs.ts'
@@ -130,7 +131,7 @@ const elect = verb('controller', 'elect', {
   },
 })
 
-const forget = verb('controller', 'forget', {
+const forget = deletion('controller', 'forget', {
   about: 'remove replicas of a broker from the controller',
   options: {
     ...replicas,
@@ -141,6 +142,8 @@ const forget = verb('controller', 'forget', {
   positional: ['controller', 'name'],
   needs,
   destroys: ({ name }) => name,
+  // RocketMQ's ReplicasInfoManager refuses a running replica with the same response code
+  isMissing: ({ message }) => /Broker \S+ is not existed/.test(message),
   effect: ({ ids, name }) =>
     `This removes ${ids === undefined ? 'all replicas' : `the replicas ${ids}`} of ${name} from the controller.`,
   mqadmin: {

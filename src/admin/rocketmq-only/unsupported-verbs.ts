@@ -1,5 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import { deletion } from '../deletion.ts'
 import { required, requiredInteger } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { done, type Verb, verb } from '../verb.ts'
@@ -25,12 +27,13 @@ const addBroker = verb('container', 'add-broker', {
   },
 })
 
-const removeBroker = verb('container', 'remove-broker', {
+const removeBroker = deletion('container', 'remove-broker', {
   about: 'stop a broker in a broker container',
   options: { container, identity: required('identity', 'cluster:broker:id') },
   positional: ['container', 'identity'],
   needs: needsContainer,
   destroys: ({ identity }) => identity,
+  isMissing: ({ responseCode }) => responseCode === ResponseCode.BROKER_NOT_EXIST,
   effect: ({ identity }) => `This stops broker ${identity}.`,
   mqadmin: {
     name: 'removeBroker',

@@ -5,8 +5,9 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { askAboutUser, changeUsers } from '../cluster/namesrv-users.ts'
+import { askAboutUser, changeUsers, LACKS_USER } from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
+import { deletion } from '../deletion.ts'
 import { joined, oneOf, required, text } from '../option.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
@@ -105,11 +106,12 @@ const change = rightsVerb('change', 'change the permissions of a user for these 
   mqadmin: 'updateAcl',
 })
 
-const revoke = verb('acl', 'revoke', {
+const revoke = deletion('acl', 'revoke', {
   about: "remove a user's permissions for one resource, or all of them",
   options: { subject, resource: text('resource', 'such as Topic:orders (default: all)'), ...places },
   positional: ['subject'],
   destroys: (input) => input.subject,
+  isMissing: ({ message }) => LACKS_USER.test(message),
   effect: ({ subject, resource }) =>
     `This removes ${resource === undefined ? 'all permissions' : `the permissions for ${resource}`} of ${subject}.`,
   mqadmin: {

@@ -2,6 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
+import { deletion } from '../deletion.ts'
 import { oneOf, optionalOneOf, required, text } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import { givenPassword, typedPassword } from '../password.ts'
@@ -83,7 +84,7 @@ const updateUser = verb('acl', 'update-user', {
   },
 })
 
-const deleteUser = verb('acl', 'delete-user', {
+const deleteUser = deletion('acl', 'delete-user', {
   about: 'delete a user and its permissions',
   options: { username, ...places },
   positional: ['username'],

@@ -4,6 +4,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { groupExists } from '../cluster/group-progress.ts'
+import { deletion } from '../deletion.ts'
 import { oneOf, required, requiredInteger } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { namesOf } from '../output/rows.ts'
@@ -88,7 +89,7 @@ const limit = verb('cold-read', 'limit', {
   },
 })
 
-const unlimit = verb('cold-read', 'unlimit', {
+const unlimit = deletion('cold-read', 'unlimit', {
   about: 'remove the limit of a group',
   options: { group, ...choice },
   positional: ['group'],

@@ -19,6 +19,7 @@ import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { groupExists, mustExist, progressOf } from '../cluster/group-progress.ts'
 import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
 import { mastersWithTopic } from '../cluster/missing-topic.ts'
+import { deletion } from '../deletion.ts'
 import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
 import { counted, namesOf } from '../output/rows.ts'
@@ -137,7 +138,7 @@ function deletionText({ group, offsets }: { readonly group: string; readonly off
   return `This deletes group ${group}, ${offsets ? 'its offsets, ' : ''}its retries and its dead letters.`
 }
 
-const remove = verb('group', 'delete', {
+const remove = deletion('group', 'delete', {
   about: 'delete a consumer group with its retry and dead-letter topics',
   options: {
     group: required('group', 'name of the group'),
@@ -152,7 +153,7 @@ const remove = verb('group', 'delete', {
     name: 'deleteSubGroup',
     flags: { 'g,groupName': 'group', ...brokerFlags, 'r,removeOffset': 'offsets' },
   },
-  async run({ cluster }, input) {
+  async run({ cluster, warn }, input) {
     const { group, offsets } = input
     const masters = await cluster.masters(input)
     const isKnown = await groupExists(cluster, group, input)
@@ -160,6 +161,7 @@ const remove = verb('group', 'delete', {
     // without the group, brokers may still have its offsets and topics
     const notes = await deleteGroup(cluster, group, masters, offsets)
     if (!isKnown && !hasOffsets) {
+      for (const note of notes) warn(note)
       const atSlaves = offsets
         ? '. If a slave that is down has offsets of it, they are dropped when it returns'
         : ''

@@ -1,14 +1,15 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { removeMember } from '../cluster/raft-changes.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
+import { deletion } from '../deletion.ts'
 import { required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
-import { done, type Verb, verb } from '../verb.ts'
+import { done, NothingDeletedError, type Verb } from '../verb.ts'
 
-const remove = verb('broker', 'remove-member', {
+const remove = deletion('broker', 'remove-member', {
   about: 'remove a member from its Raft group, so that it no longer counts for the majority',
   options: {
     member: required('member', 'its dLegerSelfId, such as n2'),
@@ -23,10 +24,12 @@ const remove = verb('broker', 'remove-member', {
   effect: ({ member }) =>
     `This removes the member ${member} from its Raft group, so that it gets no more messages.`,
   async run(context, { broker, member }) {
-    const { address, group } = await groupOf(context.cluster, { broker, member })
+    const { address, group, isCertain } = await groupOf(context.cluster, { broker, member })
     if (!group.members.some(({ name }) => name === member)) {
       const names = group.members.map(({ name }) => name).join(', ')
-      throw new ClientError('notFound', `${group.group} has no member ${member}. Its members are: ${names}`)
+      const text = `${group.group} has no member ${member}. Its members are: ${names}`
+      if (isCertain) throw new NothingDeletedError('notFound', text)
+      throw new ClientError('notFound', `${text}. A leader did not respond, so the member may still exist`)
     }
     const { voterCount } = await removeMember(context, address, member)
     const spare = voterCount - majorityOf(voterCount)
@@ -41,13 +44,14 @@ const remove = verb('broker', 'remove-member', {
 export const memberVerbs: readonly Verb[] = [remove]
 
 /**
- * The chosen Raft group, and the member to ask: the leader, if it is registered.
+ * The chosen Raft group, and the member to ask: the leader, if it is registered. `isCertain`: whether the
+ * leader or master of every chosen broker has responded.
  * @throws ClientError notFound, invalidParameter
  */
 async function groupOf(
   cluster: Cluster,
   { broker, member }: { readonly broker: string | undefined; readonly member: string },
-): Promise<{ readonly address: string; readonly group: RaftStatus }> {
+): Promise<{ readonly address: string; readonly group: RaftStatus; readonly isCertain: boolean }> {
   const reports = await Promise.all(
     (await cluster.chosen({ broker })).map(async (each) => ({
       ...each,
@@ -67,7 +71,10 @@ async function groupOf(
       'invalidParameter',
       `There are several Raft groups. Choose one with --broker: ${names.join(', ')}`,
     )
-  if (first) return first
+  const responding = new Set(
+    reports.filter((each) => isMaster(each) && each.status).map((each) => each.brokerName),
+  )
+  if (first) return { ...first, isCertain: reports.every(({ brokerName }) => responding.has(brokerName)) }
   throw new ClientError(
     'notFound',
     `No member of a Raft group responds${broker === undefined ? '' : ` as ${broker}`}. ternmq broker replication shows the brokers. A slave needs no removal: just stop it.`,

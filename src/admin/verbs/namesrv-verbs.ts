@@ -3,6 +3,7 @@ import { javaPropertiesText } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
+import { deletion } from '../deletion.ts'
 import { required } from '../option.ts'
 import { settingChanged, settingRows, settingsTable } from '../output/setting-rows.ts'
 import { done, type Row, record, table, type Verb, verb } from '../verb.ts'
@@ -89,7 +90,7 @@ const listKv = verb('namesrv', 'list', {
   },
 })
 
-const deleteKv = verb('namesrv', 'delete', {
+const deleteKv = deletion('namesrv', 'delete', {
   about: 'delete a key in a namespace',
   options: pair,
   positional: ['namespace', 'key'],

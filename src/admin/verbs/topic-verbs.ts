@@ -27,6 +27,7 @@ import { refuseStaticQueues } from '../cluster/static-mappings.ts'
 import { groupsOfTopic } from '../cluster/topic-groups.ts'
 import { leftoversOf, partOf, routeOf } from '../cluster/topic-part.ts'
 import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
+import { deletion } from '../deletion.ts'
 import {
   flag,
   joined,
@@ -188,7 +189,7 @@ function deletionText({
   return `This deletes topic ${topic} and its messages${broker === undefined ? '' : ` on ${broker}`}.`
 }
 
-const remove = verb('topic', 'delete', {
+const remove = deletion('topic', 'delete', {
   about: 'delete a topic with its messages, its route and its fixed queue list',
   options: { topic: required('topic', 'name of the topic'), ...choice },
   positional: ['topic'],
@@ -217,8 +218,10 @@ const remove = verb('topic', 'delete', {
         [`Removed the route of topic ${topic}, which does not exist on ${namesOf(masters)}.`, ...notes],
         { topic, brokers: 0 },
       )
-    if (having.length === 0)
+    if (having.length === 0) {
+      if (!part) for (const note of notes) context.warn(note)
       throw new NothingDeletedError('topicNotExist', `topic ${topic} does not exist on ${namesOf(masters)}`)
+    }
     return done([`Deleted topic ${topic} on ${namesOf(having)}.`, ...notes], {
       topic,
       brokers: having.length,
@@ -387,7 +390,7 @@ const clusters = verb('topic', 'clusters', {
   },
 })
 
-const order = verb('topic', 'order', {
+const order = deletion('topic', 'order', {
   about: 'show or change the fixed queue list of an ordered topic',
   empty: ({ topic }) => `Topic ${topic} has no fixed queue list.`,
   options: {

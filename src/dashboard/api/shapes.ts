@@ -24,7 +24,10 @@ const lastStored = time('lastStored', 'when the newest message was stored')
 const queue = { broker: text(), queue: count() }
 const client = { ...plain(text, 'client', 'address', 'language', 'version'), protocol }
 const brokerPlace = { ...plain(text, 'cluster', 'broker', 'address'), id: brokerId }
-const changedBrokers = { brokers: count('brokers that were changed') }
+const changedBrokers = {
+  brokers: count('brokers that were changed'),
+  isMissing: yesOrNo('a deletion with ifExists found nothing to delete'),
+}
 const setting = { ...plain(text, 'name', 'value'), effect: text('none, if the server does not use it') }
 const pending = { ...plain(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
 const groupRates = { clients: count(), topics: count(), tps: decimal('messages consumed per second') }
