@@ -17,9 +17,14 @@ describe('listenFor', () => {
     await assert.rejects(listenFor(use, at, failing('EADDRINUSE')), {
       kind: 'portTaken',
       message:
-        'port 10911 on 127.0.0.1 is in use, but the broker needs it: stop the program that uses it, or choose another port with --listen-port',
+        'port 10911 on 127.0.0.1 is in use, but the broker needs it: another TernMQ may hold it. Stop that program, or choose another port with --listen-port',
     })
     await assert.rejects(listenFor(use, { ...at, port: 8082 }, failing('EADDRINUSE')), /RocketMQ's dashboard/)
+    for (const [port, holder] of [
+      [8081, /another TernMQ .*grpcServerPort/],
+      [10912, /another TernMQ .*haListenPort/],
+    ] as const)
+      await assert.rejects(listenFor(use, { ...at, port }, failing('EADDRINUSE')), holder)
     await assert.rejects(listenFor(use, at, failing('EACCES')), {
       kind: 'badSetting',
       message: /--listen-port/,

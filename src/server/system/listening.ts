@@ -3,10 +3,12 @@ import type { Endpoint } from '../../base/host.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
 
+/** Programs that listen on a port by default or by convention. */
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
-  [8081, " (RocketMQ's proxy has this port too)"],
-  [8082, " (RocketMQ's dashboard has this port too)"],
-  [9092, ' (Kafka has this port too)'],
+  [8081, "another TernMQ (its grpcServerPort) or RocketMQ's proxy"],
+  [8082, "another TernMQ (its httpPort) or RocketMQ's dashboard"],
+  [9092, 'another TernMQ or Kafka'],
+  [10912, 'another TernMQ or RocketMQ (its haListenPort)'],
 ])
 
 /** Purpose of a port, and its setting. */
@@ -40,7 +42,7 @@ export async function listenFor<Result>(
     if (errno === 'EADDRINUSE' || (error instanceof MqError && error.kind === 'portTaken')) {
       throw new MqError(
         'portTaken',
-        `port ${port} on ${host} is in use${KNOWN_USERS.get(port) ?? ''}, but ${what} needs it: stop the program that uses it, or choose another port with --${flagName(setting)}`,
+        `port ${port} on ${host} is in use, but ${what} needs it: ${KNOWN_USERS.get(port) ?? 'another TernMQ'} may hold it. Stop that program, or choose another port with --${flagName(setting)}`,
         { cause: error },
       )
     }
