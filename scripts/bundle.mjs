@@ -4,7 +4,7 @@
 //   store commands, `grpc.cjs` for the first 5.x client, `kafka.cjs` if the port for Kafka clients is set,
 //   `dashboard.cjs` for the first request for the dashboard, `api-worker.js` by the thread that runs its verbs.
 // - `dist/entry-points`: what package.json publishes, as ES modules that share their common parts
-//   (docs/decisions/0015).
+//   (docs/decisions/0015), and as CommonJS.
 // - `dist/types`: the types of the entry points.
 //
 // The program and the test broker have V8's code cache beside them. A new folder replaces the old
@@ -25,6 +25,7 @@ import {
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { COMMANDS, commandsWhenNeeded, withoutValidator } from './bundle-commands.mjs'
+import { copyAsCommonJs } from './bundle-commonjs.mjs'
 import { splitParts } from './bundle-parts.mjs'
 import { copyTypes } from './types.mjs'
 
@@ -174,7 +175,7 @@ async function bundleEntryPoints(folder) {
   inAscii(`${folder}/broker.cjs`)
   const names = Object.keys(published).flatMap((path) => /^\.\/(\w+)$/.exec(path)?.[1] ?? [])
   copyTypes(names)
-  await build({
+  const { metafile } = await build({
     ...common,
     format: 'esm',
     splitting: true,
@@ -185,7 +186,9 @@ async function bundleEntryPoints(folder) {
     outdir: folder,
     packages: 'external',
     plugins: [{ name: 'cached-broker', setup: loadBroker }],
+    metafile: true,
   })
+  await copyAsCommonJs(Object.keys(metafile.outputs), { ...common, outdir: folder })
   copyEngine(folder)
   keepCode('broker', folder)
 }

@@ -1,40 +1,37 @@
 import assert from 'node:assert/strict'
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { promisify } from 'node:util'
+import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
 import { checkLinks } from './links.mjs'
+import { runIn } from './run.mjs'
 
-const START_MS_MAX = 60_000
-const run = promisify(execFile)
+export const INSTALLED_MAIN = 'node_modules/ternmq/dist/program/main.js'
 
 /**
  * Does in a project what README describes: starts the server, sends a message from the command
  * line, runs the first program, and loads the dashboard. Checks the links of the docs, too.
- * @param cwd a folder that has the package
  */
-export async function sendFirstMessage(cwd) {
+export async function sendFirstMessage({ cwd, t }) {
   checkLinks(join(cwd, 'node_modules/ternmq'))
+  const server = await startInstalled(t, cwd)
+  const variables = { NAMESRV_ADDR: server.namesrv }
+  assert.match(await runIn(cwd, ['ternmq', 'message', 'send', 'demo', 'hello'], variables), /SEND_OK/)
+  await runFirstProgram(cwd, 'node', server.namesrv)
+  await loadDashboard((await server.process.logged('ready')).dashboard)
+  await server.stop()
+}
+
+/** Starts the server that a project has installed. */
+export function startInstalled(t, cwd) {
+  return BrokerProcess.start(t, { cwd, main: join(cwd, INSTALLED_MAIN) })
+}
+
+/** Runs the README's first program. */
+export async function runFirstProgram(cwd, runtime, namesrv) {
   const [, program] = /^```ts\n(.*?)^```$/ms.exec(readFileSync('README.md', 'utf8')) ?? []
   writeFileSync(join(cwd, 'first.mjs'), program)
-  const ternmq = join(cwd, 'node_modules/.bin/ternmq')
-  const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
-  const server = spawn(ternmq, ['start', ...ports], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
-  try {
-    const { namesrv, dashboard } = await addressesOf(server)
-    const env = { ...process.env, NODE_OPTIONS: '', NAMESRV_ADDR: namesrv }
-    const sent = await run(ternmq, ['message', 'send', 'demo', 'hello'], { cwd, env })
-    assert.match(sent.stdout, /SEND_OK/)
-    const { stdout } = await run(process.execPath, ['first.mjs'], { cwd, env, timeout: START_MS_MAX })
-    for (const body of ['one', 'two', 'three']) assert.match(stdout, new RegExp(`received ${body}`))
-    await loadDashboard(dashboard)
-  } finally {
-    server.kill()
-    if (server.exitCode === null) await once(server, 'exit')
-  }
-  assert.equal(server.exitCode, 0, 'exit code of the server after SIGTERM')
+  const output = await runIn(cwd, [runtime, 'first.mjs'], { NAMESRV_ADDR: namesrv })
+  for (const body of ['one', 'two', 'three']) assert.match(output, new RegExp(`received ${body}`))
 }
 
 async function loadDashboard(url) {
@@ -46,21 +43,4 @@ async function loadDashboard(url) {
   const [, script] = /<script .*?src="(.+?)"/.exec(await textAt('/')) ?? []
   assert.match(await textAt(script), /Reset offsets/)
   assert.match(await textAt('/api/v1/topic/summary'), /"quick-start"/)
-}
-
-/** The addresses that the server logs when it is ready. */
-async function addressesOf(server) {
-  const timer = setTimeout(() => server.kill(), START_MS_MAX)
-  try {
-    for await (const line of createInterface({ input: server.stdout })) {
-      const found = /NAMESRV_ADDR=([\d.:]+\d)/.exec(line)?.[1]
-      if (found) {
-        server.stdout.resume()
-        return { namesrv: found, dashboard: JSON.parse(line).dashboard }
-      }
-    }
-  } finally {
-    clearTimeout(timer)
-  }
-  throw new Error('the server ended before it was ready')
 }

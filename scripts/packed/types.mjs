@@ -1,7 +1,6 @@
-import { execFile } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
+import { runIn } from './run.mjs'
 
 const program = `
 const client: ternmq.Client = null as never
@@ -18,22 +17,11 @@ const files = {
  * Checks the types of the installed package in ES modules and in CommonJS, its own declarations
  * included.
  */
-export async function checkTypes(cwd) {
+export async function checkTypes({ cwd }) {
   for (const [name, text] of Object.entries(files)) writeFileSync(join(cwd, name), text)
-  for (const module of ['node16', 'nodenext']) {
-    const options = [
-      '--noEmit',
-      '--strict',
-      '--skipLibCheck',
-      'false',
-      '--target',
-      'es2023',
-      '--module',
-      module,
-    ]
-    const tsc = join(cwd, 'node_modules/typescript/bin/tsc')
-    await promisify(execFile)(process.execPath, [tsc, ...options, ...Object.keys(files)], { cwd })
-  }
-  // and `require` finds the modules
-  await promisify(execFile)(process.execPath, ['-e', "require('ternmq').connect.call"], { cwd })
+  const tsc = ['tsc', '--noEmit', '--strict', '--target', 'es2023']
+  for (const module of ['node16', 'nodenext'])
+    await runIn(cwd, [...tsc, '--module', module, ...Object.keys(files)])
+  // this setting, which ts-jest uses, ignores `exports` in package.json
+  await runIn(cwd, [...tsc, '--module', 'commonjs', '--skipLibCheck', 'commonjs.cts'])
 }

@@ -20,6 +20,7 @@ import { type ConnectOptions, connect, LOGGER_RULE } from '../client/connect.ts'
 import { definedOptions } from '../client/defined-options.ts'
 import type { ReceivedMessage } from '../client/message/received-message.ts'
 import { topicConfig } from '../protocol/model/topic-config.ts'
+import { checkServerRuntime } from '../server/runtime.ts'
 import { loadConfig, Machine, System } from './broker-parts.ts'
 import { type Duration, durationMs } from './duration.ts'
 import { lagOf, storedMessages } from './stored-messages.ts'
@@ -122,6 +123,7 @@ const waitRules: RulesOf<MessageWait> = {
  * memory and free loopback ports. Clients in other processes can connect too.
  */
 export async function createTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
+  checkServerRuntime()
   checkOptions(options, optionRules)
   for (const topic of options.topics ?? []) checkTopicName(topic, 'topics')
   const broker = new TestBroker(options)

@@ -21,6 +21,7 @@ import { clusterAccessOf } from '../dashboard/cluster-access.ts'
 import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
 import { type HttpServer, startHttp } from '../http/http.ts'
 import type { Serving } from '../http/routes.ts'
+import { checkServerRuntime } from '../runtime.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
 import { type MetricsExport, startMetricsExport } from '../system/metrics-export.ts'
 import { fileSharesOf } from '../system/open-files.ts'
@@ -157,6 +158,7 @@ interface Starting {
 async function startParts(all: Starting): Promise<void> {
   const { config, host, log, parts, running, streams } = all
   const { values, sources } = config
+  checkServerRuntime()
   warnOfPorts(all)
   const writeGitIgnore = prepareGitIgnore(host, values.storePathRootDir)
   const layout = await planStores(all)
