@@ -6,13 +6,10 @@
 // of a virtual machine: therefore the smallest time counts, and more rounds follow while a limit is
 // exceeded. Fails if a command takes more than four times as long as `node -e 0`, or a test broker
 // more than nine times. Takes 20 to 60 s.
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { table } from './measure/report.ts'
+
+import { execFileSync } from 'node:child_process'
+import { startCluster } from '../test/harness/cluster.ts'
+import { type LimitCheck, reportLimits } from './measure/limits.ts'
 
 /** Largest CPU time of a command, in times that of `node -e 0`. */
 const RATIO_MAX = 4
@@ -39,56 +36,35 @@ const commands: readonly (readonly string[])[] = [
   ['--input-type=module', '--eval', testBroker],
 ]
 
-const store = mkdtempSync(join(tmpdir(), 'ternmq-bench-'))
-const ports = ['--namesrv-port', '0', '--listen-port', '0', '--http-port', '0']
-const server = spawn(process.execPath, [PROGRAM, 'start', ...ports, '--store-path-root-dir', store], {
-  stdio: ['ignore', 'pipe', 'inherit'],
-})
-let failed = 0
+const times = commands.map(() => Number.POSITIVE_INFINITY)
+const cluster = await startCluster({ shape: 'single' })
 try {
-  process.env.NAMESRV_ADDR = await addressOf()
+  process.env.NAMESRV_ADDR = cluster.namesrv
   // Node.js reads these certificates at each start, which would hide the cost of the commands
   delete process.env.NODE_EXTRA_CA_CERTS
   for (let topic = 0; topic < 10; topic++)
     execFileSync(process.execPath, [PROGRAM, 'topic', 'create', `topic-${topic}`], { stdio: 'ignore' })
-  const times = commands.map(() => Number.POSITIVE_INFINITY)
-  for (let round = 0; round < ROUNDS || (failed > 0 && round < ROUNDS_MAX); round++) {
+  const hasFailure = (): boolean => checksOf(times).some(({ isPassed }) => !isPassed)
+  for (let round = 0; round < ROUNDS || (hasFailure() && round < ROUNDS_MAX); round++) {
     for (const [index, command] of commands.entries())
       times[index] = Math.min(times[index] ?? Number.NaN, cpuMsOf(command))
-    failed = failuresIn(times)
   }
-  const [node = Number.NaN] = times
-  const rows = times.map((ms, index) => [
-    commands[index]?.includes(testBroker)
-      ? 'first test broker'
-      : ['node', ...(commands[index] ?? [])].join(' ').replace(`node ${PROGRAM}`, 'ternmq'),
-    ms.toFixed(0),
-    (ms / node).toFixed(2),
-  ])
-  process.stdout.write(`${table(['command', 'CPU ms', 'ratio'], rows)}\n`)
 } finally {
-  server.kill()
-  if (server.exitCode === null) await once(server, 'exit')
-  rmSync(store, { recursive: true, force: true })
+  await cluster.close()
 }
-process.stdout.write(`${commands.length - 1 - failed} passed, ${failed} failed\n`)
-process.exitCode = failed > 0 ? 1 : 0
+await reportLimits('commands', checksOf(times))
 
-/** Counts the times that exceed their limit. The first one is that of `node -e 0`. */
-function failuresIn([node = Number.NaN, ...others]: readonly number[]): number {
-  const maxOf = (index: number): number => (index === others.length - 1 ? TEST_BROKER_RATIO_MAX : RATIO_MAX)
-  return others.filter((ms, index) => !(ms <= node * maxOf(index))).length
-}
-
-/** Returns the address of the NameServer, which the server prints when it is ready. */
-async function addressOf(): Promise<string> {
-  for await (const line of createInterface({ input: server.stdout })) {
-    const address = /NAMESRV_ADDR=([\d.:]+\d)/.exec(line)?.[1]
-    if (address === undefined) continue
-    server.stdout.resume()
-    return address
-  }
-  throw new Error('the server ended before it was ready')
+/** Compares the times of `commands` with their limits. The first one is that of `node -e 0`. */
+function checksOf([nodeMs = Number.NaN, ...others]: readonly number[]): LimitCheck[] {
+  return others.map((ms, index) => {
+    const [program, ...words] = commands[index + 1] ?? []
+    const ratioMax = program === PROGRAM ? RATIO_MAX : TEST_BROKER_RATIO_MAX
+    return {
+      name: program === PROGRAM ? `ternmq ${words.join(' ')}` : 'first test broker',
+      text: `${ms.toFixed(0)} ms of CPU, ${(ms / nodeMs).toFixed(2)} times that of node -e 0 (limit: ${ratioMax})`,
+      isPassed: ms <= nodeMs * ratioMax,
+    }
+  })
 }
 
 /**

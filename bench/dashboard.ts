@@ -1,10 +1,12 @@
 // Measures the dashboard in Chromium, on the cluster of the browser tests with 10,000 topics and 50,000
 // queues: the time until rows are painted, and what an open page costs its broker. Fails if the median
-// of a time misses its goal. The times are wall times, so the machine must be quiet.
+// of a time exceeds its limit. The times are wall times, so the machine must be quiet.
+
 import { parseArgs } from 'node:util'
 import { launchChromium } from '../test/browser/chromium.ts'
-import { dashboardReport, isDashboardResult, meetsGoals } from './dashboard/dashboard-result.ts'
+import { dashboardChecks, dashboardReport, isDashboardResult } from './dashboard/dashboard-result.ts'
 import { measureRun } from './dashboard/dashboard-run.ts'
+import { reportLimits } from './measure/limits.ts'
 import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
 import { logProgress } from './measure/report.ts'
@@ -36,7 +38,7 @@ async function main(): Promise<void> {
     isResult: isDashboardResult,
     report: dashboardReport,
   })
-  if (!meetsGoals(results)) process.exitCode = 1
+  await reportLimits('dashboard', dashboardChecks(results))
 }
 
 async function measure(): Promise<string> {

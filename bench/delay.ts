@@ -3,14 +3,16 @@
 // second for 20 s, delayed by one second: first with delay level 1, then with TIMER_DELAY_MS.
 // Long-polling pulls receive them. Lateness is the time from the send call until the client has the
 // record, minus the second. Then the client sends a million timers due over three days. Memory is
-// measured, and the server is stopped and started. Goal: p99 <= 200 ms, no message early or twice.
+// measured, and the server is stopped and started.
 // Takes about 3 minutes.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { type DelayProperties, latenessOf, sendPending } from './delay/delayed-load.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
-import { logProgress, ReportTarget, table } from './measure/report.ts'
+import { logProgress, table } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { pause } from './peer/interruption.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { Remoting } from './peer/remoting.ts'
@@ -39,7 +41,7 @@ const loads: readonly (readonly [string, DelayProperties])[] = [
 ]
 
 await runProgram(async () => {
-  const target = new ReportTarget(options.write, 'delay')
+  const target = new ReportTarget(options, 'delay')
   const machine = machineLine(describeMachine(`npm run bench -- delay ${process.argv.slice(2).join(' ')}`))
   const plan = await ternmqPlan({
     storeParent: options['store-dir'],

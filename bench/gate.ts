@@ -4,13 +4,16 @@
 // of fixed work (JSON.parse and a copy of the same headers). The lowest CPU time of each counts,
 // and their ratio hardly depends on the machine or on other load. Takes about 20 s. `--write`
 // stores the ratios of this machine as the baseline for later runs.
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { BrokerLoad } from './gate/broker-load.ts'
+import { reportLimits } from './measure/limits.ts'
 import { benchDir } from './measure/paths.ts'
 import { table } from './measure/report.ts'
+import { requireCommittedTree } from './measure/source-tree.ts'
 
 /** Growth at which the check fails. */
 const GROWTH_MAX = 1.25
@@ -25,6 +28,7 @@ const ROUNDS_MAX = 160
 
 const baselinePath = join(benchDir, 'gate-baseline.json')
 const { values: options } = parseArgs({ options: { write: { type: 'boolean', default: false } } })
+if (options.write) requireCommittedTree()
 
 type Baseline = Readonly<Record<string, number>>
 
@@ -77,6 +81,11 @@ if (options.write)
     baselinePath,
     `${JSON.stringify(Object.fromEntries([...ratios()].map(([name, ratio]) => [name, Number(ratio.toFixed(2))])), undefined, 2)}\n`,
   )
-const failed = [...ratios()].filter(isAbove).length
-process.stdout.write(`${ratios().size - failed} passed, ${failed} failed\n`)
-process.exit(failed === 0 ? 0 : 1)
+await reportLimits(
+  'gate',
+  [...ratios()].map(([name, ratio]) => ({
+    name,
+    text: `${(ratio / (baseline[name] ?? ratio)).toFixed(2)} times the baseline (limit: ${GROWTH_MAX})`,
+    isPassed: !isAbove([name, ratio]),
+  })),
+)

@@ -1,11 +1,13 @@
 // Measures whether the cost of an operation grows faster than its work: seven cases at three sizes
-// each (bench/growth/cases.ts). Fails if a case misses its goal at any size. Most figures are wall
+// each (bench/growth/cases.ts). Fails if a case exceeds its limit at any size. Most figures are wall
 // times, so the machine must be quiet.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { cases } from './growth/cases.ts'
 import { GrownServer } from './growth/grown-server.ts'
-import { growthReport, isGrowthResult, isMet } from './growth/growth-result.ts'
+import { growthCheck, growthReport, isGrowthResult } from './growth/growth-result.ts'
+import { reportLimits } from './measure/limits.ts'
 import { measureAndReport, reportOptions } from './measure/recorded-report.ts'
 import { appendRecord } from './measure/records.ts'
 import { logProgress } from './measure/report.ts'
@@ -41,7 +43,7 @@ async function main(): Promise<void> {
     isResult: isGrowthResult,
     report: growthReport,
   })
-  if (!results.every(isMet)) process.exitCode = 1
+  await reportLimits('growth', results.map(growthCheck))
 }
 
 async function measure(): Promise<string> {
@@ -49,11 +51,11 @@ async function measure(): Promise<string> {
   const unknown = chosen.find((name) => !names.includes(name))
   if (unknown !== undefined) throw new RangeError(`--only must be ${names.join(', ')}, got "${unknown}"`)
   const file = beginResults('growth')
-  for (const { name, sizes, goalMs, measure } of cases.filter((each) => chosen.includes(each.name))) {
+  for (const { name, sizes, limitMs, measure } of cases.filter((each) => chosen.includes(each.name))) {
     const server = await GrownServer.start(options['store-dir'])
     for (const size of options.quick ? sizes.slice(0, 1) : sizes) {
       const cost = await measure(server, size)
-      const result = { record: 'growth', name, size, goalMs, ...cost }
+      const result = { record: 'growth', name, size, limitMs, ...cost }
       appendRecord(file, result)
       logProgress(`${name} ${size}: ${cost.ms.toFixed(0)} ms`)
     }

@@ -1,10 +1,13 @@
-// Measures TernMQ and Kafka under Kafka's Java producer with its defaults, and gives a verdict for each target.
-// Only one server runs at a time: start, 5 s idle, full load, a fixed rate. Each run also measures the two ways
-// to store a batch. 6 runs take about 11 minutes.
+// Measures TernMQ and Kafka under Kafka's Java client. Only one server runs at a time: start, 5 s idle, full load,
+// a fixed rate, compressed batches, backlogs. Each run also measures the two ways to store a batch. 6 runs take
+// about 18 minutes.
+
 import { parseArgs } from 'node:util'
+import { freePorts } from '../test/harness/free-ports.ts'
 import { type Alternative, KAFKA_PARTITIONS, KAFKA_VERSION, kafka } from './alternatives/alternative.ts'
 import { startAlternative } from './alternatives/first-confirm.ts'
 import { KafkaPublisher } from './alternatives/kafka-publisher.ts'
+import { batchLoad } from './kafka/batch-load.ts'
 import { isKafkaResult, kafkaReport, type ServerResult } from './kafka/kafka-result.ts'
 import { producerLoad } from './kafka/producer-load.ts'
 import { measureStorage } from './kafka/storage-ways.ts'
@@ -14,7 +17,6 @@ import { appendRecord } from './measure/records.ts'
 import { logProgress } from './measure/report.ts'
 import { beginResults } from './measure/result-file.ts'
 import { pause } from './peer/interruption.ts'
-import { freePorts } from './peer/ports.ts'
 import { serverOptions } from './peer/server-choice.ts'
 import type { ServerPlan } from './peer/server-plan.ts'
 import { runProgram } from './peer/server-processes.ts'
@@ -51,7 +53,7 @@ const idleS = options.quick ? 1 : 5
 const load = {
   sizeBytes: Number(options.size),
   warmS: Number(options.warm ?? (options.quick ? 2 : 14)),
-  pacedWarmS: options.quick ? 1 : 4,
+  laterWarmS: options.quick ? 1 : 4,
   windowS: Number(options.secs ?? (options.quick ? 2 : 6)),
 }
 const storageTimes = options.quick ? { warm: 0.5, seconds: 1 } : { warm: 1.5, seconds: 2.5 }
@@ -98,11 +100,11 @@ async function realKafka(): Promise<Server> {
 
 async function plainTernmq(): Promise<ServerPlan> {
   const plan = await ternmqPlan({ ...place, ternmqCommand: options['ternmq-command'] })
-  return withGrpcPort(plan, (await freePorts()).listenPort)
+  return withGrpcPort(plan, (await freePorts()).broker)
 }
 
 async function ternmq(): Promise<Server> {
-  const { listenPort: port } = await freePorts()
+  const { broker: port } = await freePorts()
   const plan = withKafkaPort(await plainTernmq(), port, KAFKA_PARTITIONS)
   return { ...plan, port, isJvm: false, open: (body) => KafkaPublisher.open(port, body) }
 }
@@ -117,6 +119,7 @@ async function measureServer(run: number, server: Server): Promise<ServerResult>
   const pids = processes.pids()
   const idleRssMiB = memoryMiB(pids, 'VmRSS')
   const figures = await producerLoad({ ...load, port, pids })
+  const ofBatches = await batchLoad({ ...load, port, pids }, processes.dir)
   await processes.stop()
-  return { record: 'kafka-server', label, about, run, firstConfirmMs, idleRssMiB, ...figures }
+  return { record: 'kafka-server', label, about, run, firstConfirmMs, idleRssMiB, ...figures, ...ofBatches }
 }

@@ -1,12 +1,14 @@
 // Measures the delay of the broker's event loop under full load, and the pauses of the garbage
 // collector. The C generator keeps 256 sends of 100 bytes outstanding, then sends of 1 KiB, then
 // pulls. The broker's own metrics report the delay of its event loop in each window, measured by a
-// timer that fires every 5 ms. 3 loads x 10 s. Goal: p99.9 below 20 ms. The generator uses the
+// timer that fires every 5 ms. 3 loads x 10 s. The generator uses the
 // other core. On a busy machine the delay is caused by the scheduler, not by the broker.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { describeMachine, machineLine } from './measure/machine.ts'
-import { logProgress, ReportTarget, table } from './measure/report.ts'
+import { logProgress, table } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { ternmqPlan } from './peer/ternmq.ts'
@@ -24,7 +26,7 @@ const seconds = Number(options.secs)
 let gcBefore = 0
 
 await runProgram(async () => {
-  const target = new ReportTarget(options.write, 'loop')
+  const target = new ReportTarget(options, 'loop')
   buildGenerator()
   const machine = machineLine(describeMachine(`npm run bench -- loop ${process.argv.slice(2).join(' ')}`))
   const plan = await ternmqPlan({

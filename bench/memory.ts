@@ -12,13 +12,16 @@
 // --setup    single, slave (a master and its slave) or raft (the load goes to a follower)
 // --leader   with raft: the load goes to the leader
 // --profile  logs the longest turns with their code
+
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { type LimitCheck, reportLimits } from './measure/limits.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
-import { logProgress, ReportTarget, table } from './measure/report.ts'
+import { logProgress, table } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { Crowd } from './memory/crowd.ts'
 import { GRPC_LOADS } from './memory/grpc-loads.ts'
 import { type Load, LOADS as REMOTING_LOADS } from './memory/loads.ts'
@@ -52,22 +55,26 @@ const RETURN_MS_MAX = 15_000
 
 const HEAD = [
   ...['load', 'MiB before', 'peak', 'after', 'CPU ms per turn: 99 %', 'longest'],
-  ...['quiet client: slowest ms', 'outcome', 'limits'],
+  ...['quiet client: slowest ms', 'outcome'],
 ]
 
 await runProgram(async () => {
   const setup = SETUPS.find((each) => each === options.setup)
   if (!setup) throw new RangeError(`--setup must be one of ${SETUPS.join(', ')}, got "${options.setup}"`)
-  const target = new ReportTarget(options.write, 'memory')
+  const target = new ReportTarget(options, 'memory')
   const machine = machineLine(describeMachine(`npm run bench -- memory ${process.argv.slice(2).join(' ')}`))
   const rows: string[][] = []
+  const checks: LimitCheck[] = []
   for (const name of options.loads.split(',')) {
     const load = Object.hasOwn(LOADS, name) ? LOADS[name] : undefined
     if (!load) throw new RangeError(`--loads must be some of ${Object.keys(LOADS).join(', ')}, got "${name}"`)
     logProgress(`load: ${name}`)
-    rows.push([name, ...(await measure(load, setup))])
+    const { cells, misses } = await measure(load, setup)
+    rows.push([name, ...cells])
+    checks.push({ name, text: misses.join(', '), isPassed: misses.length === 0 })
   }
   target.write(`${machine}\n\n${table(HEAD, rows)}`)
+  await reportLimits('memory', checks)
 })
 
 function logLongest(turns: readonly Turn[]): void {
@@ -76,7 +83,10 @@ function logLongest(turns: readonly Turn[]): void {
 }
 
 /** @returns the cells of a row. With several brokers, they have the highest values */
-async function measure(load: Load, setup: ProbedOptions['setup']): Promise<string[]> {
+async function measure(
+  load: Load,
+  setup: ProbedOptions['setup'],
+): Promise<{ cells: string[]; misses: string[] }> {
   const brokers = new ProbedBrokers({
     ...{ setup, storeParent: options['store-dir'], accounts: 0, isProfiled: options.profile },
     keepsMessages: true,
@@ -121,7 +131,6 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
       hasElected && 'election',
       outcome.isWrong === true && 'wrong outcome',
     ].filter((miss) => miss !== false)
-    if (misses.length > 0) process.exitCode = 1
     const figures = [
       before,
       peak,
@@ -130,7 +139,7 @@ async function measure(load: Load, setup: ProbedOptions['setup']): Promise<strin
       turnsMs.at(-1),
       slowestMs,
     ]
-    return [...figures.map((each = 0) => each.toFixed(0)), outcome.text, misses.join(', ') || 'met']
+    return { misses, cells: [...figures.map((each = 0) => each.toFixed(0)), outcome.text] }
   } finally {
     crowd.close()
     quiet.kill()

@@ -4,6 +4,7 @@
 // profiles are written to bench/out/, for speedscope or the Performance panel of a browser. Then
 // the share of the kernel (sockets, log file) is measured on a broker in its own process, with the
 // generator of `npm run bench -- raw`: time in the kernel, and calls of read and write.
+
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { tmpdir } from 'node:os'
@@ -13,7 +14,8 @@ import { parseArgs } from 'node:util'
 import { BrokerLoad } from './gate/broker-load.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
-import { ReportTarget, table } from './measure/report.ts'
+import { table } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { flameOf, flameSvg, isProfiler, type Profile } from './profile/flame-graph.ts'
 import { kernelShares } from './profile/kernel-share.ts'
@@ -95,7 +97,7 @@ const rows = names.map((stage) => [
   ...[...profiles.values()].map((shares) => `${((shares.get(stage) ?? 0) * 100).toFixed(1)} %`),
 ])
 const machine = machineLine(describeMachine(`npm run bench -- profile ${process.argv.slice(2).join(' ')}`))
-const target = new ReportTarget(options.write, 'profile')
+const target = new ReportTarget(options, 'profile')
 await runProgram(async () => {
   const shares = await kernelShares(['json', 'bin', 'batch32', 'pulljson'], {
     storeParent: options['store-dir'],

@@ -15,7 +15,7 @@ import { runProgram } from './peer/server-processes.ts'
 
 const [TOPICS, QUEUES, GROUPS] = [10_000, 5, 2000]
 const REPEATS = 10
-const GOAL_MS = 300
+const CPU_MS_MAX = 300
 
 /** The verbs with the number of their rows. */
 const VERBS = [
@@ -57,7 +57,7 @@ async function main(): Promise<void> {
     process.stdout.write(
       `| \`${words}\` | ${first.join(' + ')} | ${later.join(' + ')} | ${slowestMs.toFixed(1)} |\n`,
     )
-    if (later[0] + later[1] > GOAL_MS) process.exitCode = 1
+    if (later[0] + later[1] > CPU_MS_MAX) process.exitCode = 1
   }
   await server.stop()
 }

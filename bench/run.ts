@@ -4,6 +4,7 @@
 // server is suspended meanwhile. 8 scenarios x 2 servers x 3 runs x (4 s warm-up + 8 s window +
 // JVM) take about 17 minutes. bench/README.md describes the scenarios and the accuracy of the
 // figures.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { buildLoadDriver, type LoadSettings, runScenario } from './load/load-driver.ts'
@@ -14,7 +15,8 @@ import { describeMachine, isMachine, machineLine } from './measure/machine.ts'
 import { newResultFile } from './measure/paths.ts'
 import { reportOptions } from './measure/recorded-report.ts'
 import { appendRecord, readRecords } from './measure/records.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { logProgress } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { pause } from './peer/interruption.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { heapOf } from './peer/rocketmq.ts'
@@ -72,7 +74,7 @@ if (options.help) process.stdout.write(help)
 else await runProgram(main)
 
 async function main(): Promise<void> {
-  const target = new ReportTarget(options.write, 'load')
+  const target = new ReportTarget(options, 'load')
   target.write(report(options.from ?? [await measure()]))
 }
 

@@ -3,8 +3,7 @@
 // right after it through the other, each in a new process, in an order that alternates between
 // runs. The loads: 512 sends in flight over one connection, with bodies of 100 bytes and of 1 KiB;
 // and a push consumer with default settings that drains a backlog. 4 loads x 2 clients x 3 runs x
-// (4 s warm-up + 5 s window, or prefill and drain) take about 6 minutes. Goal: at least as many
-// messages per CPU second as the Java client.
+// (4 s warm-up + 5 s window, or prefill and drain) take about 6 minutes.
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { buildLoadDriver } from './load/load-driver.ts'

@@ -2,14 +2,17 @@
 // deletes them. After each round of cycles all processes collect their garbage and report their
 // memory. Fails if that of a server, or of the long-lived clients, grows with the cycles after the
 // warm-up. Three setups run side by side: one broker, a master with a slave, and a Raft group.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { type LimitCheck, reportLimits } from './measure/limits.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { logProgress } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { pause } from './peer/interruption.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { type MemorySample, ownSample } from './soak/memory-sample.ts'
-import { type Series, soakReport, type Verdict, verdictsOf } from './soak/soak-result.ts'
+import { type Series, soakReport, verdictsOf } from './soak/soak-result.ts'
 import { SETUPS, SoakSetup } from './soak/soak-setup.ts'
 
 const help = `npm run bench -- soak [options]
@@ -78,7 +81,7 @@ function planOf(): Plan {
 
 async function main(): Promise<void> {
   const plan = planOf()
-  const target = new ReportTarget(options.write, 'soak')
+  const target = new ReportTarget(options, 'soak')
   const machine = machineLine(describeMachine(`npm run bench -- soak ${process.argv.slice(2).join(' ')}`))
   const common = { storeParent: options['store-dir'], program: options.program, isShort: options.short }
   const starts = await Promise.allSettled(
@@ -89,7 +92,7 @@ async function main(): Promise<void> {
     for (const start of starts) if (start.status === 'rejected') throw start.reason
     const series: Series = new Map()
     const startMs = performance.now()
-    let verdicts: readonly Verdict[] = []
+    let verdicts: readonly LimitCheck[] = []
     for (let round = 1; round <= plan.roundsMax; round++) {
       await runRound({ setups, plan, series, startMs }, round)
       if (round < plan.rounds) continue
@@ -100,9 +103,7 @@ async function main(): Promise<void> {
       if (verdicts.every(({ isPassed }) => isPassed)) break
     }
     target.write(`${machine}\n\n${soakReport(series, verdicts, plan.warmRounds)}`)
-    const failed = verdicts.filter(({ isPassed }) => !isPassed).length
-    process.stdout.write(`\n${verdicts.length - failed} passed, ${failed} failed\n`)
-    if (failed > 0) process.exitCode = 1
+    await reportLimits('soak', verdicts)
   } finally {
     await Promise.all(setups.map((setup) => setup.stop()))
   }

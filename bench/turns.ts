@@ -1,7 +1,7 @@
 // Measures every turn of the event loop of a broker with 50,000 topics, 5,000 groups and 300,000
 // offsets, while a quiet client in another process sends a message every 20 ms. Each load runs
-// alone for --secs, then all run together. Goals: 99.9 % of the turns below 20 ms, the longest below
-// 40 ms, the slowest send below 50 ms. The exit code is 1 if one is missed.
+// alone for --secs, then all run together. Limits: 99.9 % of the turns below 20 ms, the longest below
+// 40 ms, the slowest send below 50 ms. The exit code is 1 if one is exceeded.
 //
 // --loads    some of: topics, commits, saving, checkpoints, retention, metrics, whole-tables, sql,
 //            batches, accounts, pops, members, large-messages; only if named: timers, redeliveries,
@@ -12,12 +12,15 @@
 // --cpu      judges turns by their CPU time, for a busy machine
 // --profile  names the code of the longest turns
 // --quick    a tenth of each size, and short loads
+
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { getPriority, setPriority, tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { reportLimits } from './measure/limits.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
-import { logProgress, ReportTarget } from './measure/report.ts'
+import { logProgress } from './measure/report.ts'
+import { ReportTarget } from './measure/report-target.ts'
 import { interrupted, pause } from './peer/interruption.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { connectTo } from './turns/bench-client.ts'
@@ -79,7 +82,7 @@ await runProgram(async () => {
     usedQueues: Math.min(sizeOf('used-queues', 1), QUEUES),
   }
   const loadMs = 1000 * sizeOf('secs', 3)
-  const target = new ReportTarget(options.write, setup === 'single' ? 'turns' : `turns-${setup}`)
+  const target = new ReportTarget(options, setup === 'single' ? 'turns' : `turns-${setup}`)
   const machine = machineLine(describeMachine(`npm run bench -- turns ${process.argv.slice(2).join(' ')}`))
   const brokers = new ProbedBrokers({
     setup,
@@ -102,14 +105,14 @@ await runProgram(async () => {
   for (const line of brokers.logLines(/\b(warn|error)\b/i).slice(0, WARNINGS_MAX))
     logProgress(line.slice(0, 300))
   const records = await brokers.endRecords()
-  const { text, isMet } = turnsReport(
+  const { text, checks } = turnsReport(
     { phases, records, sends, failures: [...failures] },
     options.cpu ? 'cpuMs' : 'wallMs',
   )
   target.write(
     `${machine}\n\n${about}. Written during the loads: ${written.join(', ') || 'no table'}.\n\n${text}`,
   )
-  if (!isMet) process.exitCode = 1
+  await reportLimits('turns', checks)
 })
 
 function sizeOf(name: keyof typeof options, full: number): number {

@@ -1,6 +1,7 @@
 // Writes the generated pages of docs/, which test/reference-docs.test.ts compares with the code.
 // `npm run docs -- api` writes the API reference instead.
 import { writeFileSync } from 'node:fs'
+import { writeSummaries } from '../dist/bench/summary/summaries.js'
 import { clientOptionsDoc } from '../dist/scripts/docs/client-options-doc.js'
 import { compatibilityDoc } from '../dist/scripts/docs/compatibility-doc.js'
 import { errorsDoc, settingsDoc } from '../dist/scripts/docs/reference-docs.js'
@@ -19,6 +20,7 @@ else if (name !== undefined) {
   writeFileSync('docs/reference/compatibility.md', compatibilityDoc(await supportedRequests()))
   writeFileSync('docs/reference/verbs.md', verbsDoc())
   writeFileSync('docs/reference/client-options.md', clientOptionsDoc())
+  writeSummaries()
   // what has been published since: test/public/published.test.ts fails when any of it disappears
   await extendLists()
 }

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { freePorts } from '../../test/harness/free-ports.ts'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from '../peer/maven.ts'
-import { freePorts } from '../peer/ports.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type PlansOptions, plansOf } from '../peer/server-plans.ts'
 import { type ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
@@ -76,7 +76,7 @@ async function nats(options: PlansOptions): Promise<Alternative> {
     execFileSync('go', ['install', NATS_SERVER], { env, stdio: ['ignore', 2, 2], timeout: 1_200_000 })
   }
   const processes = new ServerProcesses(options.storeParent, 'nats')
-  const { listenPort: port } = await freePorts()
+  const { broker: port } = await freePorts()
   const interval = options.flushDiskType === 'SYNC_FLUSH' ? 'always' : '2m'
   const store = join(processes.dir, 'js')
   const file = join(processes.dir, 'nats.conf')
@@ -100,7 +100,7 @@ async function nats(options: PlansOptions): Promise<Alternative> {
  */
 async function rabbitmq(options: PlansOptions): Promise<Alternative> {
   const processes = new ServerProcesses(options.storeParent, 'rabbitmq')
-  const { listenPort: port, httpPort: distPort, namesrvPort: epmdPort } = await freePorts()
+  const { broker: port, http: distPort, namesrv: epmdPort } = await freePorts()
   const file = (name: string) => join(processes.dir, name)
   writeFileSync(file('rabbitmq.conf'), `listeners.tcp.1 = 127.0.0.1:${port}\n`)
   writeFileSync(file('plugins'), '[].\n')
@@ -144,7 +144,7 @@ export async function kafka(
 ): Promise<Alternative> {
   const classpath = kafkaClasspath()
   const processes = new ServerProcesses(options.storeParent, 'kafka')
-  const { listenPort: port, httpPort: controllerPort } = await freePorts()
+  const { broker: port, http: controllerPort } = await freePorts()
   const file = join(processes.dir, 'kafka.properties')
   const sync = options.flushDiskType === 'SYNC_FLUSH'
   const settings = {
@@ -171,6 +171,8 @@ export async function kafka(
     '-server',
     '-XX:+UseG1GC',
     '-XX:MaxGCPauseMillis=20',
+    // `jitCpuS` cannot read compiler threads that have ended
+    '-XX:-UseDynamicNumberOfCompilerThreads',
     '-cp',
     classpath,
   ]

@@ -1,4 +1,3 @@
-import { pause } from '../peer/interruption.ts'
 import type { Alternative } from './alternative.ts'
 import { type Publisher, publishOne } from './publisher.ts'
 
@@ -13,18 +12,19 @@ export async function startAlternative(
     processes.start(command)
     if (i < commands.length - 1) await processes.awaitPort(command, START_MS_MAX)
   }
-  let lastFailure: unknown
-  for (const deadlineMs = performance.now() + START_MS_MAX; performance.now() < deadlineMs; await pause(3)) {
-    processes.check()
-    let publisher: Publisher | undefined
+  const attempt = async (): Promise<Publisher> => {
+    const publisher = await open(body)
     try {
-      publisher = await open(body)
       await publishOne(publisher)
       return publisher
     } catch (error) {
-      lastFailure = error // expected while the server starts
-      publisher?.close()
+      publisher.close()
+      throw error
     }
   }
-  throw new Error(`${label} does not confirm messages`, { cause: lastFailure })
+  return processes.poll(attempt, {
+    what: `${label} to confirm a message`,
+    withinMs: START_MS_MAX,
+    everyMs: 3,
+  })
 }

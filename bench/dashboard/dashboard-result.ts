@@ -1,24 +1,25 @@
+import type { LimitCheck } from '../measure/limits.ts'
 import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, type Spread, spreadOf } from '../measure/spread.ts'
 
-const ROWS_GOAL_MS = 1000
-const INPUT_GOAL_MS = 200
+const ROWS_LIMIT_MS = 1000
+const INPUT_LIMIT_MS = 200
 
-/** The actions in the order of the report, with their goals. */
-const goalsMs = {
-  'Topics: click in the menu': ROWS_GOAL_MS,
-  'Topics: first load': ROWS_GOAL_MS,
-  'Groups: click in the menu': ROWS_GOAL_MS,
-  'Groups: first load': ROWS_GOAL_MS,
-  'Overview: click in the menu': ROWS_GOAL_MS,
-  'Overview: first load': ROWS_GOAL_MS,
-  'Topics: key in the filter': INPUT_GOAL_MS,
-  'Topics: sort': INPUT_GOAL_MS,
+/** The actions in the order of the report, with their limits. */
+const limitsMs = {
+  'Topics: click in the menu': ROWS_LIMIT_MS,
+  'Topics: first load': ROWS_LIMIT_MS,
+  'Groups: click in the menu': ROWS_LIMIT_MS,
+  'Groups: first load': ROWS_LIMIT_MS,
+  'Overview: click in the menu': ROWS_LIMIT_MS,
+  'Overview: first load': ROWS_LIMIT_MS,
+  'Topics: key in the filter': INPUT_LIMIT_MS,
+  'Topics: sort': INPUT_LIMIT_MS,
 } as const
 
-export type Action = keyof typeof goalsMs
+export type Action = keyof typeof limitsMs
 
 /** One action, until its rows are painted. */
 export interface Timing {
@@ -55,8 +56,8 @@ export function isDashboardResult(record: Recorded): record is DashboardResult {
   return record.record === 'dashboard'
 }
 
-export function meetsGoals(results: readonly DashboardResult[]): boolean {
-  return timeRows(results).every(({ isMet }) => isMet)
+export function dashboardChecks(results: readonly DashboardResult[]): LimitCheck[] {
+  return timeRows(results).map(({ check }) => check)
 }
 
 export function dashboardReport(machines: readonly Machine[], results: readonly DashboardResult[]): string {
@@ -71,15 +72,7 @@ export function dashboardReport(machines: readonly Machine[], results: readonly 
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     table(
-      [
-        'until the rows are painted',
-        'ms',
-        'with figures',
-        "servers' CPU ms",
-        "browser's CPU ms",
-        'goal',
-        'verdict',
-      ],
+      ['until the rows are painted', 'ms', 'with figures', "servers' CPU ms", "browser's CPU ms"],
       timeRows(results).map(({ cells }) => cells),
     ),
     table(
@@ -95,17 +88,17 @@ export function dashboardReport(machines: readonly Machine[], results: readonly 
   ].join('\n\n')
 }
 
-function timeRows(results: readonly DashboardResult[]): { cells: string[]; isMet: boolean }[] {
-  return Object.entries(goalsMs).flatMap(([action, goalMs]) => {
+function timeRows(results: readonly DashboardResult[]): { cells: string[]; check: LimitCheck }[] {
+  return Object.entries(limitsMs).flatMap(([action, limitMs]) => {
     const own = results.flatMap(({ timings }) => timings.filter((timing) => timing.action === action))
     const spread = (name: Exclude<keyof Timing, 'action'>): Spread | undefined =>
       spreadOf(own.map((timing) => timing[name]))
     const time = spread('ms')
     if (!time) return []
-    const isMet = time.median < goalMs
+    const text = `${time.median.toFixed(0)} ms (limit: ${limitMs})`
     const figures = [time, spread('figuresMs'), spread('serversCpuMs'), spread('browserCpuMs')].map((each) =>
       formatSpread(each, 0),
     )
-    return [{ isMet, cells: [action, ...figures, `< ${goalMs} ms`, isMet ? 'met' : 'MISSED'] }]
+    return [{ check: { name: action, text, isPassed: time.median < limitMs }, cells: [action, ...figures] }]
   })
 }

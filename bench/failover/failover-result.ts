@@ -20,20 +20,19 @@ export function isFailoverResult(record: Recorded): record is FailoverResult {
   return record.record === 'failover'
 }
 
-const P99_MS_MAX = 2000
 const faultNames = { kills: 'kill -9', suspensions: 'SIGSTOP', pauses: `pause of ${PAUSE_MS} ms` } as const
 
-/** Markdown report: one row per group and fault, over all runs, and TernMQ's goals. */
+/** Markdown report: one row per group and fault, over all runs, and TernMQ's elections during pauses. */
 export function failoverReport(machines: readonly Machine[], results: readonly FailoverResult[]): string {
   const rows: string[][] = []
-  const goals: string[][] = []
+  const elections: string[] = []
   for (const label of new Set(results.map((result) => result.label))) {
     const runs = results.filter((result) => result.label === label)
     for (const fault of ['kills', 'suspensions', 'pauses'] as const) {
       const outages = runs.flatMap((run): readonly Outage[] => run[fault])
       if (outages.length > 0) rows.push([label, faultNames[fault], ...outageCells(outages)])
     }
-    if (!isDledger(label)) goals.push(...goalRows(runs).map((row) => [label, ...row]))
+    if (!isDledger(label)) elections.push(...electionLines(label, runs))
   }
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
@@ -41,7 +40,7 @@ export function failoverReport(machines: readonly Machine[], results: readonly F
       ['server', 'fault of the leader', 'times', 'median ms', 'p99 ms', 'max ms', 'failed sends per fault'],
       rows,
     ),
-    ...(goals.length > 0 ? [table(['server', 'figure', 'measured', 'goal', 'met'], goals)] : []),
+    ...elections,
   ].join('\n\n')
 }
 
@@ -54,24 +53,10 @@ function outageCells(outages: readonly Outage[]): string[] {
   ]
 }
 
-function goalRows(runs: readonly FailoverResult[]): string[][] {
-  const rows: string[][] = []
-  const met = (isMet: boolean) => (isMet ? 'yes' : 'no')
-  for (const fault of ['kills', 'suspensions'] as const) {
-    const ms = p99Ms(runs.flatMap((run) => run[fault]))
-    if (ms === undefined) continue
-    rows.push([
-      `p99 ms after ${faultNames[fault]}`,
-      whole(ms),
-      `at most ${whole(P99_MS_MAX)}`,
-      met(ms <= P99_MS_MAX),
-    ])
-  }
+function electionLines(label: string, runs: readonly FailoverResult[]): string[] {
   const pauses = runs.flatMap((run) => run.pauses)
   const elections = pauses.reduce((sum, each) => sum + each.elections, 0)
-  if (pauses.length > 0)
-    rows.push([`elections in ${pauses.length} pauses`, String(elections), '0', met(elections === 0)])
-  return rows
+  return pauses.length > 0 ? [`${label}: ${elections} elections in ${pauses.length} pauses.`] : []
 }
 
 /** By nearest rank: the maximum, if there are fewer than 100 outages. */

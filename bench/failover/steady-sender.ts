@@ -1,5 +1,5 @@
 import { type Client, connect } from '#ternmq/client/index.ts'
-import { pause } from '../peer/interruption.ts'
+import { poll } from '../peer/interruption.ts'
 
 const INTERVAL_MS = 10
 const ACKNOWLEDGED_MS_MAX = 60_000
@@ -46,12 +46,16 @@ export class SteadySender {
   async nextAcknowledged(): Promise<number> {
     const sinceMs = performance.now()
     this.#awaited = { sinceMs }
-    while (this.#awaited.acknowledgedMs === undefined) {
-      if (performance.now() - sinceMs > ACKNOWLEDGED_MS_MAX)
-        throw new Error(`no send was acknowledged for a minute: ${this.failures.at(-1)}`)
-      await pause(INTERVAL_MS)
-    }
-    return this.#awaited.acknowledgedMs - sinceMs
+    const acknowledgedMs = await poll(
+      () => this.#awaited?.acknowledgedMs ?? Promise.reject(this.failures.at(-1)),
+      {
+        what: 'an acknowledged send',
+        withinMs: ACKNOWLEDGED_MS_MAX,
+        everyMs: INTERVAL_MS,
+        isFinal: () => false,
+      },
+    )
+    return acknowledgedMs - sinceMs
   }
 
   /** Waits until the sends that have begun so far have ended. */

@@ -1,14 +1,14 @@
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { cpuS, endedChildrenCpuS } from '../measure/process-stats.ts'
-import { interrupted, pause } from '../peer/interruption.ts'
+import { interrupted, pause, poll } from '../peer/interruption.ts'
 import { MeasuredServer } from '../peer/measured-server.ts'
 import { Remoting, type RemotingResponse } from '../peer/remoting.ts'
 import { program, ternmqPlan } from '../peer/ternmq.ts'
 
 /** What an operation has cost. */
 export interface Cost {
-  /** The figure that is compared with the goal. */
+  /** The figure that is compared with the limit. */
   readonly ms: number
   readonly brokerCpuMs: number
   readonly commandCpuMs: number
@@ -87,11 +87,11 @@ export class GrownServer {
   async awaitRoute(topic: string): Promise<void> {
     const namesrv = await Remoting.open(this.#server.plan.namesrvPort)
     try {
-      const deadlineMs = performance.now() + WAIT_MS_MAX
-      while ((await namesrv.call(105, { topic }, WAIT_MS_MAX)).code !== 0) {
-        if (performance.now() > deadlineMs) throw new Error(`topic ${topic} has no route`)
-        await pause(20)
-      }
+      await poll(async () => (await namesrv.call(105, { topic }, WAIT_MS_MAX)).code === 0, {
+        what: `the route of ${topic}`,
+        withinMs: WAIT_MS_MAX,
+        everyMs: 20,
+      })
     } finally {
       namesrv.close()
     }

@@ -1,3 +1,4 @@
+import type { LimitCheck } from '../measure/limits.ts'
 import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
@@ -9,15 +10,19 @@ export interface GrowthResult extends Recorded, Cost {
   readonly record: 'growth'
   readonly name: string
   readonly size: number
-  readonly goalMs: number
+  readonly limitMs: number
 }
 
 export function isGrowthResult(record: Recorded): record is GrowthResult {
   return record.record === 'growth'
 }
 
-export function isMet({ ms, goalMs }: GrowthResult): boolean {
-  return ms < goalMs
+export function growthCheck({ limitMs, ms, name, size }: GrowthResult): LimitCheck {
+  return {
+    name: `${name}, size ${size}`,
+    text: `${timeText(ms)} (limit: ${timeText(limitMs)})`,
+    isPassed: ms < limitMs,
+  }
 }
 
 /** Markdown report with one row for each case. */
@@ -31,11 +36,11 @@ export function growthReport(machines: readonly Machine[], results: readonly Gro
       return result ? `${size.toLocaleString('en-US')}: ${timeText(result.ms)}` : '-'
     })
     const cpu = [largest.brokerCpuMs, largest.commandCpuMs].map((ms) => (ms > 0 ? timeText(ms) : '-'))
-    return [[about, ...cells, ...cpu, `< ${timeText(largest.goalMs)}`, own.every(isMet) ? 'met' : 'MISSED']]
+    return [[about, ...cells, ...cpu]]
   })
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
-    table(['case', 'small', 'medium', 'large', "broker's CPU", "command's CPU", 'goal', 'verdict'], rows),
+    table(['case', 'small', 'medium', 'large', "broker's CPU", "command's CPU"], rows),
   ].join('\n\n')
 }
 

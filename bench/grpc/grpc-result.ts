@@ -43,37 +43,19 @@ const columns: readonly Column[] = [
   { title: "others' CPU s", digits: 1, read: (r) => Math.max(0, r.machineCpuS - r.serverCpuS - r.loadCpuS) },
 ]
 
-/** A limit for a figure of TernMQ, or for its ratio to that of RocketMQ. */
-interface Goal {
-  readonly load: Load
-  readonly column: Column
-  readonly text: string
-  readonly isMet: (value: number) => boolean
-}
-
-const ratioGoals: readonly Goal[] = [
-  { load: 'send', column: rate, text: 'at least 2', isMet: (ratio) => ratio >= 2 },
-  { load: 'send', column: cpu, text: 'at most 1/4', isMet: (ratio) => ratio <= 1 / 4 },
-  { load: 'send', column: p99, text: 'below 1', isMet: (ratio) => ratio < 1 },
-  { load: 'receive', column: rate, text: 'at least 2', isMet: (ratio) => ratio >= 2 },
-  { load: 'receive', column: cpu, text: 'at most 1/3', isMet: (ratio) => ratio <= 1 / 3 },
-  { load: 'receive', column: p99, text: 'below 1', isMet: (ratio) => ratio < 1 },
-]
-const memoryGoal: Goal = { load: 'wait', column: memory, text: 'below 64', isMet: (kib) => kib < 64 }
-
 /** The main figures of a window, in one line. */
 export function grpcProgress(result: GrpcResult): string {
   const shown = result.load.startsWith('wait') ? [memory] : [rate, cpu, p99]
   return shown.map(({ title, digits, read }) => `${read(result).toFixed(digits)} ${title}`).join(', ')
 }
 
-/** Markdown report: the figures, the goals, and the calls that have failed. */
+/** Markdown report: the figures, the ratios, and the calls that have failed. */
 export function grpcReport(machines: readonly Machine[], results: readonly GrpcResult[]): string {
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     ...figureTable(results, ['send', 'receive'], columns),
     ...figureTable(results, ['wait', 'wait-more'], [memory]),
-    ...goalTable(results),
+    ...ratioTable(results),
     ...results
       .filter(({ refused }) => refused > 0)
       .map(
@@ -100,25 +82,20 @@ function figureTable(
     : [table(['load', 'server', 'runs', ...shown.map(({ title }) => title)], rows)]
 }
 
-/** A ratio compares the two windows of one run. The median decides whether a goal is met. */
-function goalTable(results: readonly GrpcResult[]): string[] {
-  const ratios = ({ load, column }: Goal) =>
-    resultsOf(results, load, 'ternmq').flatMap((ours) =>
+/** A ratio compares the two windows of one run. */
+function ratioTable(results: readonly GrpcResult[]): string[] {
+  const compared = [rate, cpu, p99]
+  const rows = (['send', 'receive'] as const).flatMap((load) => {
+    const pairs = resultsOf(results, load, 'ternmq').flatMap((ours) =>
       resultsOf(results, load, 'rocketmq')
         .filter(({ run }) => run === ours.run)
-        .map((theirs) => column.read(ours) / column.read(theirs)),
+        .map((theirs) => ({ ours, theirs })),
     )
-  const row = ({ load, column, text, isMet }: Goal, unit: string, readings: readonly number[]) => {
-    const spread = spreadOf(readings)
-    return spread
-      ? [[load, column.title + unit, formatSpread(spread, 2), text, isMet(spread.median) ? 'yes' : 'no']]
-      : []
-  }
-  const rows = [
-    ...ratioGoals.flatMap((goal) => row(goal, ', ratio to RocketMQ', ratios(goal))),
-    ...row(memoryGoal, '', resultsOf(results, 'wait', 'ternmq').map(memory.read)),
-  ]
-  return rows.length === 0 ? [] : [table(['load', 'figure of TernMQ', 'measured', 'goal', 'met'], rows)]
+    const cell = ({ read }: Column): string =>
+      formatSpread(spreadOf(pairs.map(({ ours, theirs }) => read(ours) / read(theirs))), 2)
+    return pairs.length === 0 ? [] : [[load, ...compared.map(cell)]]
+  })
+  return rows.length === 0 ? [] : [table(['ternmq / rocketmq', ...compared.map(({ title }) => title)], rows)]
 }
 
 function resultsOf(results: readonly GrpcResult[], load: Load, label: string): GrpcResult[] {

@@ -1,7 +1,7 @@
 import { fileURLToPath } from 'node:url'
-import { pause } from '../peer/interruption.ts'
+import { freePorts } from '../../test/harness/free-ports.ts'
+import { poll } from '../peer/interruption.ts'
 import { MeasuredServer } from '../peer/measured-server.ts'
-import { freePorts } from '../peer/ports.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { proxyCommand } from '../peer/rocketmq.ts'
 import type { ServerPlan } from '../peer/server-plan.ts'
@@ -58,7 +58,7 @@ export class GrpcServer {
   static async start(plan: ServerPlan): Promise<GrpcServer> {
     const { label, processes } = plan
     const proxy = label === 'rocketmq' ? await proxyCommand(plan) : undefined
-    const port = proxy?.port ?? (await freePorts()).listenPort
+    const port = proxy?.port ?? (await freePorts()).broker
     const server = await MeasuredServer.start(proxy ? plan : withGrpcPort(plan, port))
     await createTopics(server)
     if (proxy) {
@@ -72,7 +72,7 @@ export class GrpcServer {
   /** Starts http2-server.ts. */
   static async startBare(parent: string): Promise<GrpcServer> {
     const processes = new ServerProcesses(parent, BARE)
-    const port = (await freePorts()).listenPort
+    const port = (await freePorts()).broker
     const program = fileURLToPath(new URL('http2-server.js', import.meta.url))
     const command = { name: BARE, argv: [process.execPath, program, String(port)], port }
     processes.start(command)
@@ -141,14 +141,13 @@ function succeeded(figures: WindowFigures): WindowFigures {
 async function createTopics(server: MeasuredServer): Promise<void> {
   const broker = await Remoting.open(await server.brokerPort())
   const namesrv = await Remoting.open(server.plan.namesrvPort)
-  const deadlineMs = performance.now() + START_MS_MAX
   try {
     for (const topic of [TOPIC, QUIET_TOPIC]) {
       await broker.createTopic(topic, QUEUES, '+message.type=NORMAL')
-      while ((await namesrv.routePort(topic, START_MS_MAX)) === undefined) {
-        if (performance.now() > deadlineMs) throw new Error(`${server.label} has no route for ${topic}`)
-        await pause(20)
-      }
+      await poll(async () => (await namesrv.routePort(topic, START_MS_MAX)) ?? false, {
+        what: `the route of ${topic} at ${server.label}`,
+        withinMs: START_MS_MAX,
+      })
     }
   } finally {
     broker.close()

@@ -2,19 +2,17 @@ import { type Machine, machineLine } from '../measure/machine.ts'
 import type { Recorded } from '../measure/records.ts'
 import { table } from '../measure/report.ts'
 import { formatSpread, spreadOf } from '../measure/spread.ts'
-import { PACED_PER_S, type WindowFigures } from './producer-load.ts'
+import type { BatchFigures } from './batch-load.ts'
+import { PACED_PER_S, type ProducerFigures } from './producer-load.ts'
 
-/** One start of TernMQ or Kafka, and the loads of the Java producer. */
-export interface ServerResult extends Recorded {
+/** One start of TernMQ or Kafka, and the loads of the Java client. */
+export interface ServerResult extends Recorded, ProducerFigures, BatchFigures {
   readonly record: 'kafka-server'
   readonly label: string
   readonly about: string
   readonly run: number
   readonly firstConfirmMs: number
   readonly idleRssMiB: number
-  readonly full: WindowFigures
-  readonly paced: WindowFigures
-  readonly flushed: WindowFigures
 }
 
 /** CPU time per record of the two ways to store a batch, in microseconds. */
@@ -31,45 +29,40 @@ interface Figure {
   readonly name: string
   readonly digits: number
   readonly read: (result: ServerResult) => number
-  /** For TernMQ's figure divided by Kafka's. */
-  readonly target?: { readonly text: string; readonly isMet: (ratio: number) => boolean }
-}
-
-function atMost(divisor: number): NonNullable<Figure['target']> {
-  return { text: `at most ${divisor === 1 ? 1 : `1/${divisor}`}`, isMet: (ratio) => ratio <= 1 / divisor }
 }
 
 const FIGURES: readonly Figure[] = [
-  {
-    name: 'records/s',
-    digits: 0,
-    read: ({ full }) => full.messagesPerS,
-    target: { text: 'at least 1', isMet: (ratio) => ratio >= 1 },
-  },
-  { name: 'server CPU us/record', digits: 2, read: ({ full }) => full.cpuUsPerMessage, target: atMost(1) },
-  { name: 'first stored record, ms', digits: 0, read: (each) => each.firstConfirmMs, target: atMost(8) },
-  { name: 'idle RSS, MiB', digits: 0, read: ({ idleRssMiB }) => idleRssMiB, target: atMost(5) },
-  { name: 'RSS after the loads, MiB', digits: 0, read: ({ flushed }) => flushed.rssMiB, target: atMost(5) },
-  {
-    name: `p99 at ${PACED_PER_S} records/s, ms`,
-    digits: 2,
-    read: ({ paced }) => paced.latencyP99Ms,
-    target: { text: 'below 1', isMet: (ratio) => ratio < 1 },
-  },
-  { name: `p50 at ${PACED_PER_S} records/s, ms`, digits: 2, read: ({ paced }) => paced.latencyP50Ms },
+  { name: 'records/s', digits: 0, read: ({ full }) => full.messagesPerS },
+  { name: 'server CPU us/record', digits: 2, read: ({ full }) => full.cpuUsPerMessage },
+  { name: 'first stored record, ms', digits: 0, read: (each) => each.firstConfirmMs },
+  { name: 'idle RSS, MiB', digits: 0, read: ({ idleRssMiB }) => idleRssMiB },
+  { name: 'RSS after the loads, MiB', digits: 0, read: ({ flushed }) => flushed.rssMiB },
+  { name: `p99 at ${PACED_PER_S} records/s, ms`, digits: 2, read: ({ paced }) => paced.p99Us / 1000 },
+  { name: `p50 at ${PACED_PER_S} records/s, ms`, digits: 2, read: ({ paced }) => paced.p50Us / 1000 },
   { name: `server CPU us/record at that rate`, digits: 1, read: ({ paced }) => paced.cpuUsPerMessage },
-  { name: 'p99 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.latencyP99Ms },
-  { name: 'p50 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.latencyP50Ms },
-  { name: 'p99 at full load, ms', digits: 1, read: ({ full }) => full.latencyP99Ms },
+  { name: 'p99 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.p99Us / 1000 },
+  { name: 'p50 with a flush per record, ms', digits: 2, read: ({ flushed }) => flushed.p50Us / 1000 },
+  { name: 'p99 at full load, ms', digits: 1, read: ({ full }) => full.p99Us / 1000 },
   { name: 'RSS at full load, MiB', digits: 0, read: ({ full }) => full.rssMiB },
   { name: 'client CPU us/record', digits: 2, read: ({ full }) => full.clientCpuUsPerMessage },
+  ...rateAndCpu('lz4', 'compressed'),
+  { name: 'lz4: bytes on disk/record', digits: 0, read: ({ diskBytes }) => diskBytes },
+  ...rateAndCpu('backlog', 'backlog'),
+  ...rateAndCpu('lz4 backlog', 'compressedBacklog'),
 ]
+
+function rateAndCpu(title: string, window: Exclude<keyof BatchFigures, 'diskBytes'>): Figure[] {
+  return [
+    { name: `${title}: records/s`, digits: 0, read: (each) => each[window].messagesPerS },
+    { name: `${title}: server CPU us/record`, digits: 2, read: (each) => each[window].cpuUsPerMessage },
+  ]
+}
 
 export function isKafkaResult(record: Recorded): record is KafkaResult {
   return record.record === 'kafka-server' || record.record === 'kafka-storage'
 }
 
-/** Markdown report with a verdict for each target. */
+/** Markdown report with the figures of both servers and their ratios. */
 export function kafkaReport(machines: readonly Machine[], results: readonly KafkaResult[]): string {
   const servers = results.filter((result) => result.record === 'kafka-server')
   const storage = results.filter((result) => result.record === 'kafka-storage')
@@ -86,19 +79,10 @@ function comparison(results: readonly ServerResult[]): string[] {
   )
   const cell = (readings: readonly number[], digits: number): string =>
     formatSpread(spreadOf(readings), digits)
-  const rows = FIGURES.map(({ digits, name, read, target }) => {
+  const rows = FIGURES.map(({ digits, name, read }) => {
     // a ratio compares the two servers of one run
     const ratios = own.flatMap((result, index) => (others[index] ? [read(result) / read(others[index])] : []))
-    const median = spreadOf(ratios)?.median
-    const verdict = target && median !== undefined ? (target.isMet(median) ? 'met' : 'missed') : ''
-    return [
-      name,
-      cell(own.map(read), digits),
-      cell(others.map(read), digits),
-      cell(ratios, 3),
-      target?.text ?? '',
-      verdict,
-    ]
+    return [name, cell(own.map(read), digits), cell(others.map(read), digits), cell(ratios, 3)]
   })
   const otherCpu = [own, others].map((each) =>
     cell(
@@ -107,10 +91,7 @@ function comparison(results: readonly ServerResult[]): string[] {
     ),
   )
   return [
-    table(
-      ['figure', 'TernMQ', 'Kafka', 'ratio', 'target', 'verdict'],
-      [...rows, ["others' CPU s", ...otherCpu]],
-    ),
+    table(['figure', 'TernMQ', 'Kafka', 'ratio'], [...rows, ["others' CPU s", ...otherCpu]]),
     [...new Set(results.map(({ about, label }) => `- ${label}: ${about}`))].join('\n'),
   ]
 }

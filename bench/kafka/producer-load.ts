@@ -1,101 +1,31 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { kafkaClasspath } from '../alternatives/alternative.ts'
 import { TOPIC } from '../alternatives/kafka-publisher.ts'
-import { benchDir } from '../measure/paths.ts'
-import { cpuS, machineBusyS, memoryMiB } from '../measure/process-stats.ts'
-import { interrupted } from '../peer/interruption.ts'
+import { javaLoad, type LoadedServer, type WindowFigures } from './java-load.ts'
 
 /** Records per second of the load whose latency counts. */
 export const PACED_PER_S = 1000
 
-export interface LoadOptions {
-  readonly port: number
-  readonly pids: readonly number[]
+export interface LoadOptions extends LoadedServer {
   readonly sizeBytes: number
+  /** Warm-up of the first load, and of each later one. */
   readonly warmS: number
-  readonly pacedWarmS: number
+  readonly laterWarmS: number
   readonly windowS: number
 }
 
-/** Figures of one window. */
-export interface WindowFigures {
-  readonly messagesPerS: number
-  readonly cpuUsPerMessage: number
-  readonly clientCpuUsPerMessage: number
-  /** CPU time that neither client nor server has used, in seconds. */
-  readonly otherCpuS: number
-  readonly latencyP50Ms: number
-  readonly latencyP99Ms: number
-  /** Of the server, at the end of the window. */
-  readonly rssMiB: number
-}
-
-/** A line of ProducerLoad.java. */
-interface Line {
-  readonly begin?: string
-  readonly end?: string
-  readonly result?: string
-  readonly count: number
-  readonly seconds: number
+interface Latencies {
   readonly p50Us: number
   readonly p99Us: number
 }
 
-interface Reading {
-  readonly serverS: number
-  readonly clientS: number
-  readonly machineS: number
-  readonly rssMiB: number
-}
+export type ProducerFigures = Readonly<Record<'full' | 'paced' | 'flushed', WindowFigures & Latencies>>
 
 /**
- * Runs ProducerLoad.java, and reads the CPU times at the ends of its windows.
+ * Runs ProducerLoad.java.
  * @throws Error if a record is refused, or the server has stored another number than it has confirmed
  */
-export async function producerLoad(
-  options: LoadOptions,
-): Promise<Record<'full' | 'paced' | 'flushed', WindowFigures>> {
-  const { pacedWarmS, pids, port, sizeBytes, warmS, windowS } = options
-  const jvm = ['-Xms512m', '-Xmx512m', '-XX:+UseParallelGC', '-cp', kafkaClasspath()]
-  const words = [`127.0.0.1:${port}`, TOPIC, sizeBytes, PACED_PER_S, warmS, pacedWarmS, windowS].map(String)
-  const child = spawn('java', [...jvm, join(benchDir, 'kafka/ProducerLoad.java'), ...words], {
-    stdio: ['ignore', 'pipe', 'inherit'],
-    signal: interrupted,
-    timeout: 600_000,
-  })
-  const read = (): Reading => ({
-    serverS: cpuS(pids),
-    clientS: cpuS([child.pid ?? 0]),
-    machineS: machineBusyS(),
-    rssMiB: memoryMiB(pids, 'VmRSS'),
-  })
-  const windows = new Map<string, WindowFigures>()
-  let [first, last] = [read(), read()]
-  createInterface(child.stdout).on('line', (text) => {
-    const line = JSON.parse(text) as Line
-    if (line.begin) first = read()
-    else if (line.end) last = read()
-    else if (line.result) windows.set(line.result, figuresOf(line, first, last))
-  })
-  const [code] = await once(child, 'close')
-  const { flushed, full, paced } = Object.fromEntries(windows)
-  if (code !== 0 || !full || !paced || !flushed)
-    throw new Error(`the producer has ended with the code ${code}`)
-  return { full, paced, flushed }
-}
-
-function figuresOf({ count, p50Us, p99Us, seconds }: Line, first: Reading, last: Reading): WindowFigures {
-  const [serverS, clientS] = [last.serverS - first.serverS, last.clientS - first.clientS]
-  return {
-    messagesPerS: count / seconds,
-    cpuUsPerMessage: (serverS / count) * 1e6,
-    clientCpuUsPerMessage: (clientS / count) * 1e6,
-    otherCpuS: last.machineS - first.machineS - serverS - clientS,
-    latencyP50Ms: p50Us / 1000,
-    latencyP99Ms: p99Us / 1000,
-    rssMiB: last.rssMiB,
-  }
+export async function producerLoad(options: LoadOptions): Promise<ProducerFigures> {
+  const { laterWarmS, sizeBytes, warmS, windowS } = options
+  const words = [TOPIC, sizeBytes, PACED_PER_S, warmS, laterWarmS, windowS]
+  const window = await javaLoad<Latencies>('ProducerLoad.java', options, words)
+  return { full: window('full'), paced: window('paced'), flushed: window('flushed') }
 }

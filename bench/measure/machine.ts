@@ -4,6 +4,10 @@ import { cpus, loadavg, release, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { projectDir } from './paths.ts'
 import type { Recorded } from './records.ts'
+import { uncommittedFiles } from './source-tree.ts'
+
+/** Follows the commit if the measured code differs from it. */
+export const UNCOMMITTED = '-dirty'
 
 /** Facts about the machine and the programs that are needed to interpret a figure. */
 export interface Machine extends Recorded {
@@ -56,8 +60,9 @@ function ternmqVersion(): string {
   const parsed: unknown = JSON.parse(readFileSync(join(projectDir, 'package.json'), 'utf8'))
   const version =
     typeof parsed === 'object' && parsed !== null && 'version' in parsed ? String(parsed.version) : '?'
-  const commit = firstLine('git', ['-C', projectDir, 'describe', '--always', '--dirty'])
-  return commit === undefined ? version : `${version} (${commit})`
+  const commit = firstLine('git', ['-C', projectDir, 'rev-parse', '--short', 'HEAD'])
+  if (commit === undefined) return version
+  return `${version} (${commit}${uncommittedFiles().length > 0 ? UNCOMMITTED : ''})`
 }
 
 /** First line that a program prints. Undefined if it cannot be run. */

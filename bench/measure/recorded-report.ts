@@ -1,6 +1,7 @@
 import { isMachine, type Machine } from './machine.ts'
 import { type Recorded, readRecords } from './records.ts'
-import { logProgress, ReportTarget } from './report.ts'
+import { logProgress } from './report.ts'
+import { ReportTarget } from './report-target.ts'
 
 /** Options of each bench that keeps its results in files. */
 export const reportOptions = {
@@ -30,10 +31,10 @@ export async function measureAndReport<Result extends Recorded>(
   },
   { section, measure, isResult, report }: RecordedBench<Result>,
 ): Promise<Result[]> {
-  const target = new ReportTarget(options.write, section)
+  const target = new ReportTarget(options, section)
   const files = options.from ?? [await measure()]
   const results = readRecords(files, isResult)
   target.write(report(readRecords(files, isMachine), results))
-  if (options.quick) logProgress('--quick is a trial: its figures and verdicts are no measurement')
+  if (options.quick) logProgress('--quick is a trial: its figures are no measurement')
   return results
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { eventually, type PollOptions } from '../../test/harness/eventually.ts'
 
 const controller = new AbortController()
 
@@ -20,4 +21,18 @@ export function interruptOnSignals(): void {
  */
 export async function pause(delayMs: number): Promise<void> {
   await sleep(delayMs, undefined, { signal: interrupted })
+}
+
+/** `eventually` that ends at an interruption. By default, each error of the attempt ends it too. */
+export function poll<Result>(
+  attempt: () => Result | false | Promise<Result | false>,
+  { isFinal = () => true, ...options }: PollOptions & { readonly what: string },
+): Promise<Result> {
+  return eventually<Result>(
+    () => {
+      interrupted.throwIfAborted()
+      return attempt()
+    },
+    { ...options, isFinal: (error) => interrupted.aborted || isFinal(error) },
+  )
 }

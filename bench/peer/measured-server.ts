@@ -1,5 +1,4 @@
 import { cpuS } from '../measure/process-stats.ts'
-import { pause } from './interruption.ts'
 import { Remoting } from './remoting.ts'
 import type { ServerPlan } from './server-plan.ts'
 
@@ -101,23 +100,18 @@ async function retry<T>(
   port: number,
   request: (connection: Remoting) => Promise<T | undefined>,
 ): Promise<T> {
-  const deadlineMs = performance.now() + START_MS_MAX
   let connection: Remoting | undefined
-  let lastFailure: unknown = 'no usable response'
+  const attempt = async (): Promise<T | false> => {
+    if (!connection || connection.isClosed) connection = await Remoting.open(port)
+    return (await request(connection)) ?? false
+  }
   try {
-    while (performance.now() < deadlineMs) {
-      plan.processes.check()
-      try {
-        if (!connection || connection.isClosed) connection = await Remoting.open(port)
-        const response = await request(connection)
-        if (response !== undefined) return response
-      } catch (error) {
-        lastFailure = error // expected while the server starts
-      }
-      await pause(3)
-    }
+    return await plan.processes.poll<T>(attempt, {
+      what: `${plan.label} on port ${port}`,
+      withinMs: START_MS_MAX,
+      everyMs: 3,
+    })
   } finally {
     connection?.close()
   }
-  throw new Error(`${plan.label} does not serve on port ${port}`, { cause: lastFailure })
 }

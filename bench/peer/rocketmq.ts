@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { freePorts, type Ports } from '../../test/harness/free-ports.ts'
 import { benchDir } from '../measure/paths.ts'
 import { mavenPackage } from './maven.ts'
-import { freePorts, type ServerPorts } from './ports.ts'
 import { type Properties, writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
 import type { FlushDiskType, PlanOptions, ServerPlan } from './server-plan.ts'
@@ -63,19 +63,19 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
   mavenPackage(JARS, 'lib')
   const ports = await freePorts()
   const processes = new ServerProcesses(options.storeParent, 'rocketmq')
-  writeNamesrv(processes.dir, ports.namesrvPort)
+  writeNamesrv(processes.dir, ports.namesrv)
   writeMaster(processes.dir, ports, options)
   const slavePorts = options.masterRole ? await freePorts() : undefined
-  if (slavePorts) writeSlave(processes.dir, { ...slavePorts, namesrvPort: ports.namesrvPort }, options)
-  const names = namesrvCommand(processes.dir, ports.namesrvPort, options.heap)
-  const master = brokerCommand(processes.dir, 'broker', ports.listenPort, options.heap)
+  if (slavePorts) writeSlave(processes.dir, { ...slavePorts, namesrv: ports.namesrv }, options)
+  const names = namesrvCommand(processes.dir, ports.namesrv, options.heap)
+  const master = brokerCommand(processes.dir, 'broker', ports.broker, options.heap)
   return {
     label: 'rocketmq',
     about: `${aboutOf(options.heap)}, ${options.flushDiskType}`,
     processes,
-    namesrvPort: ports.namesrvPort,
+    namesrvPort: ports.namesrv,
     commands: slavePorts
-      ? [names, master, brokerCommand(processes.dir, 'slave', slavePorts.listenPort, options.heap)]
+      ? [names, master, brokerCommand(processes.dir, 'slave', slavePorts.broker, options.heap)]
       : [names, master],
   }
 }
@@ -86,7 +86,7 @@ export async function rocketmqPlan(options: PlanOptions & { readonly heap: Heap 
  */
 export async function proxyCommand({ processes: { dir }, namesrvPort }: ServerPlan): Promise<ServerCommand> {
   mavenPackage(PROXY_JARS, 'lib')
-  const { listenPort, httpPort } = await freePorts()
+  const { broker: listenPort, http: httpPort } = await freePorts()
   const file = join(dir, 'proxy.json')
   const config = {
     ...{
@@ -114,18 +114,18 @@ export interface DledgerOptions {
 export async function dledgerPlan(options: DledgerOptions): Promise<ServerPlan> {
   mavenPackage(JARS, 'lib')
   const { label, heap, enableBatchPush } = options
-  const { namesrvPort } = await freePorts()
+  const { namesrv: namesrvPort } = await freePorts()
   const processes = new ServerProcesses(options.storeParent, label)
   const { dir } = processes
   writeNamesrv(dir, namesrvPort)
   const members = (await raftMembers()).map(({ name, ports, settings }) => {
     mkdirSync(join(dir, name, 'store'), { recursive: true })
     writeProperties(join(dir, `${name}.conf`), {
-      ...brokerSettings(join(dir, name), { ...ports, namesrvPort }, 'ASYNC_FLUSH'),
+      ...brokerSettings(join(dir, name), { ...ports, namesrv: namesrvPort }, 'ASYNC_FLUSH'),
       ...settings,
       enableBatchPush,
     })
-    return brokerCommand(dir, name, ports.listenPort, heap)
+    return brokerCommand(dir, name, ports.broker, heap)
   })
   return {
     label,
@@ -176,13 +176,13 @@ function writeNamesrv(dir: string, port: number): void {
   })
 }
 
-function writeMaster(dir: string, ports: ServerPorts, options: PlanOptions): void {
+function writeMaster(dir: string, ports: Ports, options: PlanOptions): void {
   mkdirSync(join(dir, 'store'))
   const role = options.masterRole ? { brokerRole: options.masterRole, inSyncReplicas: 2 } : {}
   writeProperties(join(dir, 'broker.conf'), { ...brokerSettings(dir, ports, options.flushDiskType), ...role })
 }
 
-function writeSlave(dir: string, ports: ServerPorts, options: PlanOptions): void {
+function writeSlave(dir: string, ports: Ports, options: PlanOptions): void {
   const settings = {
     ...brokerSettings(join(dir, 'slave'), ports, options.flushDiskType),
     brokerRole: 'SLAVE',
@@ -192,7 +192,7 @@ function writeSlave(dir: string, ports: ServerPorts, options: PlanOptions): void
   writeProperties(join(dir, 'slave.conf'), settings)
 }
 
-function brokerSettings(dir: string, ports: ServerPorts, flushDiskType: FlushDiskType): Properties {
+function brokerSettings(dir: string, ports: Ports, flushDiskType: FlushDiskType): Properties {
   return {
     brokerClusterName: 'DefaultCluster',
     brokerName: 'broker-a',
@@ -200,8 +200,8 @@ function brokerSettings(dir: string, ports: ServerPorts, flushDiskType: FlushDis
     brokerIP1: '127.0.0.1',
     brokerIP2: '127.0.0.1',
     bindAddress: '127.0.0.1',
-    listenPort: ports.listenPort,
-    namesrvAddr: `127.0.0.1:${ports.namesrvPort}`,
+    listenPort: ports.broker,
+    namesrvAddr: `127.0.0.1:${ports.namesrv}`,
     storePathRootDir: join(dir, 'store'),
     storePathCommitLog: join(dir, 'store/commitlog'),
     autoCreateTopicEnable: true,

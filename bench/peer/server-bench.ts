@@ -1,6 +1,7 @@
 import { isMachine, type Machine } from '../measure/machine.ts'
 import { appendRecord, type Recorded, readRecords } from '../measure/records.ts'
-import { logProgress, ReportTarget } from '../measure/report.ts'
+import { logProgress } from '../measure/report.ts'
+import { ReportTarget } from '../measure/report-target.ts'
 import { beginResults } from '../measure/result-file.ts'
 import { type ChosenServers, chosenPlans } from './server-choice.ts'
 import type { MasterRole, ServerPlan } from './server-plan.ts'
@@ -30,7 +31,7 @@ export async function runServerBench<Result extends Recorded & { readonly label:
   bench: ServerBench<Result>,
 ): Promise<void> {
   const { name, options, report, isResult } = bench
-  const target = new ReportTarget(options.write, name)
+  const target = new ReportTarget(options, name)
   const files = options.from ?? [await measured(bench)]
   target.write(report(readRecords(files, isMachine), readRecords(files, isResult)))
 }

@@ -1,11 +1,12 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
-import { connect } from 'node:net'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { PollOptions } from '../../test/harness/eventually.ts'
+import { accepts } from '../../test/harness/free-ports.ts'
+import { ServerProcess } from '../../test/harness/server-process.ts'
+import { Ending } from '../../test/harness/test-end.ts'
 import { processTree, startTicks } from '../measure/process-stats.ts'
-import { interrupted, interruptOnSignals, pause } from './interruption.ts'
+import { interrupted, interruptOnSignals, poll } from './interruption.ts'
 
 /** One process of a measured server. */
 export interface ServerCommand {
@@ -21,11 +22,14 @@ export interface ServerCommand {
 
 const STOP_MS_MAX = 30_000
 
+class ProcessEndedError extends Error {}
+
 /** The processes of one measured server and its folder. Processes are started and stopped by id. */
 export class ServerProcesses {
   /** Folder for store, configuration and logs. Deleted by `stop`. */
   readonly dir: string
-  #children: { command: ServerCommand; child: ChildProcess }[] = []
+  #children: { command: ServerCommand; child: ServerProcess }[] = []
+  readonly #ending = new Ending()
   static readonly #running = new Set<ServerProcesses>()
 
   /** @param parent folder on the disk to measure */
@@ -40,15 +44,12 @@ export class ServerProcesses {
   }
 
   start(command: ServerCommand): void {
-    const [program = '', ...argv] = command.argv
-    const log = openSync(this.#logFile(command), 'a')
-    const child = spawn(program, argv, {
-      stdio: ['ignore', log, log],
-      env: { ...process.env, ...command.env },
-      detached: !command.isInSession, // this program passes Ctrl+C on, in order
+    const child = new ServerProcess(this.#ending, [], {
+      argv: command.argv,
+      logPath: join(this.dir, `${command.name}.log`),
+      environment: { ...process.env, ...command.env },
+      isDetached: !command.isInSession, // this program passes Ctrl+C on, in order
     })
-    closeSync(log)
-    child.on('error', () => {}) // reported by `check`: the child has no pid
     this.#children.push({ command, child })
   }
 
@@ -62,10 +63,9 @@ export class ServerProcesses {
   /** @throws Error with the end of its log if a process has ended */
   check(): void {
     for (const { command, child } of this.#children) {
-      if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) continue
-      const log = readFileSync(this.#logFile(command), 'utf8').trimEnd().split('\n').slice(-15).join('\n')
-      throw new Error(
-        `${command.argv[0]} (${command.name}) ended: ${child.exitCode ?? child.signalCode}\n${log}`,
+      if (child.pid !== undefined && !child.exit) continue
+      throw new ProcessEndedError(
+        `${command.argv[0]} (${command.name}) ended: ${child.exit?.code ?? child.exit?.signal}\n${child.tail}`,
       )
     }
   }
@@ -89,25 +89,33 @@ export class ServerProcesses {
     this.check()
     const killed = this.#children.filter(({ command }) => command.name === name)
     this.#children = this.#children.filter(({ command }) => command.name !== name)
-    for (const { child } of killed) child.kill('SIGKILL')
-    await Promise.all(killed.map(({ child }) => once(child, 'exit')))
+    await Promise.all(killed.map(({ child }) => child.stop('SIGKILL')))
   }
 
-  /** Waits until the port of a command accepts connections, trying every few milliseconds. */
-  async awaitPort(command: ServerCommand, limitMs: number): Promise<void> {
-    const deadlineMs = performance.now() + limitMs
-    while (!(await accepts(command.port))) {
-      this.check()
-      if (performance.now() > deadlineMs)
-        throw new Error(`${command.name} does not accept connections on port ${command.port}`)
-      await pause(3)
-    }
+  /** Repeats an attempt while it throws or returns `false`, unless a process has ended. */
+  poll<Result>(
+    attempt: () => Result | false | Promise<Result | false>,
+    options: Required<Omit<PollOptions, 'isFinal'>>,
+  ): Promise<Result> {
+    return poll<Result>(
+      () => {
+        this.check()
+        return attempt()
+      },
+      { ...options, isFinal: (error) => error instanceof ProcessEndedError },
+    )
+  }
+
+  /** Waits until the port of a command accepts connections. */
+  async awaitPort({ name, port }: ServerCommand, withinMs: number): Promise<void> {
+    await this.poll(() => accepts(port), { what: `${name} on port ${port}`, withinMs, everyMs: 3 })
   }
 
   /** Ends all processes with SIGTERM, as `end` does, and deletes the folder. */
   async stop(): Promise<void> {
     if (!ServerProcesses.#running.delete(this)) return
     await this.end('SIGTERM')
+    await this.#ending.run()
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 3 })
   }
 
@@ -122,17 +130,10 @@ export class ServerProcesses {
     for (const { child } of children) {
       if (child.pid === undefined) continue
       const tree = processTree(child.pid).map((pid) => ({ pid, startTicks: startTicks(pid) }))
-      child.kill(signal)
-      const deadlineMs = performance.now() + STOP_MS_MAX
-      while (child.exitCode === null && child.signalCode === null && performance.now() < deadlineMs)
-        await sleep(3)
+      await Promise.race([child.stop(signal), sleep(STOP_MS_MAX, undefined, { ref: false })])
       for (const { pid, startTicks: before } of tree)
         if (startTicks(pid) === before) signalIfThere(pid, 'SIGKILL')
     }
-  }
-
-  #logFile(command: ServerCommand): string {
-    return join(this.dir, `${command.name}.log`)
   }
 }
 
@@ -156,17 +157,6 @@ function textOf(error: unknown): string {
   return error instanceof RangeError && error.message.startsWith('--')
     ? error.message
     : (error.stack ?? error.message)
-}
-
-function accepts(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: '127.0.0.1', port })
-    socket.once('connect', () => {
-      socket.destroy()
-      resolve(true)
-    })
-    socket.once('error', () => resolve(false))
-  })
 }
 
 function signalIfThere(pid: number, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {

@@ -1,13 +1,13 @@
 import { join } from 'node:path'
-import { projectDir } from '../measure/paths.ts'
-import { freePorts } from './ports.ts'
+import { freePorts } from '../../test/harness/free-ports.ts'
+import { MAIN } from '../../test/harness/server-process.ts'
 import { writeProperties } from './properties.ts'
 import { groupCommands, raftMembers } from './raft-members.ts'
 import type { PlanOptions, ServerPlan } from './server-plan.ts'
 import { type ServerCommand, ServerProcesses } from './server-processes.ts'
 
 /** The command `ternmq`. */
-export const program: readonly string[] = [process.execPath, join(projectDir, 'dist/program/main.js')]
+export const program: readonly string[] = [process.execPath, MAIN]
 
 /**
  * Command that starts TernMQ. `--ternmq-command` replaces it, for example by an older build or
@@ -26,22 +26,24 @@ export async function ternmqPlan(
   const ports = await freePorts()
   const processes = new ServerProcesses(options.storeParent, 'ternmq')
   const words: Readonly<Record<string, string | number>> = {
-    ...ports,
+    namesrvPort: ports.namesrv,
+    listenPort: ports.broker,
+    httpPort: ports.http,
     storeDir: join(processes.dir, 'store'),
     flushDiskType: options.flushDiskType,
   }
   const template = options.ternmqCommand?.split(' ') ?? ternmqArgv
   const argv = template.map((part) => part.replace(/\{(\w+)\}/g, (_, word) => String(words[word])))
-  const first = { name: 'ternmq', argv, port: ports.namesrvPort }
+  const first = { name: 'ternmq', argv, port: ports.namesrv }
   const { masterRole } = options
   if (masterRole) argv.push('--broker-role', masterRole, '--in-sync-replicas', '2')
   return {
     label: 'ternmq',
     about: `${options.ternmqCommand ?? 'node dist/program/main.js start'}, ${options.flushDiskType}`,
     processes,
-    namesrvPort: ports.namesrvPort,
-    httpPort: ports.httpPort,
-    commands: masterRole ? [first, await slaveOf(ports.namesrvPort, processes.dir)] : [first],
+    namesrvPort: ports.namesrv,
+    httpPort: ports.http,
+    commands: masterRole ? [first, await slaveOf(ports.namesrv, processes.dir)] : [first],
   }
 }
 
@@ -59,7 +61,7 @@ export function withKafkaPort(plan: ServerPlan, port: number, partitions: number
 }
 
 async function slaveOf(namesrvPort: number, dir: string): Promise<ServerCommand> {
-  const { httpPort, listenPort } = await freePorts()
+  const { http: httpPort, broker: listenPort } = await freePorts()
   const argv = [
     ...[...program, 'broker'],
     ...['--namesrv-addr', `127.0.0.1:${namesrvPort}`, '--listen-port', String(listenPort)],
@@ -79,21 +81,21 @@ export interface TernmqGroupOptions {
 /** TernMQ: a NameServer and a Raft group of three brokers, each in its own process. */
 export async function ternmqGroupPlan(options: TernmqGroupOptions): Promise<ServerPlan> {
   const { label, raftAckFrom } = options
-  const { namesrvPort, httpPort } = await freePorts()
+  const { namesrv: namesrvPort, http: httpPort } = await freePorts()
   const processes = new ServerProcesses(options.storeParent, label)
   const members = (await raftMembers()).map(({ name, ports, settings }) => {
     const file = join(processes.dir, `${name}.conf`)
     writeProperties(file, {
       ...settings,
       namesrvAddr: `127.0.0.1:${namesrvPort}`,
-      listenPort: ports.listenPort,
-      httpPort: ports.httpPort,
+      listenPort: ports.broker,
+      httpPort: ports.http,
       grpcServerPort: 0,
       storePathRootDir: join(processes.dir, name),
       raftAckFrom,
       raftLingerMs: 0,
     })
-    return { name, argv: [...program, 'broker', '-c', file], port: ports.listenPort }
+    return { name, argv: [...program, 'broker', '-c', file], port: ports.broker }
   })
   const argv = [...program, 'namesrv', '--namesrv-port', String(namesrvPort), '--http-port', String(httpPort)]
   return {

@@ -35,19 +35,13 @@ export class MeasuredGroup {
    * @returns the leader
    * @throws Error with the last obstacle if that takes too long
    */
-  async whole(): Promise<ServerCommand> {
-    const deadlineMs = performance.now() + WHOLE_MS_MAX
-    for (;;) {
-      this.server.plan.processes.check()
-      try {
-        return await this.#leaderOfWholeGroup()
-      } catch (error) {
-        // expected while a member starts or copies
-        if (performance.now() > deadlineMs)
-          throw new Error(`the group of ${this.server.label} is not complete: ${error}`, { cause: error })
-      }
-      await pause(POLL_MS)
-    }
+  whole(): Promise<ServerCommand> {
+    const { label, plan } = this.server
+    return plan.processes.poll(() => this.#leaderOfWholeGroup(), {
+      what: `the whole group of ${label}`,
+      withinMs: WHOLE_MS_MAX,
+      everyMs: POLL_MS,
+    })
   }
 
   /** The group as this member sees it. Only TernMQ answers. */

@@ -27,14 +27,13 @@ export function isRaftResult(record: Recorded): record is RaftResult {
 /** A JVM whose cost falls below this share of that at the end of its warm-up still compiles. */
 const WARM_SHARE_MIN = 0.85
 
-const goals: readonly [name: string, figure: keyof SendFigures, goal: string, (ratio: number) => boolean][] =
-  [
-    ['CPU per message', 'cpuUsPerMessage', 'at most 1/3', (ratio) => ratio <= 1 / 3],
-    ['messages per second', 'messagesPerS', 'at least 2', (ratio) => ratio >= 2],
-    ['p99', 'p99Us', 'below 1', (ratio) => ratio < 1],
-  ]
+const RATIOS: readonly [name: string, figure: keyof SendFigures][] = [
+  ['CPU per message', 'cpuUsPerMessage'],
+  ['messages per second', 'messagesPerS'],
+  ['p99', 'p99Us'],
+]
 
-/** Markdown report: one row per group, and the goals beside each group of RocketMQ. */
+/** Markdown report: one row per group, and the ratios to each group of RocketMQ. */
 export function raftReport(machines: readonly Machine[], results: readonly RaftResult[]): string {
   const labels = [...new Set(results.map(({ label }) => label))]
   const of = (label: string) => results.filter((result) => result.label === label)
@@ -47,18 +46,18 @@ export function raftReport(machines: readonly Machine[], results: readonly RaftR
   return [
     ...machines.map((machine) => `${machineLine(machine)}. Command: \`${machine.command}\`.`),
     table(['server', ...sendHead('3 brokers'), 'fdatasync/s of the disk'], rows),
-    ...compared.map((label) => goalTable(of(GROUPS.pageCache), of(label), label)),
+    ...compared.map((label) => ratioTable(of(GROUPS.pageCache), of(label), label)),
     ...results.flatMap(warnings),
   ].join('\n\n')
 }
 
 /** Each ratio compares the two windows with the same number of run. */
-function goalTable(ours: readonly RaftResult[], theirs: readonly RaftResult[], label: string): string {
-  const rows = goals.map(([name, figure, goal, isMet]) => {
+function ratioTable(ours: readonly RaftResult[], theirs: readonly RaftResult[], label: string): string {
+  const rows = RATIOS.map(([name, figure]) => {
     const ratios = spreadOf(ours.map((our, index) => our[figure] / (theirs[index]?.[figure] ?? Number.NaN)))
-    return [name, formatSpread(ratios, 2), goal, ratios && isMet(ratios.median) ? 'yes' : 'no']
+    return [name, formatSpread(ratios, 2)]
   })
-  return table(['figure', `${GROUPS.pageCache} / ${label}`, 'goal', 'met'], rows)
+  return table(['figure', `${GROUPS.pageCache} / ${label}`], rows)
 }
 
 /** Reasons not to trust a result. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
+import { freePorts } from '../../test/harness/free-ports.ts'
 import { projectDir } from '../measure/paths.ts'
-import { freePorts } from '../peer/ports.ts'
 import { type ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
 
 /** A running echo server (echo-server.ts) in its own process. */
@@ -15,7 +15,7 @@ export interface Echo {
  */
 export async function startEcho(storeParent: string, stores = false): Promise<Echo> {
   const processes = new ServerProcesses(storeParent, 'echo')
-  const { listenPort: port } = await freePorts()
+  const { broker: port } = await freePorts()
   const argv = [process.execPath, join(projectDir, 'dist/bench/raw/echo-server.js'), String(port)]
   if (stores) argv.push(join(processes.dir, 'stored'))
   const command = { name: 'echo', argv, port }

@@ -1,3 +1,4 @@
+import { poll } from '../peer/interruption.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type GeneratorKind, type GeneratorOptions, generate } from './generator.ts'
 
@@ -46,15 +47,14 @@ export async function loadOf(
 /** Offset up to which every queue holds messages, once the broker can serve them all. */
 async function commonMaxOffset(port: number, topic: string, wanted: number): Promise<number> {
   const broker = await Remoting.open(port)
+  const attempt = async (): Promise<number | false> => {
+    const offsets: number[] = []
+    for (let queue = 0; queue < QUEUES; queue++) offsets.push(await broker.maxOffset(topic, queue))
+    const least = Math.min(...offsets)
+    return least >= Math.floor(wanted) && least
+  }
   try {
-    for (const deadlineMs = performance.now() + 30_000; ; ) {
-      const offsets: number[] = []
-      for (let queue = 0; queue < QUEUES; queue++) offsets.push(await broker.maxOffset(topic, queue))
-      const least = Math.min(...offsets)
-      if (least >= Math.floor(wanted)) return least
-      if (performance.now() > deadlineMs)
-        throw new Error(`${topic} holds only ${offsets.join(', ')} messages`)
-    }
+    return await poll(attempt, { what: `${wanted} messages in each queue of ${topic}`, withinMs: 30_000 })
   } finally {
     broker.close()
   }

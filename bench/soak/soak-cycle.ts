@@ -1,7 +1,7 @@
 import { type Client, ClientError, connect, type ReceivedMessage, sql } from '#ternmq/client/index.ts'
 import { RequestCode, type RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 import { dlqTopicOf } from '#ternmq/protocol/model/names.ts'
-import { interrupted, pause } from '../peer/interruption.ts'
+import { poll } from '../peer/interruption.ts'
 
 interface Parts {
   /** The client that lives as long as the bench. */
@@ -166,16 +166,7 @@ async function next(consumer: {
 }
 
 async function repeated(step: () => Promise<unknown>): Promise<void> {
-  const deadlineMs = performance.now() + STEP_MS_MAX
-  for (;;) {
-    try {
-      await step()
-      return
-    } catch (error) {
-      if (performance.now() > deadlineMs || interrupted.aborted) throw error
-    }
-    await pause(100)
-  }
+  await poll(step, { what: 'a step of the cycle', withinMs: STEP_MS_MAX, everyMs: 100, isFinal: () => false })
 }
 
 function expectRefusal(error: unknown): void {

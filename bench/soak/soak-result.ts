@@ -1,3 +1,4 @@
+import type { LimitCheck } from '../measure/limits.ts'
 import { table } from '../measure/report.ts'
 import type { MemorySample } from './memory-sample.ts'
 
@@ -10,13 +11,6 @@ export interface RoundSample extends MemorySample {
 
 /** The samples of each process. */
 export type Series = Map<string, readonly RoundSample[]>
-
-/** The result of one check. */
-export interface Verdict {
-  readonly name: string
-  readonly text: string
-  readonly isPassed: boolean
-}
 
 /** Rows of the table of a process. */
 const ROWS = 6
@@ -40,8 +34,8 @@ export function verdictsOf(
   series: Series,
   setups: readonly { readonly name: string; readonly cycleCount: number; readonly failedCount: number }[],
   { bytesPerCycleMax, warmRounds }: { readonly bytesPerCycleMax: number; readonly warmRounds: number },
-): Verdict[] {
-  const ofProcesses = Array.from(series, ([name, samples]): Verdict => {
+): LimitCheck[] {
+  const ofProcesses = Array.from(series, ([name, samples]): LimitCheck => {
     const growth = (pick: (sample: RoundSample) => number): number =>
       growthOf(samples.slice(warmRounds - 1).map((sample) => [sample.cycles, pick(sample)]))
     const [heap, buffers] = [growth((each) => each.heapBytes), growth((each) => each.bufferBytes)]
@@ -59,8 +53,8 @@ export function verdictsOf(
   return [...ofProcesses, ...ofSetups]
 }
 
-/** The verdicts, and some samples of each process. */
-export function soakReport(series: Series, verdicts: readonly Verdict[], warmRounds: number): string {
+/** The growth and some samples of each process. */
+export function soakReport(series: Series, verdicts: readonly LimitCheck[], warmRounds: number): string {
   const mib = (bytes: number | undefined, digits: number): string =>
     bytes === undefined ? '' : (bytes / 2 ** 20).toFixed(digits)
   const rows = [...series].flatMap(([name, samples]) => {
@@ -80,8 +74,8 @@ export function soakReport(series: Series, verdicts: readonly Verdict[], warmRou
     table([...head, 'store without log MiB', 'CPU s'], rows),
     `Growth after a warm-up of at least ${first[warmRounds - 1]?.cycles} cycles:`,
     table(
-      ['check', 'result', 'passed'],
-      verdicts.map(({ isPassed, name, text }) => [name, text, isPassed ? 'yes' : 'NO']),
+      ['check', 'result'],
+      verdicts.map(({ name, text }) => [name, text]),
     ),
   ].join('\n\n')
 }

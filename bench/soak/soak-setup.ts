@@ -132,12 +132,11 @@ export class SoakSetup {
     rmSync(`${path}.json`, { force: true })
     writeFileSync(`${path}.request`, snapshot)
     for (const pid of processes.pids(name).slice(0, 1)) process.kill(pid, 'SIGUSR2')
-    const deadlineMs = performance.now() + SAMPLE_MS_MAX
-    while (!existsSync(`${path}.json`)) {
-      processes.check()
-      if (performance.now() > deadlineMs) throw new Error(`${name} does not report its memory`)
-      await pause(20)
-    }
+    await processes.poll(() => existsSync(`${path}.json`), {
+      what: `the memory report of ${name}`,
+      withinMs: SAMPLE_MS_MAX,
+      everyMs: 20,
+    })
     const sample: MemorySample = JSON.parse(readFileSync(`${path}.json`, 'utf8'))
     const store = join(processes.dir, name === 'ternmq' ? 'store' : name)
     return existsSync(store) ? { ...sample, storeBytes: bytesIn(store) } : sample

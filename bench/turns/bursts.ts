@@ -1,4 +1,4 @@
-import { pause } from '../peer/interruption.ts'
+import { pause, poll } from '../peer/interruption.ts'
 import { type Remoting, sendFields } from '../peer/remoting.ts'
 import { ask, askMany, connectTo } from './bench-client.ts'
 import { useEveryTopic } from './every-topic.ts'
@@ -111,9 +111,7 @@ async function sendMany(connection: Remoting, topic: string, count: number, fiel
 
 /** Waits until the first queue of a topic has so many messages. */
 async function untilEnd(connection: Remoting, topic: string, count: number): Promise<void> {
-  for (let round = 0; round < 1000; round++) {
-    if (Number((await ask(connection, [30, { topic, queueId: 0 }])).fields.offset) >= count) return
-    await pause(200)
-  }
-  throw new Error(`${topic} has not got ${count} messages`)
+  const hasAll = async (): Promise<boolean> =>
+    Number((await ask(connection, [30, { topic, queueId: 0 }])).fields.offset) >= count
+  await poll(hasAll, { what: `${count} messages in ${topic}`, withinMs: 300_000, everyMs: 200 })
 }

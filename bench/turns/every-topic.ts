@@ -1,4 +1,4 @@
-import { pause } from '../peer/interruption.ts'
+import { poll } from '../peer/interruption.ts'
 import { sendFields } from '../peer/remoting.ts'
 import { ask, askMany } from './bench-client.ts'
 import { fillAndExpire, type LoadParts, readMetrics } from './loads.ts'
@@ -39,8 +39,10 @@ export async function useEveryTopic(parts: LoadParts): Promise<void> {
 }
 
 async function fillLogUntil(parts: LoadParts, isDone: () => Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + EXPIRY_MS_MAX; !(await isDone()); await pause(500)) {
-    if (Date.now() > endMs) throw new Error(`the messages have not expired in ${EXPIRY_MS_MAX} ms`)
+  const attempt = async (): Promise<boolean> => {
+    if (await isDone()) return true
     await fillAndExpire({ ...parts, round: 9 })
+    return false
   }
+  await poll(attempt, { what: 'the messages to expire', withinMs: EXPIRY_MS_MAX, everyMs: 500 })
 }

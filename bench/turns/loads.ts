@@ -28,7 +28,7 @@ export interface Load {
   readonly run: (parts: LoadParts) => Promise<unknown>
 }
 
-/** The load whose turns do not count for the goals. */
+/** The load whose turns do not count for the limits. */
 export const LARGE_MESSAGES = 'large-messages'
 
 /** All loads, by name. */

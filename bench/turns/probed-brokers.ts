@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { freePorts, type Ports } from '../../test/harness/free-ports.ts'
 import { pause } from '../peer/interruption.ts'
-import { freePorts, type ServerPorts } from '../peer/ports.ts'
 import { type Properties, writeProperties } from '../peer/properties.ts'
 import { raftMembers } from '../peer/raft-members.ts'
 import { type ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
@@ -23,7 +23,9 @@ export interface ProbedOptions {
   readonly keepsMessages?: boolean
 }
 
-interface Broker extends ServerPorts {
+interface Broker {
+  readonly listenPort: number
+  readonly httpPort: number
   readonly name: string
   readonly command: ServerCommand
 }
@@ -74,7 +76,7 @@ export class ProbedBrokers {
     const { name } = this.#brokers.find(({ listenPort }) => listenPort === port) ?? this.master
     return this.#until('the port for gRPC', async () => {
       const line = this.logLines(/"grpcEndpoints"/).find((each) => each.startsWith(`${name}: `))
-      return Number(/"grpcEndpoints":"[^"]*:(\d+)"/.exec(line ?? '')?.[1]) || undefined
+      return Number(/"grpcEndpoints":"[^"]*:(\d+)"/.exec(line ?? '')?.[1])
     })
   }
 
@@ -86,7 +88,7 @@ export class ProbedBrokers {
   async start(): Promise<void> {
     const { setup } = this.#options
     const ports = await freePorts()
-    const { namesrvPort, httpPort } = ports
+    const { namesrv: namesrvPort, http: httpPort } = ports
     const namesrvAddr = `127.0.0.1:${namesrvPort}`
     this.#namesrvPort = namesrvPort
     this.#writeAccounts(0)
@@ -100,7 +102,7 @@ export class ProbedBrokers {
       this.#start('slave', 'broker', await freePorts(), { namesrvAddr, brokerRole: 'SLAVE', brokerId: 1 })
     await this.#processes.awaitPort({ name: 'namesrv', argv: [], port: namesrvPort }, REQUEST_MS_MAX)
     for (const { command } of this.#brokers) await this.#processes.awaitPort(command, REQUEST_MS_MAX)
-    this.#master = await this.#until('a route', () => this.routedMaster())
+    this.#master = await this.#until('a route', async () => (await this.routedMaster()) ?? false)
   }
 
   /** The master according to the NameServer. */
@@ -119,7 +121,7 @@ export class ProbedBrokers {
     await this.#processes.awaitPort(command, REQUEST_MS_MAX)
     for (const pid of this.#processes.pids(name).slice(0, 1)) process.kill(pid, PROBE_SIGNAL)
     const file = join(this.#processes.dir, name, 'config', 'consumerOffset.json')
-    await this.#until('the tables of the new slave', async () => existsSync(file) || undefined)
+    await this.#until('the tables of the new slave', async () => existsSync(file))
   }
 
   /**
@@ -129,7 +131,7 @@ export class ProbedBrokers {
   async replaceLeader(): Promise<number> {
     const countOf = (pattern: RegExp): number => this.logLines(pattern).length
     const untilMore = (pattern: RegExp, count: number) =>
-      this.#until(pattern.source, async () => countOf(pattern) > count || undefined)
+      this.#until(pattern.source, async () => countOf(pattern) > count)
     const [leads, opens] = [/this member is the leader/, /store opened/]
     const leaders = countOf(leads)
     this.#processes.freeze(this.master.name)
@@ -140,7 +142,7 @@ export class ProbedBrokers {
     await untilMore(opens, openings)
     await this.#until('the tables of the former leader', async () => {
       const page = await fetch(`http://127.0.0.1:${this.master.httpPort}/metrics`)
-      return /^ternmq_raft_term/m.test(await page.text()) || undefined
+      return /^ternmq_raft_term/m.test(await page.text())
     })
     await pause(SETTLING_MS)
     return countOf(leads) - leaders
@@ -178,16 +180,16 @@ export class ProbedBrokers {
     const records = new Map<string, TurnRecord>()
     for (const { name } of this.#brokers) {
       const file = this.#recordFile(name)
-      await this.#until(`the turns of ${name}`, async () => existsSync(file) || undefined)
+      await this.#until(`the turns of ${name}`, async () => existsSync(file))
       records.set(name, JSON.parse(readFileSync(file, 'utf8')))
     }
     await this.#processes.end('SIGKILL')
     return records
   }
 
-  #start(name: string, verb: string, ports: ServerPorts, settings: Properties): void {
+  #start(name: string, verb: string, ports: Ports, settings: Properties): void {
     const { dir } = this.#processes
-    const { listenPort, httpPort } = ports
+    const { broker: listenPort, http: httpPort } = ports
     const file = join(dir, `${name}.conf`)
     const security = this.#options.accounts > 0 && {
       aclEnable: true,
@@ -212,7 +214,7 @@ export class ProbedBrokers {
     }
     const command = { name, argv, env, port: listenPort }
     this.#processes.start({ ...command, isInSession: true })
-    this.#brokers.push({ ...ports, name, command })
+    this.#brokers.push({ listenPort, httpPort, name, command })
   }
 
   #writeAccounts(version: number): void {
@@ -247,12 +249,7 @@ export class ProbedBrokers {
     for (const pid of this.pids) process.kill(pid, signal)
   }
 
-  async #until<Value>(what: string, attempt: () => Promise<Value | undefined>): Promise<Value> {
-    for (const endMs = performance.now() + REQUEST_MS_MAX; performance.now() < endMs; await pause(100)) {
-      this.#processes.check()
-      const value = await attempt()
-      if (value !== undefined) return value
-    }
-    throw new Error(`waited ${REQUEST_MS_MAX} ms for ${what}`)
+  #until<Value>(what: string, attempt: () => Promise<Value | false>): Promise<Value> {
+    return this.#processes.poll<Value>(attempt, { what, withinMs: REQUEST_MS_MAX, everyMs: 100 })
   }
 }

@@ -1,3 +1,4 @@
+import type { LimitCheck } from '../measure/limits.ts'
 import { table } from '../measure/report.ts'
 import { LARGE_MESSAGES } from './loads.ts'
 import type { QuietSend } from './quiet-client.ts'
@@ -24,7 +25,7 @@ export interface TurnsResult {
 /** The phase in which a Raft group gets another leader. */
 export const TAKE_OVER = 'take-over'
 
-const WITHOUT_GOAL: readonly string[] = [LARGE_MESSAGES, TAKE_OVER]
+const WITHOUT_LIMIT: readonly string[] = [LARGE_MESSAGES, TAKE_OVER]
 const SHORT_MS = 20
 const SHORT_PERCENT_MIN = 99.9
 const TURN_MS_MAX = 40
@@ -35,10 +36,10 @@ type Measure = 'wallMs' | 'cpuMs'
 type PlacedTurn = Turn & { readonly broker: string; readonly phase: string }
 
 /**
- * Compares a run with the goals.
- * @param measure time of a turn that counts. With CPU time, the quiet client has no goal
+ * Compares a run with the limits.
+ * @param measure time of a turn that counts. With CPU time, the quiet client has no limit
  */
-export function turnsReport(result: TurnsResult, measure: Measure): { text: string; isMet: boolean } {
+export function turnsReport(result: TurnsResult, measure: Measure): { text: string; checks: LimitCheck[] } {
   const { phases, records, failures } = result
   const phaseAt = (atMs: number) => phases.find(({ beginMs, endMs }) => atMs >= beginMs && atMs < endMs)?.name
   const all = placedTurns(records, phaseAt)
@@ -48,34 +49,18 @@ export function turnsReport(result: TurnsResult, measure: Measure): { text: stri
       result.sends.filter(({ endMs }) => isIn(phaseAt(endMs))),
       ({ beginMs, endMs }) => endMs - beginMs,
     )
-  const turns = all.filter(({ phase }) => !WITHOUT_GOAL.includes(phase))
-  const sendMs = slowestSend((phase) => phase !== undefined && !WITHOUT_GOAL.includes(phase))
+  const turns = all.filter(({ phase }) => !WITHOUT_LIMIT.includes(phase))
+  const sendMs = slowestSend((phase) => phase !== undefined && !WITHOUT_LIMIT.includes(phase))
   const share = (by: Measure) => (100 * turns.filter((turn) => turn[by] < SHORT_MS).length) / turns.length
   const longest = (by: Measure) => maxOf(turns, (turn) => turn[by])
-  const met = [
-    share(measure) >= SHORT_PERCENT_MIN,
-    longest(measure) < TURN_MS_MAX,
-    measure === 'cpuMs' || sendMs < SEND_MS_MAX,
-  ]
-  const [isShare, isLongest, isSend] = met.map((isMet) => (isMet ? 'met' : 'MISSED'))
+  const checks = checksOf(share(measure), longest(measure), measure === 'cpuMs' ? undefined : sendMs)
   const both = (cell: (by: Measure) => string) => [cell('wallMs'), cell('cpuMs')]
-  const goals = table(
-    ['', 'elapsed', 'CPU time', 'goal', measure === 'cpuMs' ? 'by CPU time' : 'by elapsed time'],
+  const totals = table(
+    ['', 'elapsed', 'CPU time'],
     [
-      [
-        `share of ${turns.length} turns below ${SHORT_MS} ms`,
-        ...both((by) => `${share(by).toFixed(3)} %`),
-        `${SHORT_PERCENT_MIN} %`,
-        `${isShare}`,
-      ],
-      ['longest turn', ...both((by) => `${ms(longest(by))} ms`), `below ${TURN_MS_MAX} ms`, `${isLongest}`],
-      [
-        'slowest send of the quiet client',
-        `${ms(sendMs)} ms`,
-        '',
-        `below ${SEND_MS_MAX} ms`,
-        measure === 'cpuMs' ? '' : `${isSend}`,
-      ],
+      [`share of ${turns.length} turns below ${SHORT_MS} ms`, ...both((by) => `${share(by).toFixed(3)} %`)],
+      ['longest turn', ...both((by) => `${ms(longest(by))} ms`)],
+      ['slowest send of the quiet client', `${ms(sendMs)} ms`],
       [
         `longest of ${pauses.length} garbage collections`,
         `${ms(maxOf(pauses, ({ durationMs }) => durationMs))} ms`,
@@ -88,7 +73,7 @@ export function turnsReport(result: TurnsResult, measure: Measure): { text: stri
     sendMsOf: (name) => slowestSend((phase) => phase === name),
   })
   const text = [
-    goals,
+    totals,
     loads,
     longestTurns(
       all.filter(({ phase }) => phase !== LARGE_MESSAGES),
@@ -96,7 +81,25 @@ export function turnsReport(result: TurnsResult, measure: Measure): { text: stri
     ),
     ...failures.map((failure) => `FAILED: ${failure}`),
   ]
-  return { text: text.join('\n\n'), isMet: met.every(Boolean) && failures.length === 0 }
+  checks.push({ name: 'loads', text: failures.join('; '), isPassed: failures.length === 0 })
+  return { text: text.join('\n\n'), checks }
+}
+
+function checksOf(shortPercent: number, longestMs: number, sendMs: number | undefined): LimitCheck[] {
+  const below = (name: string, timeMs: number, limitMs: number): LimitCheck => ({
+    name,
+    text: `${ms(timeMs)} ms (limit: ${limitMs})`,
+    isPassed: timeMs < limitMs,
+  })
+  return [
+    {
+      name: `turns below ${SHORT_MS} ms`,
+      text: `${shortPercent.toFixed(3)} % (at least ${SHORT_PERCENT_MIN})`,
+      isPassed: shortPercent >= SHORT_PERCENT_MIN,
+    },
+    below('longest turn', longestMs, TURN_MS_MAX),
+    ...(sendMs === undefined ? [] : [below('slowest send of the quiet client', sendMs, SEND_MS_MAX)]),
+  ]
 }
 
 function placedTurns(
@@ -130,7 +133,7 @@ function loadTable(
     phases.map(({ name, rounds }) => {
       const own = all.filter(({ phase }) => phase === name)
       return [
-        WITHOUT_GOAL.includes(name) ? `${name} (no goal)` : name,
+        WITHOUT_LIMIT.includes(name) ? `${name} (not counted)` : name,
         ...[rounds, own.length, own.filter((turn) => turn[measure] >= SHORT_MS).length].map(String),
         ms(maxOf(own, ({ wallMs }) => wallMs)),
         ms(maxOf(own, ({ cpuMs }) => cpuMs)),

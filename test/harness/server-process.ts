@@ -25,6 +25,8 @@ export interface ProcessOptions {
   /** Command that runs Node.js, such as `ip netns exec NAME`. Signals go to its process. */
   readonly prefix?: readonly string[] | undefined
   readonly nodeArgs?: readonly string[]
+  /** Runs this command instead of Node.js with `main`, such as another broker to compare with. */
+  readonly argv?: readonly string[]
   /** Only PATH is inherited. */
   readonly environment?: Readonly<Record<string, string | undefined>>
   readonly cwd?: string
@@ -62,7 +64,11 @@ export class ServerProcess {
     // mqshutdown must find only the servers of its own test
     const runDir = environment?.TERNMQ_RUN_DIR ?? testFolder(t)
     const env = { PATH: process.env.PATH, TERNMQ_RUN_DIR: runDir, ...environment }
-    const [program = '', ...rest] = [...prefix, process.execPath, ...nodeArgs, main, ...args]
+    const [program = '', ...rest] = [
+      ...prefix,
+      ...(options.argv ?? [process.execPath, ...nodeArgs, main]),
+      ...args,
+    ]
     const output = logPath === undefined ? 'pipe' : this.#openLog(logPath)
     const child = spawn(program, rest, { env, cwd, detached: isDetached, stdio: ['ignore', output, output] })
     if (output !== 'pipe') closeSync(output)

@@ -1,0 +1,109 @@
+import type { CellAddress } from './report-cells.ts'
+
+/** A row of a summary: two cells of one report. */
+export interface SummaryRow {
+  readonly about: string
+  /** Name of the page in docs/performance/. */
+  readonly page: string
+  readonly ours: CellAddress
+  readonly theirs: CellAddress
+  /** Whether the README has it too. */
+  readonly isHeadline?: boolean
+}
+
+export interface SummaryTable {
+  readonly head: readonly [about: string, ours: string, theirs: string]
+  readonly rows: readonly SummaryRow[]
+}
+
+type Cells = Pick<SummaryRow, 'page' | 'ours' | 'theirs'>
+
+const headline = (about: string, cells: Cells): SummaryRow => ({ about, ...cells, isHeadline: true })
+const detail = (about: string, cells: Cells): SummaryRow => ({ about, ...cells })
+
+/** For a report with a row per server. `load`: the cells before the server's name. */
+function byServer(page: string, column: string, ...load: readonly string[]): Cells {
+  return inRows(page, column, [
+    [...load, 'ternmq'],
+    [...load, 'rocketmq'],
+  ])
+}
+
+function inRows(page: string, column: string, [ours, theirs]: readonly [string[], string[]]): Cells {
+  return { page, ours: { row: ours, column }, theirs: { row: theirs, column } }
+}
+
+function besideKafka(figure: string): Cells {
+  return {
+    page: 'kafka',
+    ours: { row: [figure], column: 'TernMQ' },
+    theirs: { row: [figure], column: 'Kafka' },
+  }
+}
+
+const BROKER_CPU = 'broker CPU us/msg'
+
+export const summaryTables: readonly SummaryTable[] = [
+  {
+    head: ['RocketMQ clients', 'TernMQ', 'RocketMQ 5.5.0'],
+    rows: [
+      headline('start until the first message is stored, ms', byServer('startup', 'first stored message ms')),
+      headline('memory of an idle broker, MiB', byServer('startup', 'idle broker RSS MiB')),
+      headline('Java client, 64 threads: sends/s', byServer('comparison', 'msgs/s', 'send-sync-64')),
+      headline('Java client, 64 threads: CPU us/send', byServer('comparison', BROKER_CPU, 'send-sync-64')),
+      detail('Java client, 512 in flight: sends/s', byServer('comparison', 'msgs/s', 'send-async')),
+      detail('Java client, 512 in flight: CPU us/send', byServer('comparison', BROKER_CPU, 'send-async')),
+      detail(
+        'Java client, backlog: messages/s',
+        byServer('single-messages', 'msgs/s', 'consume-backlog-128'),
+      ),
+      detail('Java client: transactions/s', byServer('single-messages', 'msgs/s', 'tx')),
+      detail(
+        'Java client, send to receive at 1,000/s: p99 ms',
+        byServer('single-messages', 'p99 ms', 'e2e-1k'),
+      ),
+      headline('gRPC: sends/s', byServer('grpc', 'msgs/s', 'send')),
+      headline('gRPC: CPU us/send', byServer('grpc', 'CPU us/msg', 'send')),
+      headline('gRPC: p99 of a send, ms', byServer('grpc', 'p99 ms', 'send')),
+      detail('gRPC: receives/s', byServer('grpc', 'msgs/s', 'receive')),
+      detail('gRPC: p99 of a receive, ms', byServer('grpc', 'p99 ms', 'receive')),
+    ],
+  },
+  {
+    head: ["Kafka's Java client", 'TernMQ', 'Kafka 4.3.1'],
+    rows: [
+      detail('start until the first record is stored, ms', besideKafka('first stored record, ms')),
+      detail('memory at full load, MiB', besideKafka('RSS at full load, MiB')),
+      headline('produce 1 KiB, uncompressed: records/s', besideKafka('records/s')),
+      detail('produce 1 KiB, uncompressed: CPU us/record', besideKafka('server CPU us/record')),
+      headline('produce JSON, lz4: CPU us/record', besideKafka('lz4: server CPU us/record')),
+      headline('produce JSON, lz4: bytes on disk/record', besideKafka('lz4: bytes on disk/record')),
+      headline('read a backlog of 1 KiB: CPU us/record', besideKafka('backlog: server CPU us/record')),
+      headline('read a backlog of lz4: CPU us/record', besideKafka('lz4 backlog: server CPU us/record')),
+      detail('read a backlog of lz4: records/s', besideKafka('lz4 backlog: records/s')),
+    ],
+  },
+  {
+    head: ['replication', 'TernMQ', 'RocketMQ 5.5.0'],
+    rows: [
+      detail('master and slave: sends/s', byServer('replication', 'msgs/s')),
+      detail('master and slave: CPU us/send', byServer('replication', 'CPU us/msg of both brokers')),
+      detail('a slave catches up: MB/s', byServer('catch-up', 'copied MB/s')),
+      detail(
+        'Raft, confirmed from the page cache: sends/s',
+        inRows('raft', 'msgs/s', [['ternmq-page-cache'], ['rocketmq']]),
+      ),
+      detail(
+        'Raft, outage after the leader is killed: ms',
+        inRows('failover', 'median ms', [
+          ['ternmq', 'kill -9'],
+          ['rocketmq', 'kill -9'],
+        ]),
+      ),
+    ],
+  },
+  {
+    head: ['TernMQ under a C generator', 'one shard', 'two shards'],
+    rows: [detail('100 bytes: sends/s', inRows('shards', 'msgs/s', [['1'], ['2']]))],
+  },
+]
