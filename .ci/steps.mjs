@@ -68,6 +68,11 @@ export const stages = [
       npm('crash-loss', 'test:crash -- loss'),
       npm('mcp', 'test:mcp'),
       npm('terminal', 'test:terminal'),
+      {
+        name: 'node24-nest',
+        command:
+          'PATH="$CI_TOOLS/node24/bin:$PATH" node --test-reporter=./dist/test/harness/reporter.js scripts/packed.mjs nest-new-12-cjs nest-new-12-esm',
+      },
       npm('soak-full', 'bench -- soak'),
     ].map(long),
   ],
