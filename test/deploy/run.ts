@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util'
 import { Lab } from '../faults/lab.ts'
 import { missingOf } from '../faults/tool.ts'
 import { runInNamespaces } from '../harness/namespaces.ts'
-import { print, type Report, runSuite } from '../harness/report.ts'
+import { exitAfterReport, print, type Report, runSuite } from '../harness/report.ts'
 import { checkGroup, checkOneBroker, checkWithUsers } from './compose-checks.ts'
 import { checkClone, checkContainer } from './container-checks.ts'
 import { checkSchemas } from './file-checks.ts'
@@ -87,7 +87,7 @@ if (values.help) process.stdout.write(help)
 else if (unknown !== undefined) {
   process.stderr.write(`--only: there is no part ${unknown}. Parts: ${known.join(', ')}\n`)
   process.exitCode = 2
-} else if (values.inside) await runSuite('deploy', runParts)
+} else if (values.inside) await runSuite('deploy', runParts).then(exitAfterReport)
 else await enter().catch((error) => runSuite('deploy', (report) => report.fail('start', error)))
 
 async function enter(): Promise<void> {

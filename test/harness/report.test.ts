@@ -3,9 +3,10 @@ import { spawnSync } from 'node:child_process'
 import { describe, it } from 'node:test'
 
 /** Runs a suite with this body in a process of its own. */
-function run(body: string): { status: number | null; last: string | undefined; stdout: string } {
-  const program = `import { runSuite } from '${new URL('report.js', import.meta.url)}'
-    await runSuite('suite', async (report) => { ${body} })`
+function run(body: string, after = ''): { status: number | null; last: string | undefined; stdout: string } {
+  const program = `import { exitAfterReport, runSuite } from '${new URL('report.js', import.meta.url)}'
+    await runSuite('suite', async (report) => { ${body} })
+    ${after}`
   const { status, stdout } = spawnSync(
     process.execPath,
     [`--test-reporter=${new URL('reporter.js', import.meta.url)}`, '--input-type=module', '-e', program],
@@ -43,6 +44,14 @@ describe('the report of a suite', () => {
 
   it('fails without a check', () => {
     const { last, status } = run('')
+    assert.deepEqual([status, last], [1, '0 passed, 1 failed, 0 skipped'])
+  })
+
+  it('is complete if the process exits with open handles', () => {
+    const { last, status } = run(
+      `setInterval(() => {}, 1000); report.fail('first', 'lost')`,
+      'exitAfterReport()',
+    )
     assert.deepEqual([status, last], [1, '0 passed, 1 failed, 0 skipped'])
   })
 

@@ -22,6 +22,16 @@ export async function runSuite(name: string, suite: (report: Report) => unknown)
   })
 }
 
+/**
+ * Completes the report and ends the process, even if sockets or child processes are still open.
+ * `--test-force-exit` would cut off the closing line.
+ */
+export function exitAfterReport(): void {
+  // node:test ends its report at this event
+  process.emit('beforeExit', 0)
+  setTimeout(() => process.exit(), 1000).unref()
+}
+
 /** The checks of a suite. Checks may run at the same time, and are printed in the order of their start. */
 export class Report {
   readonly #context: TestContext

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { eventually } from '#ternmq/test/harness/eventually.ts'
 import { runInNamespaces } from '#ternmq/test/harness/namespaces.ts'
-import { print, runSuite } from '#ternmq/test/harness/report.ts'
+import { exitAfterReport, print, runSuite } from '#ternmq/test/harness/report.ts'
 import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { buildJava } from './runner/build.mjs'
 import { containerNetwork, publish, startClients, startServer, ternmq } from './runner/containers.mjs'
@@ -24,7 +24,7 @@ const ending = new Ending()
 const [option] = process.argv.slice(2)
 
 // as the first process of its namespace, it takes all others with it when it ends
-if (option === '--inside' && process.pid === 1) await runSuite('addresses', runInside)
+if (option === '--inside' && process.pid === 1) await runSuite('addresses', runInside).then(exitAfterReport)
 else if (option === undefined) process.exitCode = await enter()
 else {
   print(HELP)
@@ -49,6 +49,7 @@ async function runInside(report) {
   const network = containerNetwork(ending)
   const scene = { dir, network, report, clients: startClients(undefined, dir) }
   await Promise.all([oneContainer(scene), group(scene)])
+  await ending.run()
   if (report.hasFailed) print(`# logs: ${dir}`)
   else rmSync(dir, { recursive: true, maxRetries: 5 })
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { runInNamespaces } from '../../harness/namespaces.ts'
-import { print, type Report, runSuite } from '../../harness/report.ts'
+import { exitAfterReport, print, type Report, runSuite } from '../../harness/report.ts'
 import { Lab } from '../lab.ts'
 import { DISK_NEEDS } from '../small-disk.ts'
 import { missingOf } from '../tool.ts'
@@ -46,7 +46,7 @@ if (values.help) process.stdout.write(help)
 else if (unknown !== undefined)
   refuse(`--only: there is no scenario ${unknown}. Scenarios: ${known.join(', ')}`)
 else if (!/^[1-9]\d*$/.test(values.changes)) refuse('--changes must be a number, at least 1')
-else if (values.inside) await runSuite('cluster', runScenarios)
+else if (values.inside) await runSuite('cluster', runScenarios).then(exitAfterReport)
 else await buildAndEnter().catch((error) => runSuite('cluster', (report) => report.fail('start', error)))
 
 function refuse(reason: string): void {
