@@ -6,8 +6,10 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { type Client, connect, type MessageQueue, type ReceivedMessage } from '#ternmq/client/index.ts'
+import type { BrokerProcess } from '../harness/broker-process.ts'
+import { Ending } from '../harness/test-end.ts'
 import { CrashLoad } from './crash-load.ts'
-import { CrashServer, type FlushMode } from './crash-server.ts'
+import { crashServer, type FlushMode, startListening } from './crash-server.ts'
 import { FeatureLoad, featureFlags } from './features/feature-load.ts'
 import type { FeatureTally } from './features/feature-tally.ts'
 import { isClean, Ledger } from './ledger.ts'
@@ -71,8 +73,9 @@ export interface CrashResult {
 export async function runCrashCycles(options: CrashOptions): Promise<CrashResult> {
   const { flush, seed = String(randomInt(1_000_000_000)) } = options
   const dir = mkdtempSync(join(tmpdir(), 'ternmq-crash-'))
-  const flags = options.hasFeatures ? featureFlags : []
-  const server = await CrashServer.of({ dir, flush, flags })
+  const ending = new Ending()
+  const args = options.hasFeatures ? featureFlags : []
+  const server = await crashServer(ending, { args, dir, flush })
   const cycles = new CrashCycles(server, new SeededRandom(seed), options)
   let result: CrashResult | undefined
   try {
@@ -80,22 +83,23 @@ export async function runCrashCycles(options: CrashOptions): Promise<CrashResult
     if (!result.isClean) result = { ...result, findings: [...result.findings, `seed ${seed}, store ${dir}`] }
     return result
   } catch (error) {
-    throw new Error(`seed ${seed}, store ${dir}; log of the broker: ${server.output}`, { cause: error })
+    throw new Error(`seed ${seed}, store ${dir}; log of the broker: ${server.process.tail}`, { cause: error })
   } finally {
     await cycles.close()
+    await ending.run()
     if (result?.isClean) rmSync(dir, { recursive: true, force: true })
   }
 }
 
 class CrashCycles {
-  readonly #server: CrashServer
+  readonly #server: BrokerProcess
   readonly #random: SeededRandom
   readonly #options: CrashOptions
   readonly #ledger = new Ledger()
   #load: CrashLoad | undefined
   #features: FeatureLoad | undefined
 
-  constructor(server: CrashServer, random: SeededRandom, options: CrashOptions) {
+  constructor(server: BrokerProcess, random: SeededRandom, options: CrashOptions) {
     this.#server = server
     this.#random = random
     this.#options = options
@@ -104,7 +108,7 @@ class CrashCycles {
   async run(): Promise<CrashResult> {
     const [server, ledger] = [this.#server, this.#ledger]
     const { cycles, hasFeatures = false, onCycle } = this.#options
-    await server.start()
+    await startListening(server)
     this.#load = await CrashLoad.start(server.namesrv)
     this.#load.onLine = (line) => ledger.take(line)
     if (hasFeatures) this.#features = await this.#startFeatures()
@@ -113,13 +117,12 @@ class CrashCycles {
       await this.#runAndKill(cycle)
       await checker.check(cycle % FULL_CHECK_CYCLES === 0 || cycle === cycles)
       // not a failure: the broker logs an error when the kill has cut off a record
-      ledger.notes.push(...server.errors)
+      ledger.notes.push(...server.process.stdout.split('\n').filter((line) => line.includes('"level":50')))
       ledger.summary.cycles++
       onCycle?.(ledger)
     }
     await this.#features?.settle()
-    const code = await server.end('SIGTERM')
-    if (code !== 0) throw new Error(`the server did not stop cleanly (exit code ${code})`)
+    await server.stop()
     const tallies = this.#features?.tallies ?? []
     const findings = [...ledger.findings, ...tallies.flatMap((tally) => tally.findings)]
     for (const { feature, wasTried } of tallies)
@@ -132,7 +135,6 @@ class CrashCycles {
   async close(): Promise<void> {
     await this.#features?.close()
     await this.#load?.close()
-    await this.#server.end('SIGKILL')
   }
 
   /** Runs the server under load, kills it, and starts it again. */
@@ -143,16 +145,19 @@ class CrashCycles {
     await this.#load?.go([...TOPICS, `crash-new-${Math.ceil(cycle / NEW_TOPIC_CYCLES)}`])
     const runMsMax = features ? FEATURE_RUN_MS_MAX : RUN_MS_MAX
     await pause(RUN_MS_MIN + below(this.#random, runMsMax - RUN_MS_MIN))
-    await server.end('SIGKILL')
+    await server.kill()
     // some kills hit the server during the recovery from the previous one
-    if (features && fraction(this.#random) < KILL_AT_START_SHARE)
-      await server.startAndKill(below(this.#random, KILL_AT_START_MS_MAX))
+    if (features && fraction(this.#random) < KILL_AT_START_SHARE) {
+      server.spawn()
+      await pause(below(this.#random, KILL_AT_START_MS_MAX))
+      await server.kill()
+    }
     await Promise.all([this.#load?.stop(), features?.stop()])
-    await server.start()
+    await startListening(server)
   }
 
   async #startFeatures(): Promise<FeatureLoad> {
-    const { namesrv, brokerAddress } = this.#server
+    const { namesrv, address: brokerAddress } = this.#server
     // a short run uses short delays only, so that it does not wait long at the end
     const timerMsMax = Math.min(6000, 1000 + this.#options.cycles * 500)
     const random = this.#random.fork('features')

@@ -11,6 +11,7 @@ import {
 } from '#ternmq/client/index.ts'
 import { writeLine } from './load-report.ts'
 import { bodyOf } from './payload.ts'
+import { retryRequest } from './retry-request.ts'
 
 const SENDERS = 32
 const BATCH_COUNT = 20
@@ -99,19 +100,6 @@ function turn(): Promise<void> {
   })
 }
 
-/** Repeats a function that may time out shortly after a start of the broker. */
-async function untilDone(act: () => Promise<void>): Promise<void> {
-  for (;;) {
-    try {
-      await act()
-      return
-    } catch (error) {
-      if (!(error instanceof ClientError) || !error.retriable) throw error
-      await turn()
-    }
-  }
-}
-
 async function main(): Promise<void> {
   const client: Client = await connect({ namesrv })
   // no retries, so that each message is stored at most once
@@ -123,7 +111,7 @@ async function main(): Promise<void> {
   for await (const line of createInterface({ input: process.stdin })) {
     const [command, ...topics] = line.split(' ')
     if (command === 'go') {
-      for (const topic of topics) if (!known.has(topic)) await untilDone(() => consumer.subscribe(topic))
+      for (const topic of topics) if (!known.has(topic)) await retryRequest(() => consumer.subscribe(topic))
       for (const topic of topics) known.add(topic)
       round = new Round(producer, consumer, topics)
     } else if (command === 'stop') await round?.stop()

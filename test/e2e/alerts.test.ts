@@ -97,14 +97,8 @@ class BrokerProcess {
 
   /** Waits until it has noted the responses of the webhook. A kill before that repeats a request. */
   delivered(): Promise<void> {
-    return poll(async () => (await this.metric('ternmq_alert_notices_waiting')) === 0)
+    return until(async () => (await this.metric('ternmq_alert_notices_waiting')) === 0)
   }
-}
-
-/** Like `until`, for conditions that cost requests: it tests one at every 40th turn. */
-function poll(isDone: () => Promise<boolean>): Promise<void> {
-  let turn = 0
-  return until(() => turn++ % 40 === 0 && isDone())
 }
 
 async function startNamesrv(t: TestContext): Promise<TestSystem> {
@@ -115,7 +109,7 @@ async function startNamesrv(t: TestContext): Promise<TestSystem> {
 
 /** Creates `orders` with three messages, and groups that have read none of them. */
 async function fill(client: Client, cli: TestCli, groups: readonly string[]): Promise<void> {
-  await poll(async () => (await cli.run('topic', 'create', 'orders', '--queues', '1')).exitCode === 0)
+  await until(async () => (await cli.run('topic', 'create', 'orders', '--queues', '1')).exitCode === 0)
   await untilTopic(client, 'orders')
   for (const body of ['a', 'b', 'c']) await client.producer().send({ topic: 'orders', body })
   for (const group of groups) {
@@ -182,7 +176,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await broker.delivered()
     await broker.kill()
     await broker.start()
-    await poll(async () => (await cli.run('broker', 'alerts')).exitCode === 0)
+    await until(async () => (await cli.run('broker', 'alerts')).exitCode === 0)
     const open = await cli.json<{ kind: string; isSent: boolean }[]>('broker', 'alerts')
     assert.deepEqual(open.map(({ isSent, kind }) => `${kind} ${isSent}`).sort(), [
       'backlog true',
@@ -221,7 +215,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     const [system, receiver] = [await startNamesrv(t), await AlertReceiver.start(t)]
     const [broker, cli] = [await BrokerProcess.create(t, system.namesrv, receiver), new TestCli(system)]
     await broker.start()
-    await poll(async () => (await cli.run('broker', 'test-alert')).exitCode === 0)
+    await until(async () => (await cli.run('broker', 'test-alert')).exitCode === 0)
     assert.deepEqual(receiver.lines, [`test ${broker.address} firing`])
     receiver.status = 307
     const failed = await cli.run('broker', 'test-alert')
@@ -274,7 +268,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await master.start()
     await fill(client, cli, ['billing'])
     await slave.start()
-    await poll(async () => (await master.metric('ternmq_slave_in_sync')) === 1)
+    await until(async () => (await master.metric('ternmq_slave_in_sync')) === 1)
     await cli.json('broker', 'set', 'alertIgnore', '', '--broker', master.address)
     slave.running.signal('SIGSTOP')
     await client.producer().send({ topic: 'orders', body: 'd' })
@@ -284,7 +278,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await master.running.stop('SIGTERM')
     await master.start()
     // a later alert shows that the new process has checked, and has not taken the slave for removed
-    await poll(
+    await until(
       async () =>
         (await cli.run('broker', 'set', 'alertDiskPercent', '1', '--broker', master.address)).exitCode === 0,
     )
@@ -300,8 +294,8 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await master.delivered()
     assert.deepEqual(slave.logged, [])
     await master.running.stop('SIGTERM')
-    await poll(async () => (await cli.run('broker', 'promote', slave.address)).exitCode === 0)
-    await poll(async () => (await cli.run('offset', 'skip', 'billing', 'orders', '--yes')).exitCode === 0)
+    await until(async () => (await cli.run('broker', 'promote', slave.address)).exitCode === 0)
+    await until(async () => (await cli.run('offset', 'skip', 'billing', 'orders', '--yes')).exitCode === 0)
     await receiver.got('noMembers billing solved')
     // with alertAfterMs=0, each moment in which the slave is out of sync is a problem of its own
     const behind = receiver.notices.filter(({ kind }) => kind === 'replicaBehind')
@@ -331,7 +325,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     /** @returns the leader, once so many members vote and are in sync */
     const settled = async (count: number): Promise<string> => {
       let rows: { member: string; role: string; isInSync: boolean }[] = []
-      await poll(async () => {
+      await until(async () => {
         rows = JSON.parse((await cli.run('broker', 'replication', '--json')).out || '[]')
         return rows.filter(({ isInSync, role }) => isInSync && /LEADER|FOLLOWER/.test(role)).length === count
       })
@@ -352,7 +346,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     await member(second).delivered()
     await cli.json('broker', 'set', 'alertIgnore', 'replicaBehind')
     const last = member(names.find((name) => name !== first && name !== second) ?? '')
-    await poll(async () =>
+    await until(async () =>
       /alertIgnore +replicaBehind/.test((await cli.run('broker', 'config', '--broker', last.address)).out),
     )
     await member(second).kill()

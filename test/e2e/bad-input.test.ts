@@ -2,12 +2,22 @@ import assert from 'node:assert/strict'
 import { randomBytes, randomInt } from 'node:crypto'
 import { connect as openSocket, type Socket } from 'node:net'
 import { describe, it } from 'node:test'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { connect } from '#ternmq/client/index.ts'
 import { decodeCommand, encodeCommand } from '#ternmq/protocol/frame/remoting-command.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem } from '../harness/test-system.ts'
 
 const topic = 'orders'
+
+/** Memory of the buffers in use, without the garbage of earlier tests in this process. */
+function bufferBytes(): number {
+  setFlagsFromString('--expose-gc')
+  // buffers are freed in the background, and the second collection waits for that
+  runInNewContext('gc(); gc()')
+  return process.memoryUsage().arrayBuffers
+}
 
 function rawSocket(system: TestSystem): Promise<Socket> {
   return new Promise((resolve, reject) => {
@@ -160,10 +170,12 @@ describe('a broker that receives invalid data', () => {
           subscription: '*',
         },
       })
+    const beforeBytes = bufferBytes()
     socket.write(Buffer.concat(Array.from({ length: 1000 }, (_, i) => pull(i))))
     // the requested responses have 200 MB
     for (let i = 0; i < 20; i++) assert.equal((await producer.send({ topic, body: 'x' })).status, 'SEND_OK')
-    assert(process.memoryUsage().arrayBuffers < 150_000_000, 'responses must not use unlimited memory')
+    const grownBytes = bufferBytes() - beforeBytes
+    assert(grownBytes < 100_000_000, `unread responses use ${grownBytes} bytes`)
   })
 })
 

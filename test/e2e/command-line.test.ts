@@ -106,7 +106,7 @@ describe('ternmq start', () => {
   it('prints its addresses as text on a terminal', async (t) => {
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t), '--log-format', 'text']
     const server = new ServerProcess(t, args)
-    while (!server.stdout.includes('Ctrl+C')) await Promise.race([server.ended, new Promise(setImmediate)])
+    await server.printed(/Ctrl\+C/)
     assert.match(server.stdout, /TernMQ \S+ is ready \(\d+ ms\)\n {2}NameServer {2}127\.0\.0\.1:\d+\n/)
     // npm forwards Ctrl+C, which the process has also received from the terminal
     const ended = server.stop('SIGINT')

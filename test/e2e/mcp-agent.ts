@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict'
-import { fileURLToPath } from 'node:url'
 import { Client, type ClientOptions, type Transport } from '@modelcontextprotocol/client'
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio'
+import { MAIN } from '../harness/server-process.ts'
 import type { TestEnd } from '../harness/test-end.ts'
-
-const main = fileURLToPath(new URL('dist/program/main.js', import.meta.resolve('ternmq/package.json')))
 
 export type Fields = Readonly<Record<string, unknown>>
 
@@ -35,7 +33,7 @@ export class Agent {
   start(t: TestEnd, words: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<this> {
     return this.connect(
       t,
-      new StdioClientTransport({ command: process.execPath, args: [main, ...words], env }),
+      new StdioClientTransport({ command: process.execPath, args: [MAIN, ...words], env }),
     )
   }
 

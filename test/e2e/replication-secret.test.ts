@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { setTimeout as pause } from 'node:timers/promises'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
@@ -61,7 +60,7 @@ describe('a master whose clients must authenticate', () => {
     const { port } = await system.startSlave()
     const onSlave = ['--broker', `127.0.0.1:${port}`]
     const untilSlave = async (isExpected: (text: string) => boolean, verb = 'users'): Promise<void> => {
-      for (let text = ''; !isExpected(text); text = await acl(verb, ...onSlave)) await pause(50)
+      await until(async () => isExpected(await acl(verb, ...onSlave)), { everyMs: 50 })
     }
     await untilSlave((text) => text.includes('early'))
 

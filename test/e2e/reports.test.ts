@@ -48,7 +48,8 @@ async function setUp(t: TestContext, settings: Record<string, string> = {}) {
     if (OWN_CODES.includes(code)) throw new ClientError('notSupported', 'unknown request', { responseCode })
   }
   const client = await system.client()
-  const producer = client.producer()
+  // hundreds of sends begin at once, and each timeout includes the wait for the others
+  const producer = client.producer({ timeoutMs: 60_000 })
   const create = async (queueCount: number): Promise<void> => {
     await cli.json('topic', 'create', 'orders', '--queues', '2')
     await until(async () => (await client.admin.queues('orders').catch(() => [])).length === queueCount)

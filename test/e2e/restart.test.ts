@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { ClientError } from '#ternmq/client/index.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -73,7 +74,8 @@ describe('a broker that restarts', () => {
         } catch (error) {
           assert(error instanceof ClientError)
           failures.push(error)
-          await untilTurn()
+          // lets other tasks run, as a failed send is repeated immediately
+          await pause(20)
         }
       }
     }
@@ -137,10 +139,3 @@ describe('a broker that restarts', () => {
     await until(() => seen.length === 1)
   })
 })
-
-/** Lets other tasks run, as a failed send is repeated immediately. */
-function untilTurn(): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, 20)
-  })
-}

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Client, Consumer, Producer, ReceivedMessage } from '#ternmq/client/index.ts'
 import { createTestBroker, type TestBroker } from '#ternmq/testing/index.ts'
+import { until } from '../harness/eventually.ts'
 
 const topic = 'audited'
 const QUEUES = 4
@@ -38,7 +39,7 @@ class Audit {
  */
 async function sendNumbers(producer: Producer, queueIndex: number, audit: Audit): Promise<void> {
   for (let number = 0; number < MESSAGES_PER_QUEUE; ) {
-    while (audit.allowed < number) await new Promise((resolve) => setTimeout(resolve, 1))
+    await until(() => audit.allowed >= number, { everyMs: 1 })
     try {
       await producer.send({ topic, body: String(number) }, { queueIndex })
       number++

@@ -201,7 +201,7 @@ describe('a pop consumer', () => {
       },
       { signal: controller.signal },
     )
-    while (begun.length < 2) await new Promise((resolve) => setImmediate(resolve))
+    await until(() => begun.length >= 2)
     await assert.rejects(
       consumer.run(() => undefined),
       { code: 'invalidParameter' },

@@ -76,10 +76,9 @@ function checkReach({ counts, done }: Responses, doneMin: number): void {
   assert.ok(done.size >= doneMin && counts.size >= 4, text)
 }
 
-describe('random requests to a running server', async () => {
-  const { brokerCodes, namesrvCodes } = await supportedRequests()
-
+describe('random requests to a running server', () => {
   it(`a broker responds to them and keeps working (seed ${seed})`, { timeout: 3_600_000 }, async (t) => {
+    const { brokerCodes } = await supportedRequests()
     const kept = await start(t, {})
     const { system } = kept
     const address = system.brokerAddress
@@ -93,6 +92,7 @@ describe('random requests to a running server', async () => {
   it(`a broker with users responds to them and keeps working (seed ${seed})`, {
     timeout: 3_600_000,
   }, async (t) => {
+    const { brokerCodes } = await supportedRequests()
     const kept = await start(t, withUsers)
     const { system } = kept
     const signer = new RequestSigner(root)
@@ -105,6 +105,7 @@ describe('random requests to a running server', async () => {
   })
 
   it(`a NameServer responds to them (seed ${seed})`, { timeout: 3_600_000 }, async (t) => {
+    const { namesrvCodes } = await supportedRequests()
     // a name that none of the random broker registrations uses
     const system = await TestSystem.start(t, { settings: { brokerName: 'broker-apart' } })
     const [host = '', port] = system.namesrv.split(':')

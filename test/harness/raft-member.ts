@@ -4,7 +4,7 @@ import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
-import type { Connection, Disk, Host, Net } from '#ternmq/base/host.ts'
+import type { Clock, Connection, Disk, Host, Net } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
@@ -23,6 +23,8 @@ export class RaftMember {
   system: System | undefined
   /** How far its wall clock is ahead, from its next start on. */
   aheadMs = 0
+  /** Replaces the machine's clock and `aheadMs`, from its next start on. */
+  clock: Clock | undefined
   #plug = new Plug()
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -67,7 +69,7 @@ export class RaftMember {
     const log = { debug: () => undefined, info: put, warn: put, error }
     const { aheadMs, disk } = this
     const host: Host = {
-      clock: Object.assign(new RealClock(), { nowMs: () => Date.now() + aheadMs }),
+      clock: this.clock ?? Object.assign(new RealClock(), { nowMs: () => Date.now() + aheadMs }),
       disk,
       log,
       net: plug.netOf(new RealNet(log)),

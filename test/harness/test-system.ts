@@ -38,7 +38,7 @@ export interface TestSystemOptions {
   readonly onDisk?: boolean
   /** Gateways of the broker in addition to RocketMQ's. */
   readonly gateways?: readonly GatewayKind[]
-  /** Default: the clock of this machine. */
+  /** Clock of the brokers. Default: that of this machine. */
   readonly clock?: Clock
   /** Settings of the broker, by name. */
   readonly settings?: Readonly<Record<string, string>>
@@ -226,7 +226,9 @@ export class TestSystem {
     const isBroker = part === 'broker'
     const parts = { hasNamesrv: !isBroker, hasBroker: isBroker }
     const gateways = this.#gateways
-    const system = new System({ host: this.#host, config, processId: process.pid, gateways, ...parts })
+    // a NameServer would drop its brokers as silent when a test advances the clock
+    const host = isBroker ? this.#host : { ...this.#host, clock: new RealClock() }
+    const system = new System({ host, config, processId: process.pid, gateways, ...parts })
     await system.start()
     return system
   }

@@ -12,7 +12,7 @@ import {
   Tag,
 } from '#ternmq/nestjs/index.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { until } from './test-app.ts'
+import { until } from '../harness/eventually.ts'
 
 const shipped: unknown[] = []
 const stock = { isOpen: true }

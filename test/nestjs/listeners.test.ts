@@ -35,7 +35,8 @@ import {
   Tag,
 } from '#ternmq/nestjs/index.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { startApp, until } from './test-app.ts'
+import { until } from '../harness/eventually.ts'
+import { startApp } from './test-app.ts'
 
 interface Order {
   readonly id: number

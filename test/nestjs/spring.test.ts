@@ -11,7 +11,8 @@ import {
   RocketReply,
 } from '#ternmq/nestjs/index.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { startApp, until } from './test-app.ts'
+import { until } from '../harness/eventually.ts'
+import { startApp } from './test-app.ts'
 
 const orders = (body: string, rest: object = {}) => ({ topic: 'orders', body, ...rest })
 

@@ -15,12 +15,3 @@ export async function startApp(
   class App {}
   return NestFactory.createApplicationContext(App, { logger: false, abortOnError: false })
 }
-
-/** Waits until the condition is true. */
-export async function until(isDone: () => boolean, withinMs = 60_000): Promise<void> {
-  const deadlineMs = performance.now() + withinMs
-  while (!isDone()) {
-    if (performance.now() > deadlineMs) throw new Error(`timeout while waiting for ${isDone.toString()}`)
-    await new Promise((resolve) => setTimeout(resolve, 3))
-  }
-}

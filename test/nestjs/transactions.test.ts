@@ -10,7 +10,8 @@ import {
   TransactionListener,
 } from '#ternmq/nestjs/index.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { startApp, until } from './test-app.ts'
+import { until } from '../harness/eventually.ts'
+import { startApp } from './test-app.ts'
 
 /** An order of the application, with the result of its transaction. */
 interface OrderRow {

@@ -15,7 +15,7 @@ import { firstValueFrom, lastValueFrom, of, toArray } from 'rxjs'
 import type { Client } from '#ternmq/client/index.ts'
 import { RocketClientProxy, RocketContext, RocketServer } from '#ternmq/nestjs/index.ts'
 import { createTestBroker } from '#ternmq/testing/index.ts'
-import { until } from './test-app.ts'
+import { until } from '../harness/eventually.ts'
 
 const events: unknown[] = []
 

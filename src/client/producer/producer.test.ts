@@ -152,7 +152,7 @@ describe('Producer', () => {
     assert.equal(random?.body.length, 8000)
   })
 
-  it('uses the configured compression, and rejects one whose codec is missing', async () => {
+  it('uses the configured compression', async () => {
     const cluster = await TestCluster.of('a')
     cluster.topic('orders', 1)
     const producer = await producerOf(cluster, { compression: 'lz4' })
@@ -160,7 +160,12 @@ describe('Producer', () => {
     const [request] = cluster.broker('a').requestsOf(SEND_MESSAGE_V2)
     assert.equal(request?.integer('f'), 0x101)
     assert.deepEqual(decompressBody(request?.body ?? Buffer.alloc(0), 0x101, 5000), Buffer.alloc(4096, 'a'))
-    if (optionalCodec('zstd')) return
+  })
+
+  it('rejects a compression whose codec is missing', {
+    skip: optionalCodec('zstd') !== undefined,
+  }, async () => {
+    const cluster = await TestCluster.of('a')
     await assert.rejects(producerOf(cluster, { compression: 'zstd' }), {
       code: 'notSupported',
       message: /Node\.js 22\.15/,

@@ -1,6 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
+import { until } from '../../harness/eventually.ts'
 import { retryRequest } from '../retry-request.ts'
 import { DedupScenario } from './dedup-scenario.ts'
 import { DelayScenario } from './delay-scenario.ts'
@@ -99,8 +100,10 @@ export class FeatureLoad {
     for (const scenario of this.#scenarios) await retryRequest(async () => scenario.finish?.())
     this.#begin((scenario, round) => scenario.consume(round))
     const deadlineMs = performance.now() + SETTLE_MS_MAX
-    while (performance.now() < deadlineMs && !this.#scenarios.every(({ isSettled }) => isSettled))
-      await pause(50)
+    // after the deadline, the checks name what is missing
+    const isOver = (): boolean =>
+      performance.now() > deadlineMs || this.#scenarios.every(({ isSettled }) => isSettled)
+    await until(isOver, { withinMs: Number.POSITIVE_INFINITY })
     await pause(UNEXPECTED_WAIT_MS)
     await this.stop()
     for (const scenario of this.#scenarios) await scenario.check()

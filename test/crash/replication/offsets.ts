@@ -1,4 +1,5 @@
-import { setTimeout as pause } from 'node:timers/promises'
+import assert, { AssertionError } from 'node:assert/strict'
+import { eventually, until } from '../../harness/eventually.ts'
 import { retryRequest } from '../retry-request.ts'
 import type { Cluster } from './cluster.ts'
 import { type Commit, GROUP } from './group-reader.ts'
@@ -16,25 +17,29 @@ export async function assertCommitted(cluster: Cluster, expected: readonly Commi
   const { client } = cluster
   for (const { offset, queue } of expected) {
     await untilMasterKnown(cluster, queue.topic)
-    for (;;) {
+    const check = async (): Promise<void> => {
       const committed = (await retryRequest(() => client.admin.committedOffset(GROUP, queue))) ?? 0
       const end = await retryRequest(() => client.admin.maxOffset(queue))
-      if (committed >= offset && committed <= end) break
-      if (performance.now() > deadlineMs)
-        throw new Error(
-          `${queue.topic} ${queue.queueId}: offset ${offset} was committed, now it is ${committed}, and the queue ends at ${end}`,
-        )
-      await pause(POLL_MS)
+      assert.ok(
+        committed >= offset && committed <= end,
+        `${queue.topic} ${queue.queueId}: offset ${offset} was committed, now it is ${committed}, and the queue ends at ${end}`,
+      )
     }
+    await eventually(check, {
+      what: 'a committed offset',
+      withinMs: Math.round(deadlineMs - performance.now()),
+      everyMs: POLL_MS,
+      isFinal: (error) => !(error instanceof AssertionError),
+    })
   }
 }
 
 /** Without a master in the route, clients ask the slave. */
 async function untilMasterKnown({ client, master }: Cluster, topic: string): Promise<void> {
   const address = `127.0.0.1:${master.ports.broker}`
-  for (;;) {
+  const isKnown = async (): Promise<boolean> => {
     const { brokerDatas } = await retryRequest(() => client.admin.route(topic), 'topicNotExist')
-    if (brokerDatas.some(({ brokerAddrs }) => brokerAddrs.get(0) === address)) return
-    await pause(POLL_MS)
+    return brokerDatas.some(({ brokerAddrs }) => brokerAddrs.get(0) === address)
   }
+  await until(isKnown, { what: `the master in the route of ${topic}`, everyMs: POLL_MS })
 }

@@ -481,7 +481,7 @@ class FaultyFile implements File {
   }
 
   #write(buffers: readonly Buffer[], position: number, sizeBytes: number): number {
-    const bytes = Buffer.concat(buffers).subarray(0, sizeBytes)
+    const bytes = copyOf(buffers).subarray(0, sizeBytes)
     if (bytes.length === 0 && bytesIn(buffers) > 0) throw errnoError('ENOSPC', 'write', this.#path)
     // the kernel must read pages that are written in part
     const end = position + bytes.length
@@ -521,4 +521,17 @@ function bytesIn(buffers: readonly Buffer[]): number {
   let sizeBytes = 0
   for (const buffer of buffers) sizeBytes += buffer.length
   return sizeBytes
+}
+
+/** Never written. */
+const ZEROS = Buffer.alloc(4 * 1024 * 1024)
+
+/** Returns a copy for reading only. Zeros are not copied: each new store writes megabytes of them as its reserve. */
+function copyOf(buffers: readonly Buffer[]): Buffer {
+  const [first] = buffers
+  if (first && buffers.length === 1 && first.length > PAGE_BYTES) {
+    const zeros = ZEROS.subarray(0, first.length)
+    if (zeros.equals(first)) return zeros
+  }
+  return Buffer.concat(buffers)
 }

@@ -9,6 +9,9 @@ interface Page {
   owner: PageImage | undefined
 }
 
+/** Shared by all pages that are filled with zeros, such as those of a store's reserve files. */
+const ZERO_PAGE: Page = { bytes: Buffer.alloc(PAGE_BYTES), owner: undefined }
+
 /**
  * Content of a file in memory. Ranges that were never written take no space. Clones share pages
  * until one of them is written.
@@ -114,7 +117,10 @@ export class PageImage {
     while (done < bytes.length) {
       const { index, within, count } = step(position + done, bytes.length - done)
       if (this.#pages.size >= pageCountMax && !this.#pages.has(index)) break
-      bytes.copy(this.#pageToWrite(index), within, done, done + count)
+      if (count === PAGE_BYTES && ZERO_PAGE.bytes.compare(bytes, done, done + count) === 0) {
+        this.#lost.delete(index)
+        this.#pages.set(index, ZERO_PAGE)
+      } else bytes.copy(this.#pageToWrite(index), within, done, done + count)
       done += count
     }
     if (done > 0) this.#sizeBytes = Math.max(this.#sizeBytes, position + done)

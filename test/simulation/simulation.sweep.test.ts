@@ -8,8 +8,7 @@ import type { ScheduleKind } from './schedule-kind.ts'
 import { type Failure, runSchedules } from './schedules.ts'
 import { storeSchedules } from './store/store-schedules.ts'
 
-// Runs a few schedules of `npm run test:faults -- simulation`. They run outside of the test
-// functions, as the test runner's tracking of promises would make them 50 % slower.
+// Runs a few schedules of `npm run test:faults -- simulation`.
 const parts: readonly (readonly [ScheduleKind, number])[] = [
   [storeSchedules, 50],
   [replicationSchedules, 150],
@@ -17,23 +16,14 @@ const parts: readonly (readonly [ScheduleKind, number])[] = [
   [raftSchedules, 4],
   [kafkaSchedules, 1],
 ]
-const reports = await runParts()
-
-async function runParts() {
-  const all: { kind: ScheduleKind; failures: readonly Failure[]; count: number }[] = []
-  for (const [kind, count] of parts) {
-    const failures: Failure[] = []
-    const failed = (failure: Failure): boolean => failures.push(failure) < 3
-    const report = await runSchedules(kind, { from: 0, count, step: 1 }, { failed })
-    all.push({ kind, failures, count: report.count })
-  }
-  return all
-}
 
 describe('Simulated faults', () => {
-  for (const { kind, failures, count } of reports) {
-    it(`violate no invariant: ${kind.about}`, (t) => {
-      t.diagnostic(`${count} schedules`)
+  for (const [kind, count] of parts) {
+    it(`violate no invariant: ${kind.about}`, async (t) => {
+      const failures: Failure[] = []
+      const failed = (failure: Failure): boolean => failures.push(failure) < 3
+      const report = await runSchedules(kind, { from: 0, count, step: 1 }, { failed })
+      t.diagnostic(`${report.count} schedules`)
       assert.deepEqual(failures, [])
     })
   }
