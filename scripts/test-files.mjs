@@ -3,7 +3,6 @@ import { createHook } from 'node:async_hooks'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import { after, afterEach, before, describe } from 'node:test'
 import { inspect } from 'node:util'
 import { runInThisContext } from 'node:vm'
 
@@ -13,7 +12,12 @@ const SWEEP_TAG = '[sweep]'
 const EXIT_MS_MAX = 15_000
 
 const require = createRequire(import.meta.url)
-const { it } = require('node:test')
+// not imported, because the first import fixes the exports that test files get
+const api = require('node:test')
+const { after, afterEach, before, describe, it } = api
+
+/** The file whose tests are being added. */
+let loading = ''
 
 /** Whether all tests of the file are sweeps. */
 export function isSweepFile(file) {
@@ -30,29 +34,30 @@ export function runFiles(files, { tier, fileMsMax = Number.POSITIVE_INFINITY }) 
   // with a virtual clock several times slower. The map is needed only while the suites are built.
   const tracking = hooksEnabledBy(() => before(() => undefined))
   const throwUncaught = watchUncaught()
+  if (tier !== 'all' && files.some(hasTaggedSweep)) api.it = itOfTier(tier)
   for (const file of files) {
     describe(file, { timeout: fileMsMax }, () => {
       before(() => {
         for (const hook of tracking) hook.disable()
       })
       afterEach(throwUncaught)
-      addTests(file, tier)
+      loading = file
+      // unlike `import`, this adds the tests before the suite is complete
+      require(resolve(file))
       if (file === files.at(-1)) after(() => setTimeout(endAnyway, EXIT_MS_MAX, files).unref())
     })
   }
 }
 
-/** Adds the tests of a file that belong to the tier. A name pattern would report the others as skipped. */
-function addTests(file, tier) {
-  // a failure names the file that has called `it`
-  const callInFile = runInThisContext('(it, args) => it(...args)', resolve(file))
-  const itOfTier = (...args) => args[0].includes(SWEEP_TAG) === (tier === 'sweeps') && callInFile(it, args)
-  const isMixed = tier !== 'all' && !isSweepFile(file) && hasTaggedSweep(file)
-  require('node:test').it = isMixed ? Object.assign(itOfTier, it) : it
-  // updates the named exports, which `syncBuiltinESMExports` does not do for this module
-  require('node:test')
-  // unlike `import`, this adds the tests before the suite is complete
-  require(resolve(file))
+/** An `it` that leaves out the tests of other tiers. A name pattern would report them as skipped. */
+function itOfTier(tier) {
+  const add = (name, ...rest) => {
+    const isSweep = isSweepFile(loading) || name.includes(SWEEP_TAG)
+    if (isSweep !== (tier === 'sweeps')) return undefined
+    // a failure names the file of the caller
+    return runInThisContext('(it, args) => it(...args)', resolve(loading))(it, [name, ...rest])
+  }
+  return Object.assign(add, it)
 }
 
 function hooksEnabledBy(run) {

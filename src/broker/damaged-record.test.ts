@@ -169,7 +169,7 @@ describe('one damaged record', () => {
   })
 
   for (const stop of ['a kill', 'a clean stop']) {
-    it(`affects only itself, whatever the broker wrote it for, after ${stop}`, async () => {
+    it(`affects only itself, whatever the broker wrote it for, after ${stop} [sweep]`, async () => {
       const tx = await busy()
       const records = writtenBy(tx)
       if (stop === 'a clean stop') await tx.close()

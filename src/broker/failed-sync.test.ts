@@ -122,7 +122,7 @@ async function failOneSync(flushDiskType: FlushDiskType, failing: number): Promi
 
 describe('a broker with one failed sync', () => {
   for (const flushDiskType of ['ASYNC_FLUSH', 'SYNC_FLUSH'] as const) {
-    it(`loses nothing in a later power failure: ${flushDiskType}`, async () => {
+    it(`loses nothing in a later power failure: ${flushDiskType} [sweep]`, async () => {
       const paths = await failOneSync(flushDiskType, -1)
       for (const part of [
         'commitlog',

@@ -107,7 +107,7 @@ describe('a broker with too many open files', () => {
     ['a long time', Number.POSITIVE_INFINITY, false],
     ['its lock could not be checked', Number.POSITIVE_INFINITY, true],
   ] as const)
-    it(`recovers by itself after ${when}, and loses nothing`, async () => {
+    it(`recovers by itself after ${when}, and loses nothing [sweep]`, async () => {
       let first = 0
       while (await failFrom(first, countMax, isLockUnchecked)) first += STRIDE
       assert(first > 100, `${first} calls`)

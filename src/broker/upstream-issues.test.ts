@@ -17,7 +17,7 @@ function newDisk(): FaultyDisk {
 // problems reported by users of RocketMQ; docs/operations/reliability.md lists the resulting rules and their
 // tests
 describe('A broker in the situation of a RocketMQ issue', () => {
-  it('apache/rocketmq#1094, #1440, #7790, #9711: loses no committed offset in a kill, whenever the files were written', async () => {
+  it('apache/rocketmq#1094, #1440, #7790, #9711: loses no committed offset in a kill, whenever the files were written [sweep]', async () => {
     let disk = newDisk()
     let test = opened(disk)
     test.topic('orders', 1)
@@ -62,7 +62,7 @@ describe('A broker in the situation of a RocketMQ issue', () => {
     await test.close()
   })
 
-  it('apache/rocketmq#2709, #4425: refuses messages as busy while the disk is slow, and accepts them again afterwards', async () => {
+  it('apache/rocketmq#2709, #4425: refuses messages as busy while the disk is slow, and accepts them again afterwards [sweep]', async () => {
     const disk = newDisk()
     const test = opened(disk, { commitLogFileBytes: 4 * 1024 * 1024 })
     test.topic('orders', 1)

@@ -410,7 +410,7 @@ describe('NameServer and hostile input', () => {
     fc.json().map((text) => Buffer.from(text)),
   )
 
-  it('responds or throws a typed error, whatever the request', async () => {
+  it('responds or throws a typed error, whatever the request [sweep]', async () => {
     const codes = fc.constantFrom(...Object.keys(new Trial().server.handlers()).map(Number))
     const trial = new Trial()
     await fc.assert(

@@ -278,7 +278,7 @@ const action: fc.Arbitrary<Action> = fc.oneof(
 )
 
 describe('RouteTable compared with a model', () => {
-  it('has the same state after every step of random operations', () => {
+  it('has the same state after every step of random operations [sweep]', () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 40 }), (actions) => {
         const [table, model] = [new RouteTable(), new RouteModel()]

@@ -131,7 +131,7 @@ describe('RemotingServer', () => {
     assert.equal(ends.clock.timerCount, 0)
   })
 
-  it('never mixes bytes of two connections (issue apache/rocketmq#10911)', async () => {
+  it('never mixes bytes of two connections (issue apache/rocketmq#10911) [sweep]', async () => {
     for (const seed of [1, 2, 3, 4, 5]) await interleave(seed)
   })
 })

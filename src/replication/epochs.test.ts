@@ -56,7 +56,7 @@ class ModelBroker {
 }
 
 describe('epochs', () => {
-  it('show exactly up to where two logs are the same, whoever was master and whatever was lost', () => {
+  it('show exactly up to where two logs are the same, whoever was master and whatever was lost [sweep]', () => {
     const seen = { takeovers: 0, losses: 0, diverged: 0, continued: 0 }
     for (let seed = 1; seed <= 400; seed++) runModel(new SeededRandom(seed), seen)
     for (const [name, count] of Object.entries(seen)) assert.ok(count > 100, `${name}: ${count}`)
@@ -78,7 +78,7 @@ describe('epochs', () => {
     assert.equal(commonEnd({ epochs: [], end: 10 }, other), undefined)
   })
 
-  it('stay few after very many starts, and survive a restart', () => {
+  it('stay few after very many starts, and survive a restart [sweep]', () => {
     const disk = newDisk()
     const epochs = new Epochs(disk, '/store')
     for (let i = 0; i < 1500; i++) epochs.begin(100, `empty ${i}`)

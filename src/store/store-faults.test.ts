@@ -104,7 +104,7 @@ describe('MessageStore on a full disk', () => {
     assert.deepEqual(await bodiesAfter(afterKill(disk), test.store.settings), bodies)
   })
 
-  it('makes space by deleting its oldest messages, even if they filled it before the first checkpoint (apache/rocketmq#2260)', async () => {
+  it('makes space by deleting its oldest messages, even if they filled it before the first checkpoint (apache/rocketmq#2260) [sweep]', async () => {
     const { test, disk } = opened({
       commitLogFileBytes: 1024 * 1024,
       consumeQueueFileBytes: 20 * 1000,
@@ -135,7 +135,7 @@ describe('MessageStore on a full disk', () => {
     await closing
   })
 
-  it('also does so if small messages leave no space for the first checkpoint', async () => {
+  it('also does so if small messages leave no space for the first checkpoint [sweep]', async () => {
     const { test, disk } = opened({
       commitLogFileBytes: 256 * 1024,
       consumeQueueFileBytes: 20 * 1000,
@@ -588,7 +588,7 @@ describe('MessageStore whose disk fails to sync', () => {
       }
     })
 
-    it(`reads the entries of a busy queue from the log if its pages are ${failedSync}`, async () => {
+    it(`reads the entries of a busy queue from the log if its pages are ${failedSync} [sweep]`, async () => {
       const { test, disk } = opened(BUSY, newDisk(failedSync))
       const count = 200_000
       for (let at = 0; at < count; ) {

@@ -265,7 +265,7 @@ describe('A store written by RocketMQ 5.3.3', () => {
   })
 
   for (const name of STORES) {
-    it(`gets its queues and index again from the log alone: ${name}`, async () => {
+    it(`gets its queues and index again from the log alone: ${name} [sweep]`, async () => {
       const kept = openFixture(name)
       const rebuilt = openFixture(name, (disk) => {
         remove(disk, '/store/consumequeue')
@@ -295,7 +295,7 @@ describe('A store written by RocketMQ 5.3.3', () => {
     await kept.store.close()
   })
 
-  it('opens in a real folder as in memory', async (t) => {
+  it('opens in a real folder as in memory [sweep]', async (t) => {
     const dir = mkdtempSync(join(tmpdir(), 'ternmq-'))
     t.after(() => rmSync(dir, { recursive: true }))
     const disk = new RealDisk()

@@ -36,7 +36,7 @@ describe('a test broker with replicas', () => {
     assert.equal((await broker.waitFor('orders')).length, 1)
   })
 
-  it('moves hours forward without an election, and delivers a delayed message at its time', async () => {
+  it('moves hours forward without an election, and delivers a delayed message at its time [sweep]', async () => {
     await using broker = await createTestBroker({ replicas: 3, topics: ['reminders'] })
     const producer = (await broker.connect()).producer()
     await producer.send({ topic: 'reminders', body: 'a', delayMs: 3 * 3_600_000 })

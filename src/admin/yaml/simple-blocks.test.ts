@@ -48,7 +48,7 @@ describe('yamlLines', () => {
 describe('readSimpleBlocks', () => {
   const text = `# a comment\n${yamlLines(exported).join('\n')} # another\n`
 
-  it('reads an export, and returns what the library returns or nothing, however it is changed', () => {
+  it('reads an export, and returns what the library returns or nothing, however it is changed [sweep]', () => {
     assert.ok(readSimpleBlocks(text))
     const random = new SeededRandom(1)
     const below = (end: number): number => random.u32() % end

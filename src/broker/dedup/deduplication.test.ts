@@ -298,7 +298,7 @@ describe('Deduplication', () => {
     await run.test.close()
   })
 
-  it('agrees with a simple model in random sequences of sends, pauses and restarts', async () => {
+  it('agrees with a simple model in random sequences of sends, pauses and restarts [sweep]', async () => {
     const step = fc.oneof(
       { weight: 6, arbitrary: fc.record({ key: fc.nat(4), inTurn: fc.boolean() }) },
       { weight: 2, arbitrary: fc.record({ waitMs: fc.nat(WINDOW_MS) }) },

@@ -161,7 +161,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('keeps the order of a level, and delivers many messages that are due at the same time', async () => {
+  it('keeps the order of a level, and delivers many messages that are due at the same time [sweep]', async () => {
     const test = BrokerFixture.open()
     test.topic('orders', 1)
     const sent = Array.from({ length: 3000 }, (_, i) => `m${i}`)
@@ -205,7 +205,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('delivers messages that were due during a downtime once, whenever the broker was killed', async () => {
+  it('delivers messages that were due during a downtime once, whenever the broker was killed [sweep]', async () => {
     for (const killAfterMs of [0, 500, 999, 1000, 1001, 1500, 4000, 6000, 9000]) {
       const first = faultyBroker()
       first.test.topic('orders', 1)
@@ -463,7 +463,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('needs little memory when many large messages are due at the same time', async () => {
+  it('needs little memory when many large messages are due at the same time [sweep]', async () => {
     const test = BrokerFixture.open({
       store: { commitLogFileBytes: 64 * 1024 * 1024, cacheBytesMax: 8 * 1024 * 1024 },
     })
@@ -477,7 +477,7 @@ describe('DelaySchedule', () => {
     await test.close()
   })
 
-  it('agrees with a model through sends, pauses, stops, kills and full disks', async () => {
+  it('agrees with a model through sends, pauses, stops, kills and full disks [sweep]', async () => {
     const ms = fc.integer({ min: 1, max: 3000 })
     const step = fc.oneof(
       {

@@ -259,7 +259,7 @@ describe('ConsumerFilters', () => {
     assert.throws(() => filters.require('CG_FIX_SQL', 'F_NORMAL', 0), { kind: 'subscriptionParseFailed' })
   })
 
-  it('stores no more filters than can be read again', () => {
+  it('stores no more filters than can be read again [sweep]', () => {
     const { filters } = newTable()
     const long = `a = '${'\u0003'.repeat(4000)}'`
     for (let i = 0; i < 3000; i++) runToEnd(filters.registering(`g${i}`, [sql('a', long, 1n)]))

@@ -302,7 +302,7 @@ function modelResult(term: Term, properties: Properties): string {
 }
 
 describe('CompiledSql', () => {
-  it('gives the same results as a simple interpreter of the same rules', () => {
+  it('gives the same results as a simple interpreter of the same rules [sweep]', () => {
     const scan = new PropertyScan()
     const properties = fc.dictionary(fc.constantFrom(...names), texts, { noNullPrototype: true })
     const tally: Record<string, number> = {}

@@ -130,7 +130,7 @@ async function diesInRounds(call: number): Promise<FaultyDisk> {
 }
 
 describe('Metadata', () => {
-  it('reads all values that it has written, even those that clients may not send', async () => {
+  it('reads all values that it has written, even those that clients may not send [sweep]', async () => {
     const { other, metadata, clock, disk } = started('ASYNC_FLUSH')
     other.words = new Array<string>(FAST_JSON_LIMITS.valuesMax + 1).fill('w')
     other.add('last')
@@ -228,7 +228,7 @@ describe('Metadata', () => {
     assert.deepEqual(wordsAfterPowerLoss(disk), [[], ['offset']])
   })
 
-  it('never restores old changes next to newer ones after a power failure', async () => {
+  it('never restores old changes next to newer ones after a power failure [sweep]', async () => {
     for (let at = 0, isLost = true; isLost; at++) {
       const disk = await diesInRounds(at)
       isLost = disk.hasCrashed
@@ -437,7 +437,7 @@ describe('Metadata with a large table', () => {
     assert.equal(started('ASYNC_FLUSH', disk.afterProcessKill()).rounds.begun, '2')
   })
 
-  it('loses no change when the power fails or the process is killed while it is written', async () => {
+  it('loses no change when the power fails or the process is killed while it is written [sweep]', async () => {
     for (let at = 0, hasCrashed = true; hasCrashed; at++) {
       const { other, clock, disk, metadata } = await withLargeTable()
       other.add('durable')

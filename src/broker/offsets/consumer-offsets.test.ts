@@ -180,7 +180,7 @@ function keyOf({ group, topic, queueId }: { group: string; topic: string; queueI
 }
 
 describe('ConsumerOffsets', () => {
-  it('restore all confirmed changes after a kill, for any sequence of commits, resets, pulls and deletions', () => {
+  it('restore all confirmed changes after a kill, for any sequence of commits, resets, pulls and deletions [sweep]', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 24 }), (steps) => new OffsetsRun().run(steps)),
       { numRuns: 10_000 },

@@ -233,7 +233,7 @@ const SCENARIO: readonly Step[] = [
 ]
 
 describe('pops from a broker that crashes', () => {
-  it('lose no message and deliver none to two clients, at whichever write the broker is killed', async () => {
+  it('lose no message and deliver none to two clients, at whichever write the broker is killed [sweep]', async () => {
     const whole = new CrashRun()
     const before = whole.disk.opCount
     const writes: number[] = []
@@ -253,7 +253,7 @@ describe('pops from a broker that crashes', () => {
     }
   })
 
-  it('redeliver once if a kill leaves a copy and later check points, but not the record of the copy', async () => {
+  it('redeliver once if a kill leaves a copy and later check points, but not the record of the copy [sweep]', async () => {
     for (const [write, share] of [0, 1, 2].flatMap((each) =>
       [0, 0.3, 0.6, 0.9].map((part) => [each, part]),
     )) {
@@ -300,7 +300,7 @@ describe('pops from a broker that crashes', () => {
     }
   })
 
-  it('lose no message and deliver none to two clients, for any steps and any time of the kill', async () => {
+  it('lose no message and deliver none to two clients, for any steps and any time of the kill [sweep]', async () => {
     const shares = fc.constantFrom(0, 0.2, 0.5, 0.8, 1)
     await fc.assert(
       fc.asyncProperty(
@@ -319,7 +319,7 @@ describe('pops from a broker that crashes', () => {
 })
 
 describe('pops from a broker whose machine loses power', () => {
-  it('redeliver messages if the revive log has lost their check points but the offsets are stored', async () => {
+  it('redeliver messages if the revive log has lost their check points but the offsets are stored [sweep]', async () => {
     let hidden = 0
     for (const outcome of ['lost', 'torn'] as const) {
       for (let popMs = 4700; popMs < 5200; popMs += 50) {

@@ -292,7 +292,7 @@ class World {
 }
 
 describe('the state of Kafka producers', () => {
-  it('equals that of the log after random sends, failed writes, crashes and changes of the master', async () => {
+  it('equals that of the log after random sends, failed writes, crashes and changes of the master [sweep]', async () => {
     for (let seed = 1; seed <= SEEDS; seed++) {
       const world = new World(seed)
       try {

@@ -146,7 +146,7 @@ describe('idempotent producers', () => {
     assert.equal(await kindOf({ firstSequence: 9 }), 'new')
   })
 
-  it('are limited in number, except those with an open transaction', async (t) => {
+  it('are limited in number, except those with an open transaction [sweep]', async (t) => {
     const { clock, kafka, producers } = setUp(t, LARGE_FILES)
     await kafka.sendOpen(0, 'open')
     for (let producerId = 1; producerId <= QUEUE_PRODUCERS_MAX; producerId++) kafka.put({ producerId })

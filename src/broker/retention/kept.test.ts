@@ -406,7 +406,7 @@ describe('start offsets', () => {
 })
 
 describe('kept records after crashes', () => {
-  it('survive one at each call to the disk while they are carried forward', async () => {
+  it('survive one at each call to the disk while they are carried forward [sweep]', async () => {
     const first = new TestKept()
     const [compacted, forever] = [first.topic('C', COMPACT), first.topic('F', FOREVER)]
     const sent = { C: putMany(first, compacted, 30, 15), F: putMany(first, forever, 20, 5) }
@@ -453,7 +453,7 @@ describe('kept records after crashes', () => {
     assert.deepEqual(await next.read('T'), lastOfKeys(sent))
   })
 
-  it('agree with a model under random operations', async () => {
+  it('agree with a model under random operations [sweep]', async () => {
     for (let seed = 1; seed <= 2; seed++) await new Model(seed).run(30)
   })
 })

@@ -343,7 +343,7 @@ describe('retries when the broker is killed', () => {
     },
   )
 
-  it('add one retry each time, and end with a single dead letter per message', async () => {
+  it('add one retry each time, and end with a single dead letter per message [sweep]', async () => {
     const property = fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
       const timesMax = 3
       const clock = new VirtualClock(TEST_START_MS)

@@ -96,7 +96,7 @@ describe('a large batch', () => {
     })
   }
 
-  it('follows an earlier one, and begins a new file if it does not fit', async (t) => {
+  it('follows an earlier one, and begins a new file if it does not fit [sweep]', async (t) => {
     const { test, results, send, ended } = setUp(t)
     const names = ['a', 'b', 'c', 'd', 'e', 'f']
     await ended(Promise.all(names.map((name) => send(messages(name)))))

@@ -272,7 +272,7 @@ describe('TimerSchedule', () => {
     await second.test.close()
   })
 
-  it('loses and repeats nothing, whenever a kill or a power failure happens', async () => {
+  it('loses and repeats nothing, whenever a kill or a power failure happens [sweep]', async () => {
     for (const afterMs of [0, 1500, 4390, 4400, 7777]) {
       for (const isPowerCut of [false, true]) {
         const first = faultyBroker()
@@ -332,7 +332,7 @@ describe('TimerSchedule', () => {
     }
   })
 
-  it('skips damaged records, and delivers the others', async () => {
+  it('skips damaged records, and delivers the others [sweep]', async () => {
     const cases = [[0], [1], [3], [1, 2], [0, 1, 2, 3]]
     for (const [damaged, isIndexed] of cases.flatMap((each) => [
       [each, true] as const,
@@ -459,7 +459,7 @@ describe('TimerSchedule', () => {
     assert.equal(isClosed, true)
   })
 
-  it('agrees with a model through sends, deletions, pauses, kills, snapshots and expiring files', async () => {
+  it('agrees with a model through sends, deletions, pauses, kills, snapshots and expiring files [sweep]', async () => {
     const step = fc.oneof(
       {
         weight: 6,

@@ -186,7 +186,7 @@ const STORY: readonly Step[] = [
 ]
 
 describe('transactions of a broker that crashes', () => {
-  it('end once, wherever in their sequence the broker is killed', async () => {
+  it('end once, wherever in their sequence the broker is killed [sweep]', async () => {
     const whole = new CrashRun()
     const before = whole.tx.disk.opCount
     const writes: number[] = []
@@ -205,7 +205,7 @@ describe('transactions of a broker that crashes', () => {
     }
   })
 
-  it('end once, whatever producers request and whenever the broker is killed', async () => {
+  it('end once, whatever producers request and whenever the broker is killed [sweep]', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(step, { minLength: 4, maxLength: 24 }),

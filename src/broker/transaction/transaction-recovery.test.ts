@@ -99,7 +99,7 @@ describe('TransactionRecovery', () => {
     await again.close()
   })
 
-  it('continues transactions of RocketMQ, and uses the newest of their copies', async () => {
+  it('continues transactions of RocketMQ, and uses the newest of their copies [sweep]', async () => {
     for (const name of ['store-clean', 'store-kill9', 'store-torn']) {
       const { test, asked } = onFixture(name)
       const { transactions } = test.broker

@@ -129,7 +129,7 @@ describe('Consumer', () => {
     ['a route of the broker', ['others']],
     ['the route of the topic', ['orders']],
   ] as const) {
-    it(`receives everything that its client sends after run(), with ${routes}`, async () => {
+    it(`receives everything that its client sends after run(), with ${routes} [sweep]`, async () => {
       for (let seed = 1; seed <= 20; seed++)
         assert.deepEqual(await seenBehindRun(seed, known), NEWS, `seed ${seed}`)
     })

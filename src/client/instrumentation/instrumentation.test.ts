@@ -132,7 +132,7 @@ describe('message trace', () => {
     )
   })
 
-  it('limits the number of unsent records', async () => {
+  it('limits the number of unsent records [sweep]', async () => {
     const cluster = await TestCluster.of('a')
     cluster.topic('orders', 1)
     cluster.topic('RMQ_SYS_TRACE_TOPIC', 1)

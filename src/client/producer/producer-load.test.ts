@@ -59,7 +59,7 @@ describe('Producer under load', () => {
     assert.equal(runningMax, 2)
   })
 
-  it('fails many waiting sends without a deep stack', async () => {
+  it('fails many waiting sends without a deep stack [sweep]', async () => {
     const cluster = await TestCluster.of('a')
     cluster.topic('orders', 0)
     const producer = await producerOf(cluster, { inFlightMax: 1 })

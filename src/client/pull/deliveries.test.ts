@@ -63,7 +63,7 @@ describe('ConcurrentDeliveries', () => {
     assert.equal(clock.timerCount, 0)
   })
 
-  it('keeps the order over many messages', () => {
+  it('keeps the order over many messages [sweep]', () => {
     const deliveries = new ConcurrentDeliveries(new VirtualClock(0))
     const queue = queueOf(0)
     const taken: number[] = []

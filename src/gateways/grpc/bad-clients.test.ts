@@ -36,7 +36,7 @@ async function opened(t: TestContext, options?: Parameters<typeof TestGrpc.open>
 
 describe('a connection that breaks the rules of HTTP/2', () => {
   for (const [name, bytesOf] of Object.entries({ ...FLOODS, ...BURSTS }))
-    it(`with ${name} is closed with an error and one line in the log`, async (t) => {
+    it(`with ${name} is closed with an error and one line in the log [sweep]`, async (t) => {
       const { grpc, log, memory, raw } = await opened(t)
       const client = await raw(bytesOf())
       await grpc.until(() => client.isClosed && memory.usedBytes === 0)
@@ -112,7 +112,7 @@ describe('after 30 s, on a connection with other traffic,', () => {
 })
 
 describe('memory', () => {
-  it('is limited for a client that does not read its socket, which is closed in the end', async (t) => {
+  it('is limited for a client that does not read its socket, which is closed in the end [sweep]', async (t) => {
     const { grpc, log, memory, raw } = await opened(t)
     for (let count = 0; count < 30; count++)
       await grpc.test.send({ topic: 'orders', body: Buffer.alloc(MIB, 'x') })

@@ -151,7 +151,7 @@ describe('memory', () => {
     assert.deepEqual([grpc.budget.memory.usedBytes, grpc.budget.memory.evictedCount], [0, 0])
   })
 
-  it('stays limited with thousands of streams, and other clients are served', async (t) => {
+  it('stays limited with thousands of streams, and other clients are served [sweep]', async (t) => {
     const grpc = await opened(t, { memoryBytesMax: 2 * MIB })
     const calls = []
     for (let count = 0; count < 2; count++) {
@@ -168,7 +168,7 @@ describe('memory', () => {
     await grpc.send(message('orders'))
   })
 
-  it('stays limited with a client that reads nothing, which is closed in the end', async (t) => {
+  it('stays limited with a client that reads nothing, which is closed in the end [sweep]', async (t) => {
     const grpc = await opened(t)
     for (let count = 0; count < 24; count++)
       await grpc.test.send({ topic: 'orders', body: Buffer.alloc(MIB, 'x') })

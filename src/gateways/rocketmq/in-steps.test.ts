@@ -133,7 +133,7 @@ describe('requests with thousands of entries', () => {
       assert.deepEqual([topics.count, groups.count], counts)
     }))
 
-  it('locks no more queues of a topic that is deleted meanwhile', () =>
+  it('locks no more queues of a topic that is deleted meanwhile [sweep]', () =>
     withAsker(async (asker) => {
       const { broker } = asker
       broker.topics.put(topicConfig('w', { readQueueNums: 20_000 }))
@@ -149,7 +149,7 @@ describe('requests with thousands of entries', () => {
       assert.deepEqual(locked, queues.slice(0, locked.length))
     }))
 
-  it('leaves no offsets of a topic that is deleted during a reset', () =>
+  it('leaves no offsets of a topic that is deleted during a reset [sweep]', () =>
     withAsker(async (asker) => {
       const { broker } = asker
       broker.topics.put(topicConfig('w', { readQueueNums: 20_000 }))

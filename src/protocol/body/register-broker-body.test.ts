@@ -63,7 +63,7 @@ describe('RegisterBrokerBody', () => {
     })
   })
 
-  it('rejects a compressed body that is truncated, has invalid lengths, or is too large', () => {
+  it('rejects a compressed body that is truncated, has invalid lengths, or is too large [sweep]', () => {
     const compressed = { ...form, compressed: true }
     const bytes = encodeRegisterBrokerBody(body, true)
     for (let end = 1; end < bytes.length; end++) {

@@ -193,7 +193,7 @@ describe('a header with a cached layout', () => {
   )
   const changes = fc.array(fc.tuple(fc.nat(), byte), { minLength: 1, maxLength: 2 })
 
-  it('is read with the same result as by a new scan', () => {
+  it('is read with the same result as by a new scan [sweep]', () => {
     fc.assert(
       fc.property(
         headers,

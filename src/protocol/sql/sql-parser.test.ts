@@ -100,7 +100,7 @@ describe('parseSql', () => {
     assert.equal(condition.kind === 'OR' && condition.operands.length, 5000)
   })
 
-  it('parses or rejects any text', () => {
+  it('parses or rejects any text [sweep]', () => {
     const pieces = fc.constantFrom(
       ...[
         "'",

@@ -4,7 +4,7 @@ import { TestGroup } from '../test-kit/test-group.ts'
 import { findCommonEnd } from './common-part.ts'
 
 describe('findCommonEnd', () => {
-  it('finds the last record that both logs have, with few requests', async () => {
+  it('finds the last record that both logs have, with few requests [sweep]', async () => {
     for (const [common, own] of [
       [0, 5],
       [1, 1],

@@ -180,7 +180,7 @@ async function runSeed(seed: number): Promise<number> {
 }
 
 describe('backups during sends, commits, deletions of topics and retention', () => {
-  it('have all that was acknowledged before they began, and survive a power loss', async () => {
+  it('have all that was acknowledged before they began, and survive a power loss [sweep]', async () => {
     let expiredCount = 0
     for (let seed = 1; seed <= SEEDS; seed++)
       expiredCount += await runSeed(seed).catch((cause) => {

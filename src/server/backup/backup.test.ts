@@ -134,7 +134,7 @@ describe('a backup', () => {
     assert.ok(refusals > 0)
   })
 
-  it('leaves the previous one intact after a crash or a failure at any call, and the next one continues', async () => {
+  it('leaves the previous one intact after a crash or a failure at any call, and the next one continues [sweep]', async () => {
     const { bodies, machine } = await withMessages(12)
     await machine.backup()
     const all = [...bodies, ...(await sendMore(machine, 'more', 22))]
@@ -301,7 +301,7 @@ describe('a restore', () => {
     assert.equal(machine.disk.opCount, opCount)
   })
 
-  it('leaves nothing that starts after a crash on its way, and can be repeated', async () => {
+  it('leaves nothing that starts after a crash on its way, and can be repeated [sweep]', async () => {
     const { bodies, machine } = await withMessages(15)
     await machine.backup()
     const base = machine.disk

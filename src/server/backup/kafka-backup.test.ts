@@ -40,7 +40,7 @@ async function checkStart(machine: TestMachine, where: string): Promise<boolean>
 }
 
 describe('a backup during the first Kafka transactions of a queue', () => {
-  it('shows only the committed records after its restore, wherever its cut is', async () => {
+  it('shows only the committed records after its restore, wherever its cut is [sweep]', async () => {
     let restoredCount = 0
     for (let pause = 0; ; pause++) {
       const machine = await backedUpWithTransactionsAt(pause)
@@ -55,7 +55,7 @@ describe('a backup during the first Kafka transactions of a queue', () => {
 })
 
 describe('a backup during the creation of a compacted topic', () => {
-  it('has its settings if it has its records, wherever its cut is', async () => {
+  it('has its settings if it has its records, wherever its cut is [sweep]', async () => {
     let restoredCount = 0
     for (let pause = 0, count = 1; count > pause - 1; pause++) {
       const machine = new TestMachine()

@@ -215,7 +215,7 @@ describe('storeTool', () => {
     }
   })
 
-  it('keeps every message at its own offset of the queue', async () => {
+  it('keeps every message at its own offset of the queue [sweep]', async () => {
     // the last byte of queue id and queue offset; of the first, a middle and the last message of a
     // queue
     for (const byte of [15, 27])

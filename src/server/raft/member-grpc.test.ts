@@ -156,7 +156,7 @@ describe('MemberGrpc', () => {
   })
 
   for (const reader of ['client', 'leader'] as const)
-    it(`stops reading while the ${reader} does not read, and loses nothing`, async () => {
+    it(`stops reading while the ${reader} does not read, and loses nothing [sweep]`, async () => {
       const test = new Fixture()
       test.member.route(test.leader())
       const client = await test.client('')

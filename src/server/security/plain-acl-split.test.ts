@@ -59,7 +59,7 @@ describe('a large plain_acl.yml', () => {
     assert.deepEqual(weights.slice(1), Array(200).fill(1))
   })
 
-  it('means the same as to the YAML parser after random edits', () => {
+  it('means the same as to the YAML parser after random edits [sweep]', () => {
     const random = new SeededRandom(1)
     const insertions = [
       ' ',

@@ -18,7 +18,7 @@ function offsetsOf(walk: LogWalk): number[] {
 }
 
 describe('LogWalk', () => {
-  it('finds all records with any size of the read buffer', async () => {
+  it('finds all records with any size of the read buffer [sweep]', async () => {
     const { store } = await written()
     const expected = offsetsOf(new LogWalk(store.log.files, 0))
     assert.equal(expected.length, 120)
@@ -51,7 +51,7 @@ describe('LogWalk', () => {
     await store.close()
   })
 
-  it('ends at a record that has lost any of its sectors in a power loss (apache/rocketmq#7437)', async () => {
+  it('ends at a record that has lost any of its sectors in a power loss (apache/rocketmq#7437) [sweep]', async () => {
     for (let shift = 0; shift < 520; shift += 3) {
       const test = new TestStore()
       test.store.open()

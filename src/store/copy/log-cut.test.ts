@@ -72,7 +72,7 @@ async function opened(disk: FaultyDisk): Promise<TestStore> {
 }
 
 describe('LogCut', () => {
-  it('ends the log and its queues at an offset, and survives a kill or a power loss at any point', async () => {
+  it('ends the log and its queues at an offset, and survives a kill or a power loss at any point [sweep]', async () => {
     const { common, disk, end } = await prepared('common')
     let points = 0
     for (let isOver = false; !isOver; points++) {

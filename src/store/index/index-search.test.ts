@@ -46,7 +46,7 @@ describe('a search in an index file', () => {
     }
   })
 
-  it('agrees with a look at all entries, for frequent and rare keys that share slots', async () => {
+  it('agrees with a look at all entries, for frequent and rare keys that share slots [sweep]', async () => {
     const random = new SeededRandom(1)
     const hashes = Array.from({ length: 40_000 }, (_, offset) => {
       const chance = random.u32() % 1000

@@ -304,7 +304,7 @@ describe('IndexService', () => {
     assert.equal(gone.nextOffset, 0)
   })
 
-  it('builds its newest files again after a failed sync, and keeps every key of every message', async () => {
+  it('builds its newest files again after a failed sync, and keeps every key of every message [sweep]', async () => {
     for (const keyCount of [1, 2, 3]) {
       await checkFailedSync(keyCount, false)
       await checkFailedSync(keyCount, true)

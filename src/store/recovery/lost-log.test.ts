@@ -177,7 +177,7 @@ describe('A store whose log is missing', () => {
     })
   }
 
-  it('continues after its lost end if the start that accepts the loss is interrupted at any point', async () => {
+  it('continues after its lost end if the start that accepts the loss is interrupted at any point [sweep]', async () => {
     const before = await used(new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) }))
     for (const name of before.listSync('/store/commitlog').slice(1))
       before.unlinkSync(`/store/commitlog/${name}`)

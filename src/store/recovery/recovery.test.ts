@@ -85,7 +85,7 @@ describe('Recovery', () => {
     assert.equal(last.test.store.recovery?.cut, undefined)
   })
 
-  it('ends the log at a torn record, at any position of a sector that was saved too early', async () => {
+  it('ends the log at a torn record, at any position of a sector that was saved too early [sweep]', async () => {
     for (let shift = 0; shift < 200; shift++) {
       const { test, disk } = opened()
       await test.send({ topic: 'T', body: 'x'.repeat(shift) })
@@ -196,7 +196,7 @@ describe('Recovery', () => {
     }
   })
 
-  it('scans little of a log that has grown fast, because checkpoints come early then', async () => {
+  it('scans little of a log that has grown fast, because checkpoints come early then [sweep]', async () => {
     const disk = new FaultyDisk({ clock: new VirtualClock(TEST_START_MS) })
     const settings = testSettings({ commitLogFileBytes: 64 * 1024 * 1024, index: undefined })
     const test = new TestStore(testHost(disk, new VirtualClock(TEST_START_MS)), settings)

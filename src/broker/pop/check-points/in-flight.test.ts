@@ -264,7 +264,7 @@ function apply(model: Model, step: Operation): void {
 }
 
 describe('InFlight', () => {
-  it('loses no message, lets only one client hold it, and keeps all confirmed changes', () => {
+  it('loses no message, lets only one client hold it, and keeps all confirmed changes [sweep]', () => {
     fc.assert(
       fc.property(fc.array(operation, { minLength: 5, maxLength: 60 }), (steps) => {
         const model = new Model()

@@ -59,7 +59,7 @@ describe('SendMessage', () => {
   })
 
   for (const count of [3, 3000])
-    it(`stores ${count} messages of a request in order, with a result for each`, async (t) => {
+    it(`stores ${count} messages of a request in order, with a result for each [sweep]`, async (t) => {
       const grpc = await opened(t)
       const bodies = Array.from({ length: count }, (_, index) => String(index))
       const entries = await grpc.send(

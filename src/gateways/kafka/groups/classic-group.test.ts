@@ -315,7 +315,7 @@ describe('a classic group', () => {
     assert.deepEqual([back.assignment, scene.departures], ['1/2', ['replaced']])
   })
 
-  it('never gives a partition to two members, and settles after any sequence of events', () => {
+  it('never gives a partition to two members, and settles after any sequence of events [sweep]', () => {
     for (let seed = 0; seed < 150; seed++) playRandomly(seed)
   })
 })

@@ -185,7 +185,7 @@ describe('groups of Kafka clients', () => {
     assert.equal((await waiting).errorCode, ErrorCode.NOT_COORDINATOR)
   })
 
-  it('refuse what exceeds a limit', async (t) => {
+  it('refuse what exceeds a limit [sweep]', async (t) => {
     const kafka = await open(t)
     const large = { name: 'range', metadata: Buffer.alloc(GroupLimits.GROUP_BYTES_MAX) }
     assert.equal(await joinError(kafka, { protocols: [large] }), ErrorCode.GROUP_MAX_SIZE_REACHED)

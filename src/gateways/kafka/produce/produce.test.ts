@@ -350,7 +350,7 @@ describe('Produce of an idempotent producer', () => {
     assert.deepEqual(await kafka.test.bodies('orders'), ['0', '1', 'alone', '0', '1'])
   })
 
-  it('completes a batch of which a crash has kept the beginning', async (t) => {
+  it('completes a batch of which a crash has kept the beginning [sweep]', async (t) => {
     for (const count of [5, 1500]) {
       const first = await opened(t)
       await send(first, batchAt(0, count))
@@ -375,7 +375,7 @@ describe('Produce of an idempotent producer', () => {
 })
 
 describe('Produce with large batches', () => {
-  it('serves others meanwhile, and keeps the order of the connection', async (t) => {
+  it('serves others meanwhile, and keeps the order of the connection [sweep]', async (t) => {
     const kafka = await opened(t)
     const large = batchOf(numbered(20_000), { compression: 'snappy' })
     const { store } = kafka.test.broker

@@ -103,7 +103,7 @@ describe('the stored form of a record', () => {
     }
   })
 
-  it('keeps any key, value and headers', () => {
+  it('keeps any key, value and headers [sweep]', () => {
     const bytes = fc.oneof(
       fc.constantFrom('', 'a', 'b', 'TAGS', 'KEYS', 'a b', '\u0001', 'x\u0002y'),
       fc.string({ unit: 'binary' }),

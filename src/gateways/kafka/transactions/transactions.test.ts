@@ -326,7 +326,7 @@ describe('Kafka transactions after a crash', () => {
     )
   })
 
-  it('are complete or absent wherever a kill cuts the write of a commit', async (t) => {
+  it('are complete or absent wherever a kill cuts the write of a commit [sweep]', async (t) => {
     const results = new Set<number>()
     for (const share of [0.2, 0.55, 0.7, 0.85, 1]) {
       const stage = await Stage.open(t)
@@ -368,7 +368,7 @@ describe('Kafka transactions after a crash', () => {
     assert.equal(partitionsOf(await stage.kafka.settled(reading))[0]?.lastStableOffset, 2)
   })
 
-  it('take back offsets that the journal has kept and the log has lost', async (t) => {
+  it('take back offsets that the journal has kept and the log has lost [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
@@ -414,7 +414,7 @@ describe('Kafka transactions after a crash', () => {
     await stage.expect(['a', 'b'], 1)
   })
 
-  it('let no producer commit the rest of a transaction whose beginning is lost', async (t) => {
+  it('let no producer commit the rest of a transaction whose beginning is lost [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
@@ -524,7 +524,7 @@ describe('Kafka transactions after a crash', () => {
     ['is above its limit', 1_500_000],
     ['has less than 1 MiB', 500_000],
   ] as const)
-    it(`end and time out, but do not begin, while the disk ${how}`, async (t) => {
+    it(`end and time out, but do not begin, while the disk ${how} [sweep]`, async (t) => {
       const stage = await Stage.open(t)
       const [committing, aborting] = [await stage.producer('one'), await stage.producer('two')]
       await fill(committing, 'a', 3)
@@ -540,7 +540,7 @@ describe('Kafka transactions after a crash', () => {
       await stage.expect(['a'], 3)
     })
 
-  it('can be aborted if a full disk has refused their beginning', async (t) => {
+  it('can be aborted if a full disk has refused their beginning [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
@@ -554,7 +554,7 @@ describe('Kafka transactions after a crash', () => {
     await stage.expect(['a'], 3)
   })
 
-  it('end after a disk without any space has some again', async (t) => {
+  it('end after a disk without any space has some again [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)
@@ -565,7 +565,7 @@ describe('Kafka transactions after a crash', () => {
     await stage.expect(['a'], 3)
   })
 
-  it('give a group its offset in a queue that cannot be read', async (t) => {
+  it('give a group its offset in a queue that cannot be read [sweep]', async (t) => {
     const stage = await Stage.open(t)
     const producer = await stage.producer()
     await fill(producer, 'a', 3)
@@ -650,7 +650,7 @@ describe('a producer that adds a group to its transaction', () => {
     }
   })
 
-  it('loses the connection over which it looks for a broker that has started again', async (t) => {
+  it('loses the connection over which it looks for a broker that has started again [sweep]', async (t) => {
     const stage = await Stage.open(t)
     assert.equal(await (await stage.producer()).addGroup('g'), NONE)
     await stage.restart('kill')

@@ -156,7 +156,7 @@ describe('messageHandlers', () => {
     })
   })
 
-  it('limits a response to the size of a frame', async (t) => {
+  it('limits a response to the size of a frame [sweep]', async (t) => {
     const large = { commitLogFileBytes: 32 * 1024 * 1024, tailBytesMax: 64 * 1024 * 1024 }
     const { family, test } = setUp(t, large)
     for (let i = 0; i < 5; i++) {

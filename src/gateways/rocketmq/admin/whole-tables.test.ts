@@ -7,7 +7,7 @@ import { WholeTable } from './whole-tables.ts'
 const words = { entries: 'topics', advice: 'request pages' }
 
 describe('WholeTable', () => {
-  it('encodes twice for many requests, and each sees the changes before it', async () => {
+  it('encodes twice for many requests, and each sees the changes before it [sweep]', async () => {
     const clock = new VirtualClock(0)
     let [version, count] = [0, 0]
     const table = new WholeTable(clock, words, () => {

@@ -178,7 +178,7 @@ describe('pops through the RocketMQ gateway', () => {
     assert.equal(waiting.response?.extFields.msgOffsetInfo, '1 0 0')
   })
 
-  it('get the intact messages next to damaged records', async (t) => {
+  it('get the intact messages next to damaged records [sweep]', async (t) => {
     const clock = new VirtualClock(TEST_START_MS)
     const disk = new FaultyDisk({ clock })
     const before = BrokerFixture.open({ host: testHost(disk, clock) })

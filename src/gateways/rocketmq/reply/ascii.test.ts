@@ -47,7 +47,7 @@ describe('functions that write text into a response', () => {
     )
   })
 
-  it('write constants', () => {
+  it('write constants [sweep]', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 12 }), (text) => {
         const bytes = Buffer.from(text)

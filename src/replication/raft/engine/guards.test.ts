@@ -111,7 +111,7 @@ describe('the guards of the engine', () => {
     assert.deepEqual(engine.ready()?.entries, [])
   })
 
-  it('survive random messages', () => {
+  it('survive random messages [sweep]', () => {
     for (let seed = 1; seed <= 200; seed++) stepRandomMessages(1 + (seed % 2), new SeededRandom(seed))
   })
 

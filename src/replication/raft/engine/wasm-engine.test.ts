@@ -136,7 +136,7 @@ describe('the log of the engine', () => {
     assert.equal(appendsTo(group, 2).length, 1)
   })
 
-  it('keeps the buffers of a ready when the memory grows', () => {
+  it('keeps the buffers of a ready when the memory grows [sweep]', () => {
     const group = TestGroup.led()
     group.propose(1, 'a', 'b'.repeat(2 ** 22))
     group.propose(1, 'c'.repeat(2 ** 23))
@@ -334,7 +334,7 @@ describe('the engine', () => {
     assert.ok(new Set([1, 2, 3, 4].map(traceOf)).size > 1)
   })
 
-  it('is safe under faults, and recovers after them', () => {
+  it('is safe under faults, and recovers after them [sweep]', () => {
     for (let seed = 2; seed < 7; seed++) runChaos(seed)
   })
 })
