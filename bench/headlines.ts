@@ -28,8 +28,12 @@ interface Step {
 }
 
 const STEPS: readonly Step[] = [
-  { page: 'startup', bench: ['startup'], times: ['--idle', '20'] },
-  { page: 'comparison', bench: ['run', '--scenarios', 'send-sync-64,send-async'], times: ['--secs', '5'] },
+  { page: 'startup', bench: ['startup'], times: ['--idle', '15'] },
+  {
+    page: 'comparison',
+    bench: ['run', '--scenarios', 'send-sync-64'],
+    times: ['--prewarm', '25', '--secs', '5'],
+  },
   { page: 'kafka', bench: ['kafka'], times: ['--secs', '3', '--warm', '12'] },
   { page: 'grpc', bench: ['grpc'], times: ['--seconds', '5', '--warm', '50'] },
   { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },

@@ -51,8 +51,6 @@ export const summaryTables: readonly SummaryTable[] = [
       headline('memory of an idle broker, MiB', byServer('startup', 'idle broker RSS MiB')),
       headline('Java client, 64 threads: sends/s', byServer('comparison', 'msgs/s', 'send-sync-64')),
       headline('Java client, 64 threads: CPU us/send', byServer('comparison', BROKER_CPU, 'send-sync-64')),
-      detail('Java client, 512 in flight: sends/s', byServer('comparison', 'msgs/s', 'send-async')),
-      detail('Java client, 512 in flight: CPU us/send', byServer('comparison', BROKER_CPU, 'send-async')),
       detail(
         'Java client, backlog: messages/s',
         byServer('single-messages', 'msgs/s', 'consume-backlog-128'),
