@@ -49,7 +49,7 @@ export class Epochs {
   }
 
   /**
-   * Forgets all epochs: a master of RocketMQ continues the log, and has none. From then on, logs
+   * Forgets all epochs: a RocketMQ master continues the log, and has none. From then on, logs
    * are compared by their last record.
    */
   forget(): void {

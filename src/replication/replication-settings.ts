@@ -6,6 +6,6 @@ export interface ReplicationSettings {
   readonly secret: string
   /** Whether both sides of this connection are authenticated without the secret. */
   isTrusted(connection: Connection): boolean
-  /** Whether a broker of RocketMQ, which cannot authenticate, may replicate from this host. */
+  /** Whether a RocketMQ broker, which cannot authenticate, may replicate from this host. */
   isPlainAllowed(host: string): boolean
 }

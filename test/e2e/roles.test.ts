@@ -419,7 +419,7 @@ describe('with a NameServer on each machine', () => {
       throw new Error('not supported')
     })
     await second.start()
-    assert.match(second.system?.refusal ?? '', /^a broker of RocketMQ at .* started by mistake, stop it/)
+    assert.match(second.system?.refusal ?? '', /^a RocketMQ broker at .* started by mistake, stop it/)
     assert.equal(second.status?.self.brokerId, 0)
   })
 

@@ -38,7 +38,7 @@ function divergenceOf(hello: SlaveHello, { epochs, store }: Own): Refusal | unde
   const { storedEnd } = store
   // without a common epoch, only the last records can be compared
   const same = commonEnd(hello, { epochs, end: storedEnd })
-  // both may have ended a file there: then only the last records can be compared too
+  // both brokers may have ended a file there: then only the last records can be compared too
   const hasMore = same !== undefined && same !== hello.end && (hello.lastRecord?.at ?? -1) >= same
   const isAhead = hello.end > storedEnd || hasMore
   if (!isAhead && hasRecord(hello, store)) return undefined

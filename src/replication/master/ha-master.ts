@@ -24,7 +24,7 @@ export interface MasterSettings extends ReplicationSettings {
   readonly copiesNeeded: number
   /** How long a message waits for its copies (slaveTimeout). */
   readonly slaveTimeoutMs: number
-  /** Maximum size of a frame for slaves of RocketMQ (haTransferBatchSize). */
+  /** Maximum size of a frame for RocketMQ slaves (haTransferBatchSize). */
   readonly frameBytesMax: number
 }
 
@@ -39,9 +39,9 @@ interface Parts {
   readonly onSlave?: (slave: Member) => void
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
-  /** Called when a slave of RocketMQ begins to copy. */
+  /** Called when a RocketMQ slave begins to copy. */
   readonly onPlainSlave?: () => void
-  /** Compares a slave of RocketMQ at this host, whose log has this end, with this master. */
+  /** Compares a RocketMQ slave at this host, whose log has this end, with this master. */
   readonly checkPlain?: (host: string, end: number) => Promise<PlainRefusal | undefined>
 }
 
@@ -174,7 +174,7 @@ export class HaMaster implements CopyRule {
   }
 
   #closed(link: SlaveLink): void {
-    // the next process on its store can be a slave of RocketMQ
+    // the next process on its store can be a RocketMQ slave
     this.#plainSlaves.sent(link.sentEnd)
     if (!this.#links.delete(link)) return
     this.#newcomers.delete(link)
@@ -197,7 +197,7 @@ export class HaMaster implements CopyRule {
     })
   }
 
-  /** A slave of RocketMQ has no identity. Its first report says where it wants to begin. */
+  /** A RocketMQ slave has no identity. Its first report is the offset at which it begins. */
   #plainStart(link: SlaveLink, reported: number): void {
     const { checkPlain, epochs, settings, store } = this.#parts
     const remoteHost = link.connection.remote.host
@@ -214,7 +214,7 @@ export class HaMaster implements CopyRule {
     }
     const plainSlaves = this.#plainSlaves
     plainSlaves.sent(epochs.list.at(-1)?.start ?? 0)
-    // its former connection may still be open
+    // the slave's former connection may still be open
     for (const { isPlain, sentEnd } of this.#links) if (isPlain) plainSlaves.sent(sentEnd)
     const start = plainSlaves.startOf(reported, store.log.minOffset)
     if (typeof start !== 'number') refuse(start.reason, start.isDiverged)
@@ -229,7 +229,7 @@ export class HaMaster implements CopyRule {
   #beginPlain(link: SlaveLink, start: number, reported: number): void {
     this.#refusals.delete(link.connection.remote.host)
     this.#newcomers.delete(link)
-    this.#parts.host.log.info({ slave: link.address, from: start }, 'a slave of RocketMQ copies the log')
+    this.#parts.host.log.info({ slave: link.address, from: start }, 'a RocketMQ slave copies the log')
     link.beginPlain(start, reported)
     this.#parts.onPlainSlave?.()
     this.#settle()

@@ -1,4 +1,4 @@
-/** Time for the first messages. A slave of RocketMQ can take 5 s to report where it begins. */
+/** Time for the first messages. A RocketMQ slave can take 5 s to report where it begins. */
 const GREETING_MS_MAX = 10_000
 
 /** Maximum number of connections that are not accepted as slaves yet. */

@@ -1,16 +1,16 @@
-/** Why a slave of RocketMQ is refused. */
+/** Why a RocketMQ slave is refused. */
 export interface PlainRefusal {
   readonly reason: string
   /** Whether it has messages that the master does not have. */
   readonly isDiverged: boolean
 }
 
-/** What to do about a diverged slave of RocketMQ. */
+/** What to do about a diverged RocketMQ slave. */
 export const SAVE_OR_DELETE =
   'Delete its store. If it was the master, save its last messages first: see docs/operations/replication.md#move-from-rocketmq'
 
 /**
- * Decides where the log begins for slaves of RocketMQ. They have no epochs and send no checksum. That
+ * Decides where the log begins for RocketMQ slaves. They have no epochs and send no checksum. That
  * one has more than this master had at its start, and has sent since, is all that shows messages of
  * another master.
  */

@@ -22,7 +22,7 @@ export interface LinkEvents {
   /** The other side is no slave. The connection is closed. */
   stranger(link: SlaveLink): void
   /**
-   * A slave of RocketMQ has reported where the stream begins: answered by `beginPlain` or `destroy`.
+   * A RocketMQ slave has reported where the stream begins: answered by `beginPlain` or `destroy`.
    */
   plainStart(link: SlaveLink, offset: number): void
   acked(link: SlaveLink): void
@@ -34,7 +34,7 @@ interface Parts {
   readonly clock: Clock
   readonly log: Logger
   readonly store: MessageStore
-  /** Maximum size of a frame for a slave of RocketMQ (haTransferBatchSize). */
+  /** Maximum size of a frame for a RocketMQ slave (haTransferBatchSize). */
   readonly plainFrameBytes: number
   readonly events: LinkEvents
 }
@@ -55,7 +55,7 @@ export class SlaveLink {
   readonly #pace: CopyPace
   /** Offset of the next byte to send; -1 until the stream begins. */
   #sentEnd = -1
-  /** Whether a slave of RocketMQ has reported where the stream begins. */
+  /** Whether a RocketMQ slave has reported where the stream begins. */
   #hasReported = false
   /** Whether a read from the files is under way. */
   #isLoading = false
@@ -131,7 +131,7 @@ export class SlaveLink {
   }
 
   /**
-   * Begins the stream of a slave of RocketMQ.
+   * Begins the stream of a RocketMQ slave.
    * @param reported end of its log
    */
   beginPlain(offset: number, reported: number): void {

@@ -1,6 +1,6 @@
 /** Why a node has ended. Its store must be closed, and opened again for the next node. */
 export type Ending =
-  /** It was the leader, so its broker may be ahead of the group. Or its engine no longer matches its log. */
+  /** The node was the leader, so its broker may be ahead of the group. Or its engine no longer matches its log. */
   | { readonly kind: 'outdated' }
   /** The leader no longer has the messages that follow those here. */
   | { readonly kind: 'tooFarBehind' }

@@ -14,7 +14,7 @@ import { ticksOf } from './timing.ts'
 /** A request without a response is repeated after this time. */
 const ASK_AGAIN_TICKS = ticksOf(1000)
 
-/** The same for the list of expired queues, for which the leader must open all. */
+/** Retry time for the list of expired queues, for which the leader must open all queues. */
 const LIST_AGAIN_TICKS = ticksOf(10_000)
 
 /** No more is requested while this much is not synced. */

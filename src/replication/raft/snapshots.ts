@@ -119,7 +119,7 @@ export class Snapshots {
   #save(snapshot: Snapshot): void {
     const { engine, log } = this.#parts
     this.#isTaking = false
-    // that of the leader may have arrived meanwhile
+    // the leader's snapshot may have arrived meanwhile
     if (snapshot.index <= log.snapshot.index) return
     const forgotten = log.beginWith(snapshot)
     this.offer()

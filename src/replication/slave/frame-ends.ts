@@ -1,5 +1,5 @@
 /**
- * Ends of the frames that were received and not reported to the master yet. As slaves of RocketMQ,
+ * Ends of the frames that were received and not reported to the master yet. As RocketMQ slaves,
  * this one reports whole frames only.
  */
 export class FrameEnds {

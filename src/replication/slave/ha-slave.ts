@@ -37,12 +37,12 @@ export interface MasterAddress {
 /** What a slave asks of its master by requests. */
 export interface MasterRequests {
   /**
-   * Whether the master is a TernMQ broker. Brokers of RocketMQ would take the greeting for an
+   * Whether the master is a TernMQ broker. RocketMQ brokers would take the greeting for an
    * offset.
    * @throws MqError when it does not respond
    */
   isTernmq(address: string): Promise<boolean>
-  /** Start of the log of a master of RocketMQ. */
+  /** Start of the log of a RocketMQ master. */
   logStart(address: string): Promise<number>
   /** Size of the files of its log; undefined if it does not tell. */
   logFileBytes(address: string): Promise<number | undefined>
@@ -56,13 +56,13 @@ interface Parts {
   readonly settings: ReplicationSettings
   readonly self: Member
   readonly requests: MasterRequests
-  /** Network for masters of RocketMQ. Default: that of the host. */
+  /** Network for RocketMQ masters. Default: that of the host. */
   readonly plainNet?: Net
   /** Returns the present master; undefined while there is none. */
   readonly findMaster: () => Promise<MasterAddress | undefined>
   /** Called when this slave begins to copy a master. */
   readonly onBegun?: () => void
-  /** Called when the log of a master of RocketMQ is copied, and with undefined when that ends. */
+  /** Called when the log of a RocketMQ master is copied, and with undefined when that ends. */
   readonly onPlainMaster: (address: string | undefined) => void
 }
 
@@ -215,7 +215,7 @@ export class HaSlave implements CopyRule {
   }
 
   /**
-   * Returns the start of the log of a master of RocketMQ, if this slave is empty.
+   * Returns the start of the log of a RocketMQ master, if this slave is empty.
    * @throws MqError refused, if that master may not be copied; connectionLost, timeout
    */
   async #plainLogStart({ address, ha }: MasterAddress): Promise<number> {
@@ -223,13 +223,13 @@ export class HaSlave implements CopyRule {
     if (!settings.isPlainAllowed(ha.host))
       throw new MqError(
         'refused',
-        `the master ${ha.host} is a broker of RocketMQ, which does not authenticate: add its address to haRocketmqPeers`,
+        `the master ${ha.host} is a RocketMQ broker, which does not authenticate: add its address to haRocketmqPeers`,
       )
     return store.log.files.isEmpty && address !== undefined ? requests.logStart(address) : 0
   }
 
   /**
-   * Why this slave must not copy a master of RocketMQ, which does not compare settings itself.
+   * Why this slave must not copy a RocketMQ master, which does not compare settings itself.
    * @throws MqError connectionLost, timeout
    */
   async #plainRefusal({ address }: MasterAddress): Promise<Refusal | undefined> {
@@ -241,7 +241,7 @@ export class HaSlave implements CopyRule {
     return { reason, isDiverged: false, commonEnd: undefined }
   }
 
-  /** @param plain set for a master of RocketMQ */
+  /** @param plain set for a RocketMQ master */
   #open(
     connection: Connection,
     plain: { readonly address: string | undefined; readonly logStart: number } | undefined,
@@ -260,7 +260,7 @@ export class HaSlave implements CopyRule {
       this.#link = link
       greeting.begin()
     } catch (error) {
-      // an open connection counts as a slave at a master of RocketMQ
+      // an open connection counts as a slave at a RocketMQ master
       connection.destroy()
       throw error
     }

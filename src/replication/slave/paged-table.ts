@@ -9,7 +9,7 @@ import { encodeDataVersion, readDataVersion } from '../../protocol/model/data-ve
 /** How often pages are requested again because the table has changed between them. */
 const ATTEMPTS_MAX = 5
 
-/** A table that a master of RocketMQ returns in pages. */
+/** A table that a RocketMQ master returns in pages. */
 export interface PagedTable extends TablePages {
   readonly fileName: string
   /** Tables in the body. The first has one entry per name. */
@@ -23,7 +23,7 @@ interface Page {
   /** Entries on all pages. */
   readonly total: number
   readonly dataVersion: FastJson
-  /** The same as text. */
+  /** `dataVersion` as text. */
   readonly version: string
 }
 
@@ -80,7 +80,7 @@ async function readPages(
   if (version === known) return 'same'
   const merged = page.tables.map((entries) => new Map(entries))
   let seq = page.count
-  // a slave of RocketMQ stops one entry too early here, and deletes the last topic
+  // a RocketMQ slave stops one entry too early here, and deletes the last topic
   while (seq < page.total) {
     page = await readPage(table, { seq, countMax: PAGE_ENTRIES, version }, request)
     if (page.version !== version || page.count === 0) return 'changed'

@@ -21,7 +21,7 @@ interface Parts {
 }
 
 /**
- * The slave's side of a connection to a master of RocketMQ. That stream begins anywhere and has no
+ * The slave's side of a connection to a RocketMQ master. That stream begins anywhere and has no
  * checksum, so the slave requests its last record again and compares it.
  */
 export class PlainStart {

@@ -39,12 +39,12 @@ interface Parts {
     address: string,
     request: { readonly code: number; readonly extFields?: Readonly<Record<string, string>> },
   ) => Promise<RemotingCommand>
-  /** Address of the master whose log this slave copies, if it is a broker of RocketMQ. */
+  /** Address of the master whose log this slave copies, if it is a RocketMQ broker. */
   readonly plainMaster: () => string | undefined
 }
 
 /**
- * Copies the tables of a master of RocketMQ. It does not send them with its log, so they are
+ * Copies the tables of a RocketMQ master. It does not send them with its log, so they are
  * requested every few seconds.
  */
 export class TableRequests {
@@ -52,7 +52,7 @@ export class TableRequests {
   readonly #runner: StepRunner
   /** Versions of the tables that this slave has, by file. */
   readonly #versions = new Map<string, string>()
-  /** The same for tables without a reliable version: their content. */
+  /** Contents of the tables that have no reliable version, by file. */
   readonly #contents = new Map<string, Buffer>()
   #knownMaster = ''
   /** Progress of services that is newer than the log of this slave. */

@@ -7,7 +7,7 @@ import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
 
 /**
- * The first bytes of a TernMQ slave. A slave of RocketMQ begins with an offset, whose first byte is
+ * The first bytes of a TernMQ slave. A RocketMQ slave begins with an offset, whose first byte is
  * always 0.
  */
 export const GREETING = Buffer.from('TERNMQ01')

@@ -82,7 +82,7 @@ export class TestGroup {
       readonly isTernmq?: boolean
       readonly disk?: Disk
       readonly flushDiskType?: StoreSettings['flushDiskType']
-      /** Start of the log of a master of RocketMQ. */
+      /** Start of the log of a RocketMQ master. */
       readonly logStart?: number
       /** Whether the master does not respond to the request for it. */
       readonly isLogStartUnknown?: boolean

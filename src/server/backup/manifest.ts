@@ -80,7 +80,7 @@ export interface SavedStore {
   readonly brokerName: string
   /** For a member of a Raft group, the term of its last entry. */
   readonly raftTerm?: number | undefined
-  /** Id of that group. A group that begins from a restore has another one, and counts its terms anew. */
+  /** Id of that group. A group that begins from a restore has another one, and its own terms. */
   readonly raftGroup?: string | undefined
   readonly files: readonly SavedFile[]
   /** Undefined without a broker. */

@@ -44,7 +44,7 @@ export interface RestoreOrder {
   readonly dir: string
   /** Undefined for the newest. */
   readonly number: number | undefined
-  /** Whether the restore goes on if files of the backup are damaged or missing. */
+  /** Whether the restore continues if files of the backup are damaged or missing. */
   readonly acceptsDamage: boolean
 }
 

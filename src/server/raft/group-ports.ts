@@ -29,7 +29,7 @@ export function listedAddressOf(
   return { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
 }
 
-/** The same in the network of the members. Undefined if clients get that address anyway. */
+/** Returns the gRPC address in the members' network. Undefined if clients get that address anyway. */
 export function listedDirectOf(
   { direct }: Advertised,
   port: Pick<GrpcPort, 'endpoint'>,

@@ -239,7 +239,7 @@ export class GroupView {
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
     const seat = seats.find(({ node }) => node === report.node)
     if (!seat) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
-    // it stands for no election before it knows that itself
+    // a member is no candidate until its own roster lists it as a voter
     const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
     return seat.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
   }

@@ -131,7 +131,7 @@ export class HandOver {
     )[0]
   }
 
-  /** Both must agree, and the other one must have space. Otherwise, they would hand over to each other for ever. */
+  /** Both members must prefer the peer, and the peer must have space. Otherwise hand-overs would never end. */
   #isPreferred({ name, report }: Peer): boolean {
     if (report?.needsSpace) return false
     const { config } = this.#parts
@@ -163,7 +163,7 @@ export class HandOver {
     await waitUntil(host.clock, () => hasEnded() || isIdle(), RESPONSES_MS_MAX)
     node?.transfer(successor)
     await waitUntil(host.clock, hasEnded, ELECTION_MS_MAX)
-    // its broker has refused the long polls for good
+    // end the node even if the transfer failed: its broker now refuses all long polls
     node?.end({ kind: 'outdated' })
   }
 }

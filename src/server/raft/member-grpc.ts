@@ -49,7 +49,7 @@ interface Held {
 export class MemberGrpc {
   readonly #parts: Parts
   readonly #peerParts: PeerParts
-  /** These and `#pipes` count in the budget. */
+  /** Held connections. Like `#pipes`, they count in the budget. */
   readonly #held = new Set<Held>()
   readonly #pipes = new Map<Pipe, GrpcLeader>()
   #gateway: LeaderGateway | undefined

@@ -10,7 +10,7 @@ interface Content {
   readonly slaves: readonly string[]
   /** Their ids. */
   readonly slaveIds: readonly number[]
-  /** `host:port` of slaves, some of which are brokers of RocketMQ. */
+  /** `host:port` of slaves, some of which are RocketMQ brokers. */
   readonly registered: readonly string[]
   /** See `GroupNote.decision`. */
   readonly decision: Decision | undefined
@@ -98,7 +98,7 @@ export class GroupNote {
     if (!isKnown) this.#put({ ...this.#content, slaves, slaveIds })
   }
 
-  /** Slaves that the NameServers had while a broker of RocketMQ copied this one. */
+  /** Slaves that the NameServers had while a RocketMQ broker copied this one. */
   get registered(): readonly string[] {
     return this.#content.registered
   }

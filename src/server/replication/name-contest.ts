@@ -42,7 +42,7 @@ export class NameContest {
     else standBy(rivalMaster({ address: holder, status }))
   }
 
-  /** Called when another broker wants the name, or has it at some NameServers. */
+  /** Called when another broker claims the name, or has it at some NameServers. */
   async wanted(address: string): Promise<void> {
     const { epochs, note, requests } = this.#parts
     const isSuccessor =
@@ -50,7 +50,7 @@ export class NameContest {
     if (isSuccessor) await this.#yieldTo(address)
   }
 
-  /** A former master that has not noticed by now is one of RocketMQ, or was started by mistake. */
+  /** A former master that has not noticed by now runs RocketMQ, or was started by mistake. */
   async #settle(former: string): Promise<void> {
     if (!(await this.#yieldTo(former))) this.#parts.regain(former)
   }

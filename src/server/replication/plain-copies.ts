@@ -22,7 +22,7 @@ interface Lines {
 }
 
 /**
- * Compares slaves of RocketMQ with the log of this master. Their connection to it tells only where
+ * Compares RocketMQ slaves with the log of this master. Their connection to it tells only where
  * their log ends, so they are found at the NameServers, and asked for the size of their files and
  * their last message.
  */
@@ -43,7 +43,7 @@ export class PlainCopies {
     this.#connect(lines)
   }
 
-  /** Called when a slave of RocketMQ begins to copy. Its address will be needed when no NameServer responds. */
+  /** Called when a RocketMQ slave begins to copy. Its address will be needed when no NameServer responds. */
   async learn(): Promise<void> {
     await this.#registered(await this.#lines)
   }
@@ -64,7 +64,7 @@ export class PlainCopies {
       )
       if (refusals.length > 0) return refusals.find((refusal) => refusal !== undefined)
     } catch (error) {
-      log.warn({ host, error: messageOf(error) }, 'could not compare the log of a slave of RocketMQ')
+      log.warn({ host, error: messageOf(error) }, 'could not compare the log of a RocketMQ slave')
     }
     // no message ends at 1
     if (end <= 1) return undefined
@@ -80,7 +80,7 @@ export class PlainCopies {
     const { log } = this.#parts.store
     const { fileBytes } = log.files
     const slaveBytes = await requests.logFileBytesAt(slave.address)
-    // it would confirm messages that it cannot read after the end of the first file
+    // with another file size, the slave would confirm messages after the first file that it cannot read
     if (slaveBytes !== undefined && slaveBytes !== fileBytes) {
       const reason =
         `the mappedFileSizeCommitLog of ${slave.address} is ${slaveBytes}, that of this master ${fileBytes}: both must be the same. ` +

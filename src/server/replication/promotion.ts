@@ -150,7 +150,7 @@ export class Promotion {
           : `the broker at ${replication.rival} has messages that are not here. It does not respond now: start it, or add --force to continue without them`,
       )
     return this.#become({ brokerRole: config.values.brokerRole, brokerId: 0 }, [
-      `If the broker at ${replication.rival} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.rival}. Then run the command that it prints. If it is a broker of RocketMQ, first start TernMQ on its store as a slave.`,
+      `If the broker at ${replication.rival} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.rival}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
     ])
   }
 
@@ -180,7 +180,7 @@ export class Promotion {
     const found = await Promise.all(
       [...all].map(async (address) => ({ address, end: await this.#endAt(address) })),
     )
-    // one that was stopped cleanly is not registered any more
+    // a slave that was stopped cleanly is not registered any more
     const slaves = found.filter(({ address, end }) => end !== undefined || expected.has(address))
     this.#checkEnds(slaves, isForced)
     const { haSecret } = this.#parts.config.values
@@ -228,7 +228,7 @@ export class Promotion {
         : 'messages of a later master, which are missing here'
       throw new MqError(
         'refused',
-        `the slave ${address} has ${has}. Promote it instead (a broker of RocketMQ: set brokerRole=ASYNC_MASTER and restart it). To lose them, stop it first, and add --force`,
+        `the slave ${address} has ${has}. Promote it instead (a RocketMQ broker: set brokerRole=ASYNC_MASTER and restart it). To lose them, stop it first, and add --force`,
       )
     }
   }
@@ -282,7 +282,7 @@ export class Promotion {
         `The old master sent its last data ${Math.round(silentMs / 1000)} s ago. If it has stored messages after that, they are missing here.`,
       )
     const ifNot = replication.hadRocketmqMaster
-      ? 'As a broker of RocketMQ, it would take the name back otherwise, with its old messages.'
+      ? 'As a RocketMQ broker, it would take the name back otherwise, with its old messages.'
       : 'Until then it accepts no messages.'
     notes.push(
       `Before the old master starts again, set brokerRole=SLAVE and a brokerId in its settings that no other broker of ${config.values.brokerName} has. ${ifNot}${noteForShards(store.settings.rootDir)}`,

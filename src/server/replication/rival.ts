@@ -21,7 +21,7 @@ export interface Rival {
   /** `host:port` */
   readonly address: string
   readonly has: RivalHas
-  /** Whether it is a broker of RocketMQ, which becomes a master whatever messages others have. */
+  /** Whether it is a RocketMQ broker, which becomes a master whatever messages others have. */
   readonly isPlain?: boolean
 }
 
@@ -34,7 +34,7 @@ interface Search {
   readonly namesrvAddrs: readonly string[]
   /** Former slaves of this broker. */
   readonly slaves: readonly string[]
-  /** Others that were registered as slaves, such as brokers of RocketMQ. Nobody waits for them. */
+  /** Others that were registered as slaves, such as RocketMQ brokers. Nobody waits for them. */
   readonly otherSlaves?: readonly string[]
   /** The former slave that has replaced this broker; '' if there is none. */
   readonly replacedBy: string
@@ -80,7 +80,7 @@ export function rivalMaster({ address, status }: Pick<Other, 'address' | 'status
 
 /**
  * The broker that has replaced this one, also while it is down. As a slave, it is compared like the
- * others, but one of RocketMQ cannot be.
+ * others, but a RocketMQ slave cannot be.
  */
 function successor(replacedBy: string, slaves: readonly Other[]): Rival | undefined {
   const isComparable = slaves.some(({ address, status }) => address === replacedBy && status !== undefined)
@@ -159,7 +159,7 @@ export async function leaveMaster(
     if (error instanceof MqError) return undefined
     throw error
   }
-  // slaves of RocketMQ cannot be told
+  // RocketMQ slaves cannot be told
   return requests.logEndAt(slave)
 }
 
@@ -172,7 +172,7 @@ export interface Other {
   readonly address: string
   readonly role: 'master' | 'slave' | 'none'
   readonly logEnd: number
-  /** Undefined for brokers of RocketMQ. */
+  /** Undefined for RocketMQ brokers. */
   readonly status: ReplicationStatus | undefined
 }
 

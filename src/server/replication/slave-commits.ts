@@ -17,7 +17,7 @@ interface Parts {
 
 /**
  * Offsets that consumers have committed at slaves while there was no master. A broker needs them before
- * it serves clients as the master. Soon after that, a slave of RocketMQ replaces them with its table.
+ * it serves clients as the master. Soon after that, a RocketMQ slave replaces them with its table.
  * Slaves that do not respond, or have other messages than this broker, are left out.
  */
 export async function commitsAtSlaves(parts: Parts, slaves: readonly OtherLog[]): Promise<OwnCommit[]> {

@@ -37,9 +37,9 @@ export class SlaveReplication implements Replication {
   readonly #epochs: Epochs
   readonly #forwarder: CommitForwarder
   readonly #tableRequests: TableRequests
-  /** The master, if it is a broker of RocketMQ. */
+  /** The master, if it is a RocketMQ broker. */
   #plainMaster: string | undefined
-  /** Whether the last master that has responded was a broker of RocketMQ. */
+  /** Whether the last master that has responded was a RocketMQ broker. */
   #isMasterPlain: boolean | undefined
   #gateway: RocketmqGateway | undefined
   #others: OtherSlaves | undefined
@@ -134,7 +134,7 @@ export class SlaveReplication implements Replication {
     return this.#others?.hasMore === true
   }
 
-  /** Whether the last master was a broker of RocketMQ: a log that was copied from one has no epochs. */
+  /** Whether the last master was a RocketMQ broker: a log that was copied from one has no epochs. */
   get hadRocketmqMaster(): boolean {
     return this.#isMasterPlain ?? (this.#epochs.list.length === 0 && !this.#parts.store.log.files.isEmpty)
   }
@@ -236,7 +236,7 @@ export class SlaveReplication implements Replication {
     try {
       await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
     } catch (error) {
-      // it has responded there before
+      // the master has responded at this address before, so the address is right
       if (this.#slave.master?.address === address) throw error
       const { haMasterAddress } = this.#parts.config
       throw new MqError(
@@ -271,7 +271,7 @@ export class SlaveReplication implements Replication {
         this.#isMasterPlain = isPlain
         return !isPlain
       }
-      // a guess would be dangerous: a master of RocketMQ takes the greeting for an offset, and then
+      // a guess would be dangerous: a RocketMQ master takes the greeting for an offset, and then
       // confirms all messages as if this slave had them
       throw new MqError(
         'refused',

@@ -54,13 +54,13 @@ export class StandbyReplication implements Replication {
     )
   }
 
-  /** The same while the other broker is the master. */
+  /** Why this broker accepts no messages while the other broker is the master. */
   get problemWithMaster(): string {
     const { brokerName, storePathRootDir } = this.#parts.config
     const own = this.#ownAddress
     if (this.#isRivalPlain)
       return (
-        `a broker of RocketMQ at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
+        `a RocketMQ broker at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
         `If that one was started by mistake, stop it, and run: ternmq broker promote ${own} --force. ` +
         `To let ${own} copy it instead, set brokerRole=SLAVE and a new brokerId from 1, and restart.${noteForShards(storePathRootDir)} ` +
         'If both should be masters, set a different brokerName'
@@ -93,7 +93,7 @@ export class StandbyReplication implements Replication {
 
   async #hasOtherRole(requests: GroupRequests): Promise<boolean> {
     const role = await requests.roleAt(this.rival)
-    // it may be back soon, with messages that are missing here
+    // the other broker may be back soon, with messages that are missing here
     if (role === 'none' || (role === 'master') === (this.#rivalHas === 'name')) return false
     // two brokers that wait for each other must not both become the master
     return role === 'master' || (await requests.statusAt(this.rival))?.self.brokerId !== MASTER_ID

@@ -13,7 +13,7 @@ const SHARED_BYTES_MAX = 1024 * 1024
 /** A future entry. */
 interface Proposal {
   readonly changes: readonly TableChange[]
-  /** It has all messages before this offset. */
+  /** The entry covers all messages before this offset. */
   readonly logEnd: number
   readonly waiters: readonly (() => void)[]
 }
@@ -34,7 +34,7 @@ export class Proposals {
   readonly #parts: Parts
   #changes: TableChange[] = []
   #waiters: (() => void)[] = []
-  /** They wait until their messages are written, or the engine takes them. */
+  /** Proposals that wait until their messages are written, or until the engine accepts them. */
   readonly #waiting: Proposal[] = []
   readonly #proposed: { readonly index: number; readonly waiters: readonly (() => void)[] }[] = []
 

@@ -46,7 +46,7 @@ const EMPTY = Buffer.alloc(0)
 export function notOfGroup(): MqError {
   return new MqError(
     'badFrame',
-    'it does not speak as a member of a TernMQ group. Clients must use listenPort, and brokers of RocketMQ (DLedger) cannot be members',
+    'it does not speak as a member of a TernMQ group. Clients must use listenPort, and RocketMQ brokers (DLedger) cannot be members',
   )
 }
 

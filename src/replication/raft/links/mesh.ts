@@ -23,7 +23,7 @@ const REFUSED_TICKS = ticksOf(1000)
 /** A member that closes this many connections in a row before it has greeted refuses this one. */
 const HANG_UPS_MAX = 10
 const HANGS_UP =
-  'it closes each connection at once. If it is a broker of RocketMQ, it cannot be in one group with TernMQ: see "From DLedger" in docs/operations/raft.md. ' +
+  'it closes each connection at once. If it is a RocketMQ broker, it cannot be in one group with TernMQ: see "From DLedger" in docs/operations/raft.md. ' +
   'Otherwise its log says why; with TLS, it must trust the certificate of tlsClientCertPath'
 
 export interface MeshEvents {

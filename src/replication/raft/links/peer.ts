@@ -22,7 +22,7 @@ export class Peer {
   instance = ''
   /** Its last report. Undefined while there is no connection. */
   report: MemberReport | undefined
-  /** The same, also after the connection was lost. */
+  /** Like `report`, but kept after the connection is lost. */
   lastReport: MemberReport | undefined
   /** Why one of the two refuses the other. Empty if neither does. */
   refusal = ''

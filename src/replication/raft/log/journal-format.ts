@@ -15,7 +15,7 @@ export interface NodeState {
   readonly term: number
   readonly vote: number
   /**
-   * It votes for no log that ends before this position, also not for its own: it has confirmed entries up
+   * The member votes for no log that ends before this position, also not for its own: it has confirmed entries up
    * to there that it may no longer have.
    */
   readonly positionMin: LogPosition

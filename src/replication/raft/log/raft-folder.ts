@@ -45,7 +45,7 @@ export class RaftFolder {
     const paths = this.#journals()
     for (const path of paths.toReversed()) {
       const journaled = yield* decodeJournal(yield* this.#contentOf(path))
-      // it may have lost a term or a vote, so it must not speak for its node again
+      // the member may have lost a term or a vote, so it must not use its node id again
       if (journaled?.hasLost) return { kind: 'damaged', reason: `${path} has invalid records` }
       if (journaled) return { kind: 'journal', journaled, committedEnd: committedEndOf(journaled) }
     }

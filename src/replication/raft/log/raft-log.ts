@@ -209,7 +209,7 @@ export class RaftLog {
     this.write()
     this.#syncingIndex = this.last.index
     const hasMessages = log.durableEnd < this.last.logEnd
-    // both must end before the next call, also if one fails
+    // both syncs must end before the next call, also if one fails
     const results = await Promise.allSettled([this.#journal.sync(), hasMessages && log.datasync()])
     for (const result of results) if (result.status === 'rejected') throw result.reason
     this.#durable = Math.max(this.#durable, this.#syncingIndex)

@@ -4,7 +4,7 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 export interface Seat {
   /** Its dLegerSelfId. While a member is replaced, two seats have its name. */
   readonly name: string
-  /** Its id in the engine. An empty store draws a new one, so it never speaks for a lost one. */
+  /** The member's id in the engine. An empty store draws a new id, so it never votes as a lost store. */
   readonly node: number
   /** `host:port` for the other members. */
   readonly address: string
