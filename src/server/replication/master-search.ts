@@ -78,9 +78,14 @@ export class MasterSearch {
     return rival
   }
 
-  /** `host:port` of the TernMQ slaves with messages that have responded. */
-  get runningSlaves(): readonly string[] {
-    return this.#slaves.filter(({ status }) => status !== undefined).map(({ address }) => address)
+  /**
+   * `host:port` of the TernMQ slaves with messages that have responded. Leaves out those that copy another master:
+   * this store may be a restored backup of that one.
+   */
+  runningSlaves(ownAddress: string): readonly string[] {
+    return this.#slaves
+      .filter(({ status }) => status && (!status.self.isInSync || status.masterAddress === ownAddress))
+      .map(({ address }) => address)
   }
 
   /**

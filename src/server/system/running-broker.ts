@@ -147,7 +147,8 @@ export class RunningBroker {
     const context = { replication, cut, note, former: known?.former }
     const gateway = await this.#openGateways({ ...this.#parts, broker }, context)
     this.#connect(replication, gateway)
-    this.#parts.kafkaPort?.serveBroker({ broker, rocketmq: gateway }, search?.runningSlaves ?? [])
+    const slaves = search?.runningSlaves(endpointText(advertised)) ?? []
+    this.#parts.kafkaPort?.serveBroker({ broker, rocketmq: gateway }, slaves)
   }
 
   #noteRole(note: GroupNote, settings: BrokerSettings, known: KnownMasters | undefined): void {
