@@ -196,7 +196,7 @@ describe('the source code', () => {
     for (const heading of text.match(/^## .*$/gm) ?? [])
       assert.match(heading, /^## (\[Unreleased\]|\[\d+\.\d+\.\d+\] - \d{4}-\d\d-\d\d)$/)
     for (const heading of text.match(/^### .*$/gm) ?? []) {
-      assert.match(heading, /^### (Added|Changed|Deprecated|Removed|Fixed|Security)$/)
+      assert.match(heading, /^### (Upgrade notes|Added|Changed|Deprecated|Removed|Fixed|Security)$/)
     }
   })
 

@@ -8,7 +8,7 @@ export const nouns: Readonly<Record<string, string>> = {
   offset: 'show, reset and copy the committed offsets of groups',
   client: 'list connected producers and consumers',
   broker: 'manage running brokers: list, settings, statistics',
-  cluster: 'list clusters and their problems, and measure and watch them',
+  cluster: 'list clusters and their problems, and measure, watch and upgrade them',
   namesrv: 'manage running NameServers: settings, keys, write permissions',
   delay: 'list and count delayed messages that are not due yet',
   transaction: 'list pending and parked transactions, and check them again',
@@ -103,6 +103,10 @@ const files: readonly VerbFile[] = [
   {
     words: ['cluster'],
     load: async () => (await import('./verbs/cluster-verbs.ts')).clusterVerbs,
+  },
+  {
+    words: ['cluster'],
+    load: async () => (await import('./verbs/upgrade-verb.ts')).upgradeVerbs,
   },
   {
     words: ['topic', 'group', 'client', 'broker', 'cluster'],

@@ -33,6 +33,7 @@ import { storeVerbs } from './verbs/store-verbs.ts'
 import { topicVerbs } from './verbs/topic-verbs.ts'
 import { traceVerbs } from './verbs/trace-verbs.ts'
 import { transactionVerbs } from './verbs/transaction-verbs.ts'
+import { upgradeVerbs } from './verbs/upgrade-verb.ts'
 import { watchVerbs } from './verbs/watch-verbs.ts'
 
 /** All verbs of the command line, in the order of the docs. */
@@ -52,6 +53,7 @@ export const verbs: readonly Verb[] = [
   ...historyVerbs,
   ...alertVerbs,
   ...clusterVerbs,
+  ...upgradeVerbs,
   ...reportVerbs,
   ...namesrvVerbs,
   ...traceVerbs,

@@ -1,4 +1,5 @@
 import type { Buffers } from './buffers.ts'
+import type { Release } from './release.ts'
 
 /**
  * Access to clock, disk, network and randomness for all layers below `server`. `base/host/`
@@ -20,6 +21,8 @@ export interface Host {
   readonly log: Logger
   /** Memory of the machine. RocketMQ's "40 % of memory" rules are based on it. */
   readonly memoryBytes: number
+  /** Lets a test run this program as another release. Default: `RELEASE`. */
+  readonly release?: Release | undefined
   /** Size of the JavaScript heap at which the process fails. Omitted if there is no limit. */
   readonly heapBytesMax?: number
   /**

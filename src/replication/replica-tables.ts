@@ -8,6 +8,9 @@ import type { OwnCommit } from '../protocol/model/own-commit.ts'
 /** The content of tables at one moment, by name: the bytes of a file, or its JSON. */
 export type TableContents = readonly (readonly [name: string, content: Buffer | FastJsonObject])[]
 
+/** The whole content of a table, by its name, or lines with changes. */
+export type CopiedChange = { readonly table: string } | { readonly lines: string }
+
 /** Tables of the broker that slaves copy in addition to the log. `server` connects them. */
 export interface ReplicaTables {
   /** Later changes of the tables leave the result as it is. */
@@ -30,6 +33,11 @@ export interface ReplicaTables {
    * @throws MqError badBody, also from the result
    */
   prepare(name: string, content: Buffer, logEnd?: number): Steps<() => void>
+  /**
+   * Refuses a table that this program does not have, as `prepare` and `apply` do.
+   * @throws MqError storeTooNew
+   */
+  check(change: CopiedChange): void
   /** Applies changes of the master. */
   apply(lines: string): void
   /** Offsets that clients have committed at this slave since `ownCommitsSent`. */

@@ -16,7 +16,7 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.stderr.write(`ternmq: Node.js ${process.versions.node} is too old: install 20.19 or newer\n`)
   process.exitCode = 1
 } else if (/^(-V|--version)$/.test(process.argv.slice(2).join(' '))) {
-  void import('./version.ts').then(({ packageVersion }) => process.stdout.write(`${packageVersion()}\n`))
+  void import('../base/release.ts').then(({ RELEASE }) => process.stdout.write(`${RELEASE.version}\n`))
 } else {
   void import('./bundled-program.ts').then(({ loadBundledProgram }) =>
     loadBundledProgram(new URL('.', import.meta.url)).runCli(process.argv.slice(2)),

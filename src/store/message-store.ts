@@ -32,6 +32,7 @@ import { TopicDeletions } from './consume-queue/topic-deletions.ts'
 import { ExpiredQueues } from './copy/expired-queues.ts'
 import { LogCopier } from './copy/log-copier.ts'
 import { LogFollower } from './copy/log-follower.ts'
+import { FeatureLevel } from './feature-level.ts'
 import { BlockCache } from './files/block-cache.ts'
 import { FileFolders } from './files/file-folders.ts'
 import { FileSequence } from './files/file-sequence.ts'
@@ -56,7 +57,7 @@ import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
 import { Retention } from './retention/retention.ts'
 import { logSpaceOf, usedRatioOf } from './retention/retention-plan.ts'
-import { checkStoreFormat, noteStoreFormat } from './store-format.ts'
+import { checkStoreFormat } from './store-format.ts'
 import type { StoreSettings } from './store-settings.ts'
 
 /**
@@ -83,6 +84,7 @@ const AHEAD_TEXT =
  */
 export class MessageStore {
   readonly settings: StoreSettings
+  readonly features: FeatureLevel
   readonly log: CommitLog
   readonly queues: ConsumeQueueTable
   readonly index: IndexService | undefined
@@ -159,6 +161,7 @@ export class MessageStore {
     checkStoreSettings(settings)
     this.#host = host
     this.settings = settings
+    this.features = new FeatureLevel(host, settings.rootDir)
     const { clock, disk, log: logger } = host
     this.clock = new WatchedClock(clock)
     this.time = new StoreClock(this.clock)
@@ -279,7 +282,7 @@ export class MessageStore {
   *opening(ownerSteps?: Steps): Steps<RecoveryReport> {
     const { disk, log: logger } = this.#host
     const { rootDir } = this.settings
-    const format = checkStoreFormat(disk, rootDir)
+    const format = checkStoreFormat(this.#host, rootDir)
     if (this.settings.endsAt !== undefined) this.#checkpointer.goBackTo(this.settings.endsAt)
     const lostLog = this.logGuard.check()
     makeStoreDirs(this.#host, this.settings, !this.#abort.isThere)
@@ -288,7 +291,7 @@ export class MessageStore {
       this.#watch.prepareStart()
       const report = yield* this.#start.recover(lostLog)
       this.damaged.settled = settledDamage(disk, rootDir)
-      noteStoreFormat(disk, rootDir, format)
+      this.features.open(format, this.log.end)
       this.logGuard.noteFolders()
       if (ownerSteps) yield* ownerSteps
       this.recovery = report

@@ -3,7 +3,6 @@ import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { noteStoreFormat, STORE_FORMAT } from './store-format.ts'
 import { StoreInspector } from './store-inspector.ts'
 import { TEST_START_MS, TestStore, testHost } from './test-kit/test-store.ts'
 
@@ -30,10 +29,10 @@ describe('the format of a store', () => {
   it('is written to each store, also to one that has none yet', async () => {
     const disk = await stopped()
     const written = readFile(disk, PATH)?.toString() ?? ''
-    assert.equal(JSON.parse(written).format, STORE_FORMAT)
+    assert.equal(JSON.parse(written).format, 1)
     disk.unlinkSync(PATH)
     await open(disk).store.close()
-    assert.equal(readFile(disk, PATH)?.toString(), written)
+    assert.deepEqual(JSON.parse(String(readFile(disk, PATH))), { ...JSON.parse(written), level: 1 })
   })
 
   it('prevents an earlier version from opening the store, and names the required version', async () => {
@@ -50,18 +49,8 @@ describe('the format of a store', () => {
     const disk = await stopped()
     replaceFileSync(disk, PATH, Buffer.from('\uFEFF{ "format": 1 }\r\n'))
     await open(disk).store.close()
-    replaceFileSync(disk, PATH, Buffer.from('{"format":2}'))
-    assert.throws(() => open(disk), { kind: 'storeTooNew', message: /format 2, which needs a newer TernMQ$/ })
-  })
-
-  it('is raised in the file and its backup, so that an earlier version cannot open the store if one is damaged', async () => {
-    const disk = await stopped()
-    noteStoreFormat(disk, '/store', STORE_FORMAT - 1)
-    const generations = [PATH, `${PATH}.bak`].map((path) => readFile(disk, path)?.toString() ?? '')
-    assert.deepEqual(
-      generations.map((text) => JSON.parse(text).format),
-      [STORE_FORMAT, STORE_FORMAT],
-    )
+    replaceFileSync(disk, PATH, Buffer.from('{"format":7}'))
+    assert.throws(() => open(disk), { kind: 'storeTooNew', message: /format 7, which needs a newer TernMQ$/ })
   })
 
   it('is not guessed if the file is damaged', async () => {

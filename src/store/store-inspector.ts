@@ -169,7 +169,7 @@ export class StoreInspector {
    * @throws MqError storeUnreadable, storeTooNew, storeLocked while a process uses the store
    */
   inspect(): StoreInspection {
-    checkStoreFormat(this.#disk, this.#rootDir)
+    checkStoreFormat({ disk: this.#disk }, this.#rootDir)
     const lock = this.#disk.lockSync(`${this.#rootDir}/lock`)
     try {
       return this.#inspect()
@@ -184,7 +184,7 @@ export class StoreInspector {
    * @throws as `inspect`
    */
   visit(from: number, visit: (record: RecordScan) => boolean): void {
-    checkStoreFormat(this.#disk, this.#rootDir)
+    checkStoreFormat({ disk: this.#disk }, this.#rootDir)
     const lock = this.#disk.lockSync(`${this.#rootDir}/lock`)
     try {
       const files = this.#logFiles()

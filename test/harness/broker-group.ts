@@ -4,6 +4,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Host } from '#ternmq/base/host.ts'
+import { RELEASE } from '#ternmq/base/release.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
@@ -15,6 +16,8 @@ export class GroupBroker {
   readonly log: string[] = []
   readonly disk = new MemoryDisk({ clock: new RealClock() })
   system: System | undefined
+  /** The release that it plays, from its next start on. */
+  release = RELEASE
   readonly settings: Readonly<Record<string, string>>
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -38,6 +41,7 @@ export class GroupBroker {
       log,
       net: new RealNet(log),
       random: new RealRandom(),
+      release: this.release,
       memoryBytes: 8 * 1024 ** 3,
     }
     const flags = { ...this.settings, ...changed }

@@ -5,6 +5,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Clock, Connection, Disk, Host, Net } from '#ternmq/base/host.ts'
+import { RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
@@ -21,6 +22,8 @@ export class RaftMember {
   readonly settings: Readonly<Record<string, string>>
   disk = new MemoryDisk({ clock: new RealClock() })
   system: System | undefined
+  /** The release that it plays, from its next start on. */
+  release = RELEASE
   /** How far its wall clock is ahead, from its next start on. */
   aheadMs = 0
   /** Replaces the machine's clock and `aheadMs`, from its next start on. */
@@ -74,6 +77,7 @@ export class RaftMember {
       log,
       net: plug.netOf(new RealNet(log)),
       random: new RealRandom(),
+      release: this.release,
       memoryBytes: 8 * 1024 ** 3,
     }
     const flags = { ...this.settings, ...changed }

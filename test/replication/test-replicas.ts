@@ -3,6 +3,7 @@ import { PausableClock } from '#ternmq/base/host/simulated/pausable-clock.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import { RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { BrokerFixture, type StoreSettings, TEST_START_MS } from '#ternmq/broker/test-kit/broker-fixture.ts'
 import { Epochs } from '#ternmq/replication/epochs.ts'
@@ -155,7 +156,14 @@ export class TestReplicas {
         store: broker.store,
         epochs: new Epochs(disk, broker.store.settings.rootDir),
         tables: broker.tableCopies,
-        self: { clusterName, brokerName, brokerId, address: `${address}:10911`, processId: 1 },
+        self: {
+          clusterName,
+          brokerName,
+          brokerId,
+          address: `${address}:10911`,
+          release: RELEASE,
+          processId: 1,
+        },
         settings: { secret: 'secret', isTrusted: () => false, isPlainAllowed: () => true },
       },
     }

@@ -351,6 +351,7 @@ export const chinese = {
   Tag: 'Tag',
   Tags: 'Tag',
   Term: '任期',
+  'Feature level': '功能级别',
   Test: '测试',
   'Test a permission': '权限测试',
   Text: '文本',

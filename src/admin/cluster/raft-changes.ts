@@ -1,13 +1,8 @@
-import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { pause, type VerbContext } from '../verb.ts'
+import type { VerbContext } from '../verb.ts'
+import { awaitChange } from './awaited-change.ts'
 import { statusAt } from './refused-brokers.ts'
-
-const POLL_MS = 100
-
-/** How long a change may take. A new leader may have to open a large store first. */
-const CHANGE_MS_MAX = 30_000
 
 /**
  * Makes the member at an address the leader of its group, and waits until it accepts messages.
@@ -19,7 +14,7 @@ export async function transferLeader(context: VerbContext, address: string, name
     const status = await statusAt(context.cluster, address)
     return status?.raft?.leader === name && status.role !== 'SLAVE'
   }
-  await until(context, isLeader, `${name} has not become the leader`)
+  await awaitChange(context, isLeader, `${name} has not become the leader`)
 }
 
 /**
@@ -34,25 +29,5 @@ export async function removeMember(context: VerbContext, address: string, name: 
     const group = (await statusAt(context.cluster, address))?.raft
     return group?.members.some((member) => member.name === name && hasSeat(member)) ? undefined : group
   }
-  return until(context, groupWithout, `${name} has not been removed`)
-}
-
-async function until<Result>(
-  context: VerbContext,
-  look: () => Promise<Result | undefined | false>,
-  failure: string,
-): Promise<Result> {
-  const { clock, signal } = context
-  const untilMs = clock.monoMs() + CHANGE_MS_MAX
-  for (;;) {
-    const result = await look()
-    if (result) return result
-    if (clock.monoMs() > untilMs)
-      throw new ClientError(
-        'timeout',
-        `${failure} within ${CHANGE_MS_MAX / 1000} s. That may still happen: check the members with ternmq broker replication.`,
-      )
-    await pause(context, POLL_MS)
-    signal.throwIfAborted()
-  }
+  return awaitChange(context, groupWithout, `${name} has not been removed`)
 }

@@ -21,13 +21,13 @@ export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefin
   )
   if (!best) return undefined
   const members = best.members.map((member) => {
-    const own = views
-      .find(({ name }) => name === member.name)
-      ?.members.find(({ name }) => name === member.name)
+    const own = brokers.find(({ status }) => status?.raft?.name === member.name)?.status?.self
     return {
       ...member,
       address: member.address || own?.address || '',
       processId: member.processId || own?.processId || 0,
+      release: own?.release ?? member.release,
+      featureLevel: own?.featureLevel ?? member.featureLevel,
     }
   })
   // members that are not part of the group yet, or not any more, know only themselves

@@ -10,7 +10,7 @@ import type { BrokerAddress } from './servers.ts'
 import { slaveEntries } from './slave-entries.ts'
 
 /** A broker of a group, from its own report and that of its master. */
-export interface GroupMember {
+export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'featureLevel'> {
   /** `SLAVE`, `ASYNC_MASTER` or `SYNC_MASTER`. Undefined for a master that does not respond. */
   readonly role: string | undefined
   readonly address: string
@@ -140,6 +140,8 @@ function masterOf({ address, brokerId, failure, status }: Registered): GroupMemb
     address,
     brokerId,
     processId: status?.self.processId || undefined,
+    release: status?.self.release,
+    featureLevel: status?.self.featureLevel,
     logEnd: status?.self.logEnd,
     lagBytes: status && 0,
     lagMs: status && 0,
@@ -163,6 +165,8 @@ function slaveOf(
     address,
     brokerId,
     processId: status?.self.processId || copied?.processId || undefined,
+    release: status?.self.release ?? copied?.release,
+    featureLevel: status?.self.featureLevel,
     masterHaAddress: status?.masterHaAddress ?? '',
   }
   // a RocketMQ master does not notice it, and lists the slave at each attempt

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
+import { ROCKETMQ } from '../../base/release.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -85,7 +86,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   return {
     role: isMaster ? (isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER') : 'SLAVE',
     self: {
-      ...{ ...UNKNOWN, address, logEnd },
+      ...{ ...UNKNOWN, address, logEnd, release: ROCKETMQ },
       brokerId: isMaster ? 0 : Number(settings.get('brokerId') ?? brokerId),
       lagMs: masterReadMs === 0 ? 0 : Math.max(clock.nowMs() - masterReadMs, 0),
       isInSync: isMaster,

@@ -1,4 +1,5 @@
 import { MqError, messageOf } from '../../base/errors.ts'
+import { RELEASE_0_2 } from '../../base/release.ts'
 import { releaseText } from '../../protocol/body/client-kind.ts'
 import {
   CLIENTS_INFO,
@@ -159,7 +160,9 @@ function infoCells(info: ReadonlyMap<string, string>, { atMs, isMaster }: Broker
     return Number.isFinite(value) ? Math.round(value * 100) / 100 : undefined
   }
   const isTernmq = info.has(GRPC_ADDRESS_INFO) || info.has(GRPC_OFF_INFO)
-  const version = info.get(isTernmq ? TERNMQ_VERSION_INFO : 'brokerVersionDesc')
+  const stated = info.get(isTernmq ? TERNMQ_VERSION_INFO : 'brokerVersionDesc')
+  // 0.2.0 calls itself 0.1.0, and 0.1.0 states no version
+  const version = stated === '0.1.0' ? RELEASE_0_2.version : stated
   const clients = [...info].filter(([name]) => name.startsWith(CLIENTS_INFO))
   return {
     product: isTernmq ? 'TernMQ' : 'RocketMQ',

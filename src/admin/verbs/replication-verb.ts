@@ -11,19 +11,20 @@ import {
   replicationGroups,
 } from '../cluster/replication-groups.ts'
 import { REFUSES } from '../cluster/replication-report.ts'
-import { type Row, table, type Value, type Verb, verb } from '../verb.ts'
+import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 
 const COLUMNS = [
   ...['broker', 'id', 'role', 'address', 'processId', 'maxOffset', 'behind', 'behindSeconds'],
-  ...['isInSync', 'bytesPerSecond', 'problem'],
+  ...['isInSync', 'bytesPerSecond', 'version', 'featureLevel', 'problem'],
 ]
 
 /** With a Raft group. */
 const RAFT_COLUMNS = ['broker', 'member', 'id', 'role', 'term', ...COLUMNS.slice(COLUMNS.indexOf('address'))]
 
 const replication = verb('broker', 'replication', {
-  about: 'show masters, slaves and the members of Raft groups, and how far each has copied the log',
+  about:
+    'show masters, slaves and the members of Raft groups, their versions, and how far each has copied the log',
   options: choice,
   mqadmin: {
     name: 'haStatus',
@@ -60,6 +61,7 @@ const replication = verb('broker', 'replication', {
       },
       isInSync: { heading: 'in sync' },
       bytesPerSecond: { heading: 'B/s' },
+      featureLevel: { heading: 'level' },
       problem: { heading: 'problem', text: (problem: Value) => partsOfProblem(String(problem ?? '')).reason },
     }
     const rafts = groups.flatMap(({ raft }) => raft ?? [])
@@ -103,10 +105,20 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
     behindSeconds: hasLag ? secondsOf(member.lagMs) : undefined,
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
+    ...releaseCells(member),
     problem: member.problem,
     inSync: group.members.filter(({ isInSync, role }) => isInSync && role === 'FOLLOWER').length,
     leader: hasLeader(group) ? group.leader : undefined,
     raftAddress: member.raftAddress,
+  }
+}
+
+function releaseCells({ featureLevel, release }: GroupMember | MemberStatus): Row {
+  return {
+    version: release?.version,
+    featureLevel,
+    featureLevelMax: release?.level,
+    features: release && new JsonOnly(release.features),
   }
 }
 
@@ -128,6 +140,7 @@ function rowOf(broker: string, member: GroupMember): Row {
     behindSeconds: lagMs === undefined ? undefined : secondsOf(lagMs),
     isInSync: member.isInSync,
     bytesPerSecond: member.bytesPerSecond,
+    ...releaseCells(member),
     problem: member.problem,
     // names of the first release
     ...(member.role === 'SLAVE' && !isRefused && { replica: member.address, ackOffset: member.logEnd }),

@@ -223,13 +223,12 @@ export class Metadata {
   }
 
   /**
-   * Prepares to replace the content of a table with that of the master: see `LargeTable`. Ignores a table
-   * that this version does not have.
-   * @throws MqError badBody
+   * Prepares to replace the content of a table with that of the master: see `LargeTable`.
+   * @throws MqError badBody, storeTooNew
    */
   *prepare(fileName: string, content: Buffer): Steps<() => void> {
-    const table = this.#copied.find((each) => each.fileName === fileName)
-    if (!table) return () => undefined
+    const table = this.tableNamed(fileName)
+    if (table.isOwn) return () => undefined
     const load = yield* prepareLoad(table, content)
     const line = yield* encodeLine(LineKind.CONTENT + table.journalKind, content)
     return () => {
@@ -251,20 +250,33 @@ export class Metadata {
     yield* this.#journal.release()
   }
 
-  /** Applies a change of the master. */
+  /** @throws MqError storeTooNew if this version does not have the table */
+  tableNamed(fileName: string): StoredTable {
+    return this.#tables.find((each) => each.fileName === fileName) ?? refuseTable(fileName)
+  }
+
+  /** @throws as `tableNamed` */
+  tableChangedBy(line: string): StoredTable {
+    const letter = letterOf(line)
+    return this.#tableOf(letter) ?? refuseTable(`"${letter}"`)
+  }
+
+  /**
+   * Applies a change of the master.
+   * @throws as `tableNamed`
+   */
   apply(line: string): void {
-    const table = this.#replay(line)
-    if (!table) return
+    const table = this.tableChangedBy(line)
+    this.#replay(line)
     this.#changed.add(table)
     this.#journal.add(line, table.isVital)
   }
 
-  /** @returns the changed table; undefined if this version does not have it */
+  /** @returns the changed table; undefined if this broker does not have it, as after it has left a Raft group */
   #replay(line: string): StoredTable | undefined {
-    const isVersion = line[0] === LineKind.VERSION
-    const table = this.#tableOf(line[isVersion ? 1 : 0])
+    const table = this.#tableOf(letterOf(line))
     if (!table) return undefined
-    if (!isVersion) table.replay(copiedString(line.slice(1)))
+    if (line[0] !== LineKind.VERSION) table.replay(copiedString(line.slice(1)))
     else {
       const [counter = 0, stateVersion = 0, timestamp = 0] = line.slice(2).split(' ').map(Number)
       table.dataVersion = { counter, stateVersion, timestamp }
@@ -421,6 +433,17 @@ export class Metadata {
       this.#host.log.warn({ error: messageOf(error) }, 'could not sync a metadata journal to disk')
     }
   }
+}
+
+function letterOf(line: string): string | undefined {
+  return line[line[0] === LineKind.VERSION ? 1 : 0]
+}
+
+function refuseTable(name: string): never {
+  throw new MqError(
+    'storeTooNew',
+    `this version does not know the table ${name} of its group. Upgrade this broker`,
+  )
 }
 
 function versionLineOf({ dataVersion = DATA_VERSION_ZERO, journalKind }: StoredTable): string {

@@ -158,6 +158,15 @@ export class TableCopies {
     return this.#parts.metadata.asOneChange(steps)
   }
 
+  /** @throws MqError storeTooNew if this version does not have a table */
+  check(change: { readonly table: string } | { readonly lines: string }): void {
+    const { metadata } = this.#parts
+    if ('lines' in change) {
+      for (const line of change.lines.split('\n')) if (line[0] !== DELETION) metadata.tableChangedBy(line)
+    } else if (change.table !== DELETED_TOPICS && change.table !== TIMER_PROGRESS)
+      metadata.tableNamed(change.table)
+  }
+
   /** Applies changes of the master. */
   apply(lines: string): void {
     for (const line of lines.split('\n')) {

@@ -1,4 +1,6 @@
+import { RELEASE_0_2, type Release } from '../../base/release.ts'
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
+import { releaseIn } from '../model/group-features.ts'
 
 /** A broker of a replicated group, as the others see it. */
 export interface ReplicaStatus {
@@ -28,6 +30,10 @@ export interface ReplicaStatus {
   readonly problem: string
   /** Whether it has messages that the master does not have. */
   readonly isDiverged: boolean
+  /** Undefined if the broker that reports does not know it. */
+  readonly release?: Release | undefined
+  /** The feature level in its store. A master does not know that of its slaves. */
+  readonly featureLevel?: number | undefined
 }
 
 /**
@@ -95,6 +101,8 @@ export interface ReplicationStatus {
   readonly masterWriteMs: number
   /** Slaves of a master: connected ones, those that were refused, and those that are missing. */
   readonly slaves: readonly ReplicaStatus[]
+  /** `host:port` of all brokers that have copied this master, and of the master that it has replaced. */
+  readonly formerReplicas?: readonly string[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
   /**
@@ -134,12 +142,13 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
   const raft = fields.optionalObject('raft')
   return {
     role: fields.word('role', ['ASYNC_MASTER', 'SYNC_MASTER', 'SLAVE']),
-    self: readReplica(fields.object('self')),
+    self: { release: RELEASE_0_2, featureLevel: RELEASE_0_2.level, ...readReplica(fields.object('self')) },
     masterAddress: fields.text('masterAddress'),
     masterHaAddress: fields.text('masterHaAddress'),
     masterReadMs: fields.integer('masterReadMs'),
     masterWriteMs: fields.integer('masterWriteMs'),
     slaves: fields.objects('slaves', readReplica),
+    ...(fields.has('formerReplicas') && { formerReplicas: fields.texts('formerReplicas') }),
     copiesNeeded: fields.integer('copiesNeeded'),
     epochs: fields.texts('epochs'),
     ...(lastWritten !== '' && { lastWritten }),
@@ -183,5 +192,7 @@ function readReplica(fields: JsonFields): ReplicaStatus {
     bytesPerSecond: fields.integer('bytesPerSecond'),
     problem: fields.text('problem'),
     isDiverged: fields.flag('isDiverged'),
+    ...(fields.has('release') && { release: releaseIn(fields) }),
+    ...(fields.has('featureLevel') && { featureLevel: fields.integer('featureLevel') }),
   }
 }

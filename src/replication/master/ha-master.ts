@@ -1,6 +1,7 @@
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
+import { ROCKETMQ } from '../../base/release.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -8,7 +9,14 @@ import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { type EncodedTable, encodeTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
-import { ControlKind, encodeControl, encodeTable, type Member, type SlaveHello } from '../stream/handshake.ts'
+import {
+  ControlKind,
+  encodeControl,
+  encodeTable,
+  type Member,
+  type SlaveHello,
+  type Welcome,
+} from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
 import { CopyWait } from './copy-wait.ts'
 import { type Greeted, MasterGreeting } from './master-greeting.ts'
@@ -75,6 +83,7 @@ export class HaMaster implements CopyRule {
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
     this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
     this.#timer = new DeadlineTimer(parts.host.clock, () => this.#expire())
+    parts.store.features.onChange = () => this.#sendFeatures()
   }
 
   get waits(): boolean {
@@ -201,14 +210,10 @@ export class HaMaster implements CopyRule {
   #plainStart(link: SlaveLink, reported: number): void {
     const { checkPlain, epochs, settings, store } = this.#parts
     const remoteHost = link.connection.remote.host
-    const refuse = (reason: string, isDiverged: boolean): void => {
-      this.#refused(remoteHost, { address: remoteHost, reason, isDiverged, commonEnd: undefined })
-      link.destroy()
-    }
     if (!settings.isPlainAllowed(remoteHost)) {
-      refuse(
+      this.#refuseHost(
+        link,
         'it does not authenticate. If it is a broker of RocketMQ, add its address to haRocketmqPeers',
-        false,
       )
       return
     }
@@ -217,22 +222,35 @@ export class HaMaster implements CopyRule {
     // the slave's former connection may still be open
     for (const { isPlain, sentEnd } of this.#links) if (isPlain) plainSlaves.sent(sentEnd)
     const start = plainSlaves.startOf(reported, store.log.minOffset)
-    if (typeof start !== 'number') refuse(start.reason, start.isDiverged)
+    if (typeof start !== 'number') this.#refuseHost(link, start.reason, start.isDiverged)
     else if (!checkPlain) this.#beginPlain(link, start, reported)
     else
       void checkPlain(remoteHost, reported).then((refusal) => {
-        if (refusal) refuse(refusal.reason, refusal.isDiverged)
+        if (refusal) this.#refuseHost(link, refusal.reason, refusal.isDiverged)
         else this.#beginPlain(link, start, reported)
       })
   }
 
   #beginPlain(link: SlaveLink, start: number, reported: number): void {
+    try {
+      this.#parts.store.features.admit(ROCKETMQ)
+    } catch (error) {
+      this.#refuseHost(link, messageOf(error))
+      return
+    }
     this.#refusals.delete(link.connection.remote.host)
     this.#newcomers.delete(link)
     this.#parts.host.log.info({ slave: link.address, from: start }, 'a RocketMQ slave copies the log')
     link.beginPlain(start, reported)
     this.#parts.onPlainSlave?.()
     this.#settle()
+  }
+
+  /** Refuses a slave of which only the host is known. */
+  #refuseHost(link: SlaveLink, reason: string, isDiverged = false): void {
+    const { host } = link.connection.remote
+    this.#refused(host, { address: host, reason, isDiverged, commonEnd: undefined })
+    link.destroy()
   }
 
   /** Reports a refused slave. It tries again and again, so only the first time is logged. */
@@ -248,10 +266,7 @@ export class HaMaster implements CopyRule {
       const greeted = greeting.take(content)
       if (greeted) this.#greeted(link, greeted)
     } catch (error) {
-      const refusal = { reason: messageOf(error), isDiverged: false, commonEnd: undefined }
-      const { host } = link.connection.remote
-      this.#refused(host, { ...refusal, address: host })
-      link.destroy()
+      this.#refuseHost(link, messageOf(error))
     }
   }
 
@@ -277,7 +292,8 @@ export class HaMaster implements CopyRule {
   }
 
   #welcome(link: SlaveLink, hello: SlaveHello, commits: readonly OwnCommit[]): void {
-    const { host, tables } = this.#parts
+    const { host, store, tables } = this.#parts
+    store.features.admit(hello.release)
     this.#refusals.delete(hello.address)
     this.#refusals.delete(link.connection.remote.host)
     this.#newcomers.delete(link)
@@ -310,7 +326,8 @@ export class HaMaster implements CopyRule {
     const { epochs, host, self, store } = this.#parts
     if (!this.#links.has(link) || this.#isStopped) return
     const from = hello.end === 0 ? store.log.minOffset : hello.end
-    link.write(encodeControl(ControlKind.WELCOME, { ...self, epochs: epochs.list, from }))
+    const welcome: Welcome = { ...self, epochs: epochs.list, from, features: store.features.state }
+    link.write(encodeControl(ControlKind.WELCOME, welcome))
     for (const [name, table] of tables) link.write(encodeTable(name, table))
     host.log.info({ ...nameOf(link), from, behindBytes: store.storedEnd - from }, 'a slave copies the log')
     link.begin(from)
@@ -329,6 +346,17 @@ export class HaMaster implements CopyRule {
         { ...nameOf(link), error: messageOf(error) },
         'could not send the ends of queues without messages to a slave; it asks again when it connects again',
       )
+    }
+  }
+
+  /** A slave that does not support the new state gets the reason when it connects again. */
+  #sendFeatures(): void {
+    const { features } = this.#parts.store
+    for (const link of [...this.#links]) {
+      const hasBegun = link.sentEnd >= 0
+      const release = link.member?.release ?? (hasBegun ? ROCKETMQ : undefined)
+      if (release && features.refusalOf(release) !== undefined) link.destroy()
+      else if (link.member && hasBegun) link.write(encodeControl(ControlKind.FEATURES, features.state))
     }
   }
 

@@ -50,10 +50,17 @@ export class MasterGreeting {
    */
   take(content: Buffer): Greeted | undefined {
     const hello = this.#hello
-    if (hello && this.#isProven) return { hello, commits: decodeCommits(content) }
+    if (hello && this.#isProven) return this.#finish(hello, decodeCommits(content))
     if (hello) return this.#prove(hello, decodeProof(content))
     this.#challenge(decodeHello(content))
     return undefined
+  }
+
+  /** The release is checked last, because the group can be upgraded during the handshake. */
+  #finish(hello: SlaveHello, commits: readonly OwnCommit[]): Greeted {
+    const reason = this.#parts.own().store.features.refusalOf(hello.release)
+    if (reason === undefined) return { hello, commits }
+    return { hello, refusal: { reason, isDiverged: false, commonEnd: undefined } }
   }
 
   #challenge(hello: SlaveHello): void {

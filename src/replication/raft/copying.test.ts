@@ -35,6 +35,7 @@ class Member {
     contents: () => [],
     follow: () => assert.fail(),
     prepare: (): Steps<() => void> => assert.fail(),
+    check: () => undefined,
     apply: (lines) => void this.changes.push(`${lines} ${this.store.copied.count}`),
   }
   readonly slowClock = {

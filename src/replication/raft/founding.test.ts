@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import { type Candidate, firstStep } from './founding.ts'
 
 const EMPTY: Candidate = {
@@ -9,6 +10,7 @@ const EMPTY: Candidate = {
   logEnd: 0,
   isLeader: false,
   groupId: '',
+  features: FIRST_LEVEL,
 }
 
 type Members = Readonly<Record<string, Partial<Candidate>>>
@@ -19,7 +21,7 @@ function stepOf(name: string, members: Members): string {
   others.delete(name)
   const step = firstStep(name, { ...EMPTY, ...members[name] }, others)
   if (step.kind === 'wait') return step.problem
-  return step.kind === 'join' ? `join ${step.groupId}` : 'found'
+  return step.kind === 'join' ? `join ${step.leader.groupId}` : 'found'
 }
 
 function foundersOf(members: Members): string[] {

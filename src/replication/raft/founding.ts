@@ -4,13 +4,13 @@ import type { MemberReport } from './links/member-report.ts'
 /** What counts of a member while a group begins. */
 export type Candidate = Pick<
   MemberReport,
-  'standing' | 'peers' | 'hasTables' | 'logEnd' | 'isLeader' | 'groupId'
+  'standing' | 'peers' | 'hasTables' | 'logEnd' | 'isLeader' | 'groupId' | 'features'
 >
 
 /** What a member whose store belongs to no group does next. */
 export type FirstStep =
   | { readonly kind: 'found' }
-  | { readonly kind: 'join'; readonly groupId: string }
+  | { readonly kind: 'join'; readonly leader: Candidate }
   | { readonly kind: 'wait'; readonly problem: string }
 
 /**
@@ -25,7 +25,7 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
     return wait(
       'its store has messages, but the group exists already. Only the first member can bring messages: start this one with an empty folder',
     )
-  if (leader) return { kind: 'join', groupId: leader.groupId }
+  if (leader) return { kind: 'join', leader }
   if (begun.length > 0) return wait(withoutLeader(self, begun.sort().join(' and ')))
   const missing = self.peers.filter((each) => each !== name && !others.has(each))
   if (missing.length > 0)

@@ -18,7 +18,7 @@ import { Persistence } from './log/persistence.ts'
 import type { LogBytes, RaftLog } from './log/raft-log.ts'
 import type { Roster } from './log/roster.ts'
 import { Outbox } from './outbox.ts'
-import type { RaftTables } from './raft-tables.ts'
+import { checkEntries, type RaftTables } from './raft-tables.ts'
 import { Snapshots } from './snapshots.ts'
 import { startEngine } from './start-engine.ts'
 import { StateMachine } from './state-machine.ts'
@@ -175,8 +175,9 @@ export class RaftNode {
     }
   }
 
-  /** Begins an election at once if this member is the only voter. */
+  /** Catches up with the reports of the others. Begins an election at once if this member is the only voter. */
   start(): void {
+    for (const peer of this.#peers()) this.#run(() => this.#takeFeatures(peer))
     if (this.#elections.mayLeadAlone) this.#run(() => this.#engine.campaign())
   }
 
@@ -196,7 +197,20 @@ export class RaftNode {
   /** Called when a report of another member has arrived, or its connection is lost. */
   peerChanged(peer: Peer): void {
     if (peer.name === this.#leaderName && peer.report?.standing !== 'running') this.#elections.leaderGone()
-    if (this.#isOfGroup(peer)) this.#run(() => this.leadership?.reported(peer))
+    if (!this.#isOfGroup(peer)) return
+    this.#run(() => {
+      this.#takeFeatures(peer)
+      this.leadership?.reported(peer)
+    })
+  }
+
+  /** A report precedes the entries that depend on it, so the store's format rises before they are stored. */
+  #takeFeatures({ release, report }: Peer): void {
+    if (!release || !report) return
+    const { features } = this.#parts.store
+    const isLeader = report.isLeader && report.term >= this.#log.state.term
+    features.merge(report.features, isLeader ? report.features.level : undefined)
+    if (this.leadership) features.admit(release)
   }
 
   /** @throws MqError badFrame */
@@ -329,6 +343,7 @@ export class RaftNode {
       this.#inbox.install()
       this.#snapshots.offer()
     }
+    if (received) checkEntries(this.#parts.tables, entries)
     log.append(entries, received)
     this.#number = number
     if (isIdle) {
@@ -401,6 +416,7 @@ export class RaftNode {
 
   #serve(): void {
     const { events, follower, store, tables } = this.#parts
+    for (const peer of this.#peers()) this.#takeFeatures(peer)
     const propose = (data: Buffer): boolean => {
       if (!this.#engine.propose(data)) return false
       this.#drain()

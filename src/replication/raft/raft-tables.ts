@@ -1,11 +1,22 @@
 import type { Steps } from '../../base/steps.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
+import type { EngineEntry } from './engine/engine.ts'
 import { changesOf, decodeChanges, LINES, type TableChange } from './log/entry.ts'
 import type { Journaled } from './log/journal-format.ts'
 import type { Snapshot } from './log/snapshot.ts'
 
 /** All state of a broker that is not in its commit log. */
-export type RaftTables = Pick<ReplicaTables, 'contents' | 'follow' | 'prepare' | 'apply'>
+export type RaftTables = Pick<ReplicaTables, 'contents' | 'follow' | 'prepare' | 'check' | 'apply'>
+
+/**
+ * Refuses entries that this member could not apply. It confirms entries before it applies them.
+ * @throws MqError storeTooNew
+ */
+export function checkEntries(tables: Pick<RaftTables, 'check'>, entries: readonly EngineEntry[]): void {
+  for (const entry of entries)
+    for (const [name, content] of changesOf(entry))
+      tables.check(name === LINES ? { lines: content.toString() } : { table: name })
+}
 
 /**
  * Sets the tables to their state after the last applied entry, before a node begins. Their files do not count:

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Net, Timer } from '../../base/host.ts'
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { CopyRule } from '../../store/append/durability.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -255,6 +256,7 @@ export class HaSlave implements CopyRule {
       const link = new MasterLink({
         ...{ connection, clock, log, store, copier },
         frames: greeting,
+        onUnsupported: (reason) => this.#refuse({ reason, isDiverged: false, commonEnd: undefined }),
         onClosed: () => this.#closed(link),
       })
       this.#link = link
@@ -292,6 +294,7 @@ export class HaSlave implements CopyRule {
       logStart,
       ownAddress: self.address,
       onBegun: () => {
+        store.features.adopt(FIRST_LEVEL)
         epochs.forget()
         this.#begun()
         onPlainMaster(address)

@@ -47,6 +47,7 @@ class Run {
       store: { log: { undurableBytes: 0 } } as MessageStore,
       copier: {} as LogCopier,
       frames: { log: () => undefined, heartbeat: () => undefined, control },
+      onUnsupported: assert.fail,
       onClosed: () => this.seen.push('closed'),
     })
   }

@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Connection, Logger, Timer } from '../../base/host.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
 import { COPY_STEP_BYTES, CopySlices } from '../../store/copy/copy-slices.ts'
@@ -36,6 +36,8 @@ interface Parts {
     /** @returns steps that must end before the next frame */
     control(kind: number, content: Buffer): Steps | undefined
   }
+  /** Called when the master has sent state that this program cannot apply. */
+  readonly onUnsupported: (reason: string) => void
   readonly onClosed: () => void
 }
 
@@ -164,10 +166,12 @@ export class MasterLink {
   #failed(error: unknown): void {
     // after a refusal, the rest of the chunk does not matter
     if (this.#isOver) return
-    this.#parts.log.error(
-      { error: messageOf(error) },
-      'could not copy the log of the master; connecting again',
-    )
+    if (error instanceof MqError && error.kind === 'storeTooNew') this.#parts.onUnsupported(error.message)
+    else
+      this.#parts.log.error(
+        { error: messageOf(error) },
+        'could not copy the log of the master; connecting again',
+      )
     this.destroy()
   }
 

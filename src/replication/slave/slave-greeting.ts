@@ -10,6 +10,7 @@ import type { ReplicationSettings } from '../replication-settings.ts'
 import {
   ControlKind,
   decodeChallenge,
+  decodeFeatures,
   decodeRefusal,
   decodeWelcome,
   encodeSlaveMessage,
@@ -90,10 +91,10 @@ export class SlaveGreeting {
 
   /**
    * @returns steps that must end before the next frame
-   * @throws MqError badBody, badFrame
+   * @throws MqError badBody, badFrame, storeTooNew
    */
   control(kind: number, content: Buffer): Steps | undefined {
-    const { onRefused, tables } = this.#parts
+    const { onRefused, store, tables } = this.#parts
     if (this.#next === 'proof') {
       if (kind !== ControlKind.CHALLENGE) throw unexpected(`frame ${-kind}`)
       this.#prove(content)
@@ -104,6 +105,12 @@ export class SlaveGreeting {
     } else if (kind === ControlKind.CHANGES) tables.apply(content.toString())
     else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
+    else if (kind === ControlKind.FEATURES) store.features.adopt(decodeFeatures(content))
+    else
+      throw new MqError(
+        'storeTooNew',
+        `this version does not know frame ${-kind} of its master. Upgrade this broker`,
+      )
     return undefined
   }
 
@@ -157,6 +164,7 @@ export class SlaveGreeting {
   #welcome(content: Buffer): void {
     const { copier, epochs, onWelcome, store, tables } = this.#parts
     const welcome = decodeWelcome(content)
+    store.features.adopt(welcome.features)
     if (store.log.files.isEmpty && welcome.from !== store.log.end) store.beginAt(welcome.from)
     copier.restart()
     epochs.replace(welcome.epochs)

@@ -1,7 +1,15 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
+import { RELEASE_0_2, type Release } from '../../base/release.ts'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { bytesOf } from '../../protocol/json/sliced-json.ts'
+import {
+  FIRST_LEVEL,
+  featuresIn,
+  type GroupFeatures,
+  readGroupFeatures,
+  releaseIn,
+} from '../../protocol/model/group-features.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import { type Epoch, readEpochs } from '../epochs.ts'
 import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
@@ -35,6 +43,8 @@ export const ControlKind = {
   CHANGES: 5,
   /** See `ExpiredQueues`. Only for a slave with `wantsExpired`, after the log that the master had then. */
   EXPIRED: 6,
+  /** `GroupFeatures` after a change. It precedes all data that depends on the change. */
+  FEATURES: 7,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */
@@ -51,6 +61,7 @@ export interface Member {
   /** `host:port` for clients. */
   readonly address: string
   readonly processId: number
+  readonly release: Release
 }
 
 export interface SlaveHello extends Member {
@@ -73,6 +84,7 @@ export interface Welcome extends Member {
   readonly epochs: readonly Epoch[]
   /** Log offset at which the stream begins: the end of the slave, or the start of the master's log. */
   readonly from: number
+  readonly features: GroupFeatures
 }
 
 /** Why a master refuses a slave. */
@@ -174,7 +186,17 @@ export function decodeChallenge(content: Buffer): Challenge {
 /** @throws MqError badBody */
 export function decodeWelcome(content: Buffer): Welcome {
   const fields = JsonFields.ofBody(content, 'welcome of the master')
-  return { ...readMember(fields), epochs: readEpochs(fields), from: fields.integer('from') }
+  return {
+    ...readMember(fields),
+    epochs: readEpochs(fields),
+    from: fields.integer('from'),
+    features: featuresIn(fields) ?? FIRST_LEVEL,
+  }
+}
+
+/** @throws MqError badBody */
+export function decodeFeatures(content: Buffer): GroupFeatures {
+  return readGroupFeatures(JsonFields.ofBody(content, 'features of the master'))
 }
 
 /** @throws MqError badBody */
@@ -194,5 +216,6 @@ function readMember(fields: JsonFields): Member {
     brokerId: fields.integer('brokerId'),
     address: fields.text('address'),
     processId: fields.integer('processId'),
+    release: releaseIn(fields) ?? RELEASE_0_2,
   }
 }

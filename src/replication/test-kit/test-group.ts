@@ -4,12 +4,14 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk } from '../../base/host.ts'
+import { RELEASE } from '../../base/release.ts'
 import type { StoreSettings } from '../../store/store-settings.ts'
 import { silentLog, TEST_START_MS, TestStore, testSettings } from '../../store/test-kit/test-store.ts'
 import { Epochs } from '../epochs.ts'
 import { HaMaster, type MasterSettings } from '../master/ha-master.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import { HaSlave } from '../slave/ha-slave.ts'
+import type { Member } from '../stream/handshake.ts'
 
 export const HA_PORT = 10_912
 /** Address of the master. */
@@ -22,6 +24,7 @@ const noTables: ReplicaTables = {
     yield
     return () => undefined
   },
+  check: () => undefined,
   apply: () => undefined,
   ownCommits: () => [],
   ownCommitsSent: () => undefined,
@@ -139,15 +142,9 @@ export class TestGroup {
     this.warnings.push(text)
   }
 
-  #member(brokerId: number): {
-    clusterName: string
-    brokerName: string
-    brokerId: number
-    address: string
-    processId: number
-  } {
+  #member(brokerId: number): Member {
     const address = `10.0.0.${brokerId + 1}:10911`
-    return { clusterName: 'c', brokerName: 'b', brokerId, address, processId: 1 }
+    return { clusterName: 'c', brokerName: 'b', brokerId, address, processId: 1, release: RELEASE }
   }
 
   #store(

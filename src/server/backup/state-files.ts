@@ -5,6 +5,7 @@ import { isLineOf } from '../../broker/metadata/metadata.ts'
 import { textsOf } from '../../broker/metadata/metadata-journal.ts'
 import { TopicPolicies } from '../../broker/retention/topic-policies.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
+import { FORMAT_FILE } from '../../store/store-format.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
 import { StoreMoved, whileThere } from './live-log.ts'
@@ -64,12 +65,15 @@ function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
   })
 }
 
-/** A value that changes with the settings of Kafka topics, and when their table is written. */
+/**
+ * A hash of the state that must be as new as the log. Without its settings, a compacted topic would lose its records with
+ * their files. Without the format, an older program would misread the newest records.
+ */
 export function policyMarkOf(files: readonly OpenFile[]): string {
   const { fileName, journalKind } = new TopicPolicies().table
   const hash = createHash('sha256')
   for (const each of files) {
-    if (each.path === `config/${fileName}`) hash.update(contentOf(each))
+    if (each.path === `config/${fileName}` || each.path === FORMAT_FILE) hash.update(contentOf(each))
     else if (each.path.startsWith('ternmq/journal/'))
       for (const text of textsOf(contentOf(each))) if (isLineOf(journalKind, text)) hash.update(text)
   }

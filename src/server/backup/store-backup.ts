@@ -73,7 +73,7 @@ export class StoreBackup {
   async check(): Promise<void> {
     const { disk } = this.#parts
     const { rootDir } = this.#settings
-    checkStoreFormat(disk, rootDir)
+    checkStoreFormat({ disk }, rootDir)
     if (!this.#source.hasBroker) return
     refuseIncomplete(disk, rootDir)
     const find = (): string | undefined =>
@@ -154,8 +154,8 @@ export class StoreBackup {
         if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
         // deletions and timers that refer to expired files are forgotten
         if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
-        // without its settings, a compacted topic would lose its records with their files
-        if (policyMarkOf(files) !== this.#policyMark()) throw new StoreMoved('a topic has got other settings')
+        if (policyMarkOf(files) !== this.#policyMark())
+          throw new StoreMoved('topic settings or the format have changed')
         return { files, log, last, deletedTopics, notedEnd }
       })
     } catch (error) {

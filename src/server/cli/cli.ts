@@ -3,8 +3,8 @@ import { terminalWidth } from '../../admin/cli/terminal.ts'
 import { checkStates } from '../../admin/verb.ts'
 import { calledWord, isVerbWord } from '../../admin/verb-files.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import { RELEASE } from '../../base/release.ts'
 import { terminalMessage, terminalText } from '../../base/written/terminal-text.ts'
-import { packageVersion } from '../version.ts'
 
 /** Exit code for a wrong command line, the same as that of the verbs (docs/tools/cli.md). */
 const USAGE = 2
@@ -28,7 +28,7 @@ export async function runCli(words: readonly string[]): Promise<void> {
   })
   const program = new Command('ternmq')
     .description("A message broker that speaks Apache RocketMQ's protocols")
-    .version(packageVersion())
+    .version(RELEASE.version)
     .exitOverride()
     .commandsGroup('Servers:')
     .configureHelp({ formatItem, subcommandTerm })

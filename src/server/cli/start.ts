@@ -35,7 +35,6 @@ import {
   STARTING,
 } from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
-import { packageVersion } from '../version.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
 import { homeDir } from './home-dir.ts'
@@ -172,7 +171,6 @@ async function startParts(all: Starting): Promise<void> {
     host,
     config,
     processId: process.pid,
-    version: packageVersion(),
     hasNamesrv,
     hasBroker,
     hasOwnBrokers: parts.hasBroker,

@@ -1,11 +1,11 @@
 import type { Endpoint } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
+import { RELEASE } from '../../base/release.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import { dialText, endpointText } from '../config/addresses.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import type { BrokerPlan } from '../system/broker-plans.ts'
-import { packageVersion } from '../version.ts'
 
 /** What has been started. */
 export interface Started {
@@ -61,7 +61,7 @@ export function startupBanner({
   const next = nextText({ config, registrationProblem, namesrv })
   const state = registrationProblem === undefined ? 'is ready' : 'is running, but not registered'
   return [
-    `TernMQ ${packageVersion()} ${state} (${startMs} ms)`,
+    `TernMQ ${RELEASE.version} ${state} (${startMs} ms)`,
     ...rows.map(([name, value]) => `  ${name.padEnd(12)}${value}`),
     next,
     'Press Ctrl+C to stop.',

@@ -66,7 +66,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   }
   const rootDir = readSetting('storePathRootDir', given).value
   // files there may have the format of a newer version
-  checkStoreFormat(disk, rootDir)
+  checkStoreFormat(host, rootDir)
   const path = `${rootDir}/config/dynamic.json`
   const { changed: runTime, unused } = readDynamicSettings(disk, path)
   const paths = { ...given.paths, 'run time': path }

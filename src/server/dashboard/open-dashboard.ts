@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises'
 import { errnoOf } from '../../base/errors.ts'
+import { RELEASE } from '../../base/release.ts'
 import { ownUsers } from '../../dashboard/access/accounts.ts'
 import { type CallRunner, Dashboard, type DashboardParts } from '../../dashboard/dashboard.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { placeOf } from '../http/http-port.ts'
-import { packageVersion } from '../version.ts'
 import { rulesOf } from './access-rules.ts'
 import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
@@ -23,7 +23,7 @@ export function connectDashboard(
   { rules, users }: Pick<DashboardParts, 'rules' | 'users'>,
 ): ServedDashboard {
   const { clock, log, random } = host
-  const version = packageVersion()
+  const { version } = RELEASE
   const worker = new WorkerRunner({
     clock,
     log,

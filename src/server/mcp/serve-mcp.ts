@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events'
 import { reachWith } from '../../admin/reach.ts'
+import { RELEASE } from '../../base/release.ts'
 import { ToolServer } from '../../mcp/tool-server.ts'
 import { runRemote } from '../dashboard/remote-process.ts'
-import { packageVersion } from '../version.ts'
 import type { McpSettings } from './mcp-settings.ts'
 import { serveHttp } from './serve-http.ts'
 import type { Serving } from './serving.ts'
@@ -18,7 +18,7 @@ export function serveMcp(settings: McpSettings, interrupt: AbortSignal): Promise
     // each connection of each running `doctor` listens
     setMaxListeners(0, signal)
     const reach = reachWith(host, signal)
-    const tools = new ToolServer({ host, reach, allowsChanges, version: packageVersion() })
+    const tools = new ToolServer({ host, reach, allowsChanges, version: RELEASE.version })
     const serving: Serving = { host, signal, tools, use }
     return http ? serveHttp(serving, http, settings) : serveStandardStreams(serving, settings)
   })

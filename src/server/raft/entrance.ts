@@ -52,7 +52,7 @@ export class Entrance {
     if (step.kind === 'found' && own.peers.length === 1 && ++this.#aloneTicks < ALONE_TICKS) return false
     this.problem = ''
     if (step.kind === 'found') member.found()
-    else member.join(step.groupId)
+    else member.join(step.leader)
     const text = step.kind === 'found' ? 'this member has begun a new group' : 'this member joins the group'
     host.log.info({ group: config.dLegerGroup }, text)
     return true

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { RELEASE } from '../../base/release.ts'
 import type { FrameLink } from '../../replication/raft/links/frame-link.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import { Peer } from '../../replication/raft/links/peer.ts'
@@ -12,7 +13,7 @@ const OWN = { name: 'n1', address: { host: '10.0.0.2', port: 8081 } }
 function peerOf(name: string, grpcAddress: string): Peer & { close(): void } {
   const peer = new Peer(name, '')
   const link = { isHeard: true, destroy: (): void => peer.unlink(link) } as FrameLink
-  peer.link(link, { name, address: '', instance: '', shared: {} })
+  peer.link(link, { name, address: '', instance: '', shared: {}, release: RELEASE })
   peer.take({ grpcAddress } as MemberReport)
   return Object.assign(peer, { close: () => link.destroy() })
 }

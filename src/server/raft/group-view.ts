@@ -1,5 +1,6 @@
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
+import { RELEASE, type Release } from '../../base/release.ts'
 import type { MemberStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
@@ -21,7 +22,7 @@ const RECENT_MS = 600_000
 const ELECTIONS_MAX = 100
 
 interface Parts {
-  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly host: Pick<Host, 'clock' | 'log' | 'release'>
   readonly config: Config
   readonly peers: ReadonlyMap<string, Peer>
   readonly member: () => MemberBroker | undefined
@@ -224,6 +225,8 @@ export class GroupView {
       address: known?.address ?? '',
       brokerId: role === 'LEADER' ? MASTER_ID : followerIdOf(name),
       processId: report?.processId ?? 0,
+      release: this.#releaseOf(name),
+      featureLevel: report?.features.level,
       term: report?.term ?? 0,
       logEnd,
       lagBytes,
@@ -231,6 +234,11 @@ export class GroupView {
       isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying,
       problem,
     }
+  }
+
+  #releaseOf(name: string): Release | undefined {
+    const { config, host, peers } = this.#parts
+    return name === config.dLegerSelfId ? (host.release ?? RELEASE) : peers.get(name)?.release
   }
 
   #roleOf(report: MemberReport, own: MemberReport, { removed, seats }: Roster): MemberStatus['role'] {

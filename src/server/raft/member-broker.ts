@@ -11,6 +11,7 @@ import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
 import type { Journaled } from '../../replication/raft/log/journal-format.ts'
@@ -147,7 +148,8 @@ export class MemberBroker {
   }
 
   /** Lets an empty store join a group. */
-  join(groupId: string): void {
+  join({ features, groupId }: Pick<MemberReport, 'features' | 'groupId'>): void {
+    this.broker.store.features.adopt(features)
     this.#create({ groupId, node: this.#drawNode() }, NO_SNAPSHOT)
   }
 

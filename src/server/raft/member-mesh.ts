@@ -1,4 +1,5 @@
 import type { Host } from '../../base/host.ts'
+import { RELEASE } from '../../base/release.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
@@ -23,7 +24,13 @@ export function meshOf(
   const instance = host.random.bytes(8).toString('hex')
   return new Mesh({
     ...{ host, turn, events, pool: budget.pool, random: host.random, secret: values.haSecret },
-    self: { name: dLegerSelfId, address: ownAddressOf(values), instance, shared },
+    self: {
+      name: dLegerSelfId,
+      address: ownAddressOf(values),
+      instance,
+      shared,
+      release: host.release ?? RELEASE,
+    },
     isTrusted: (connection) => isTrusted(connection, values),
   })
 }

@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { RaftTables } from '../../replication/raft/raft-tables.ts'
-import type { TableContents } from '../../replication/replica-tables.ts'
+import type { CopiedChange, TableContents } from '../../replication/replica-tables.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { GroupTables, USERS } from '../replication/group-tables.ts'
 
@@ -20,7 +20,7 @@ export class MemberTables implements RaftTables {
 
   constructor(broker: Broker, users: UserCopies | undefined, config: LiveConfig) {
     this.#broker = broker
-    this.#tables = users ? new GroupTables(broker.tableCopies, users) : broker.tableCopies
+    this.#tables = new GroupTables(broker.tableCopies, users)
     this.#users = users
     this.#config = config
   }
@@ -63,6 +63,10 @@ export class MemberTables implements RaftTables {
         'the users in the Raft log were encrypted with another haSecret; keeping those of this store',
       )
     }
+  }
+
+  check(change: CopiedChange): void {
+    if ('lines' in change || change.table !== SETTINGS) this.#tables.check(change)
   }
 
   apply(lines: string): void {

@@ -10,6 +10,7 @@ import { memberHandlers } from '../../gateways/rocketmq/member/member-requests.t
 import type { RemoteLeader } from '../../gateways/rocketmq/member/relay.ts'
 import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
 import type { Ending } from '../../replication/raft/ending.ts'
 import { type MemberReport, NO_NODE } from '../../replication/raft/links/member-report.ts'
 import type { Mesh } from '../../replication/raft/links/mesh.ts'
@@ -81,6 +82,8 @@ export class RunningMember {
   #trouble = ''
   /** When this member was the leader for the last time. */
   #ledMs = Number.NEGATIVE_INFINITY
+  /** Those of the store. They also count while the broker starts again. */
+  #features = FIRST_LEVEL
   #servesSinceMs = 0
   #damagedAt = -1
   /** Damaged messages for which some member has given up its store. */
@@ -219,6 +222,7 @@ export class RunningMember {
       problem: this.#trouble || this.#entrance.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
+      features: member?.broker.store.features.state ?? this.#features,
       hasTables: member?.broker.topics.isFound ?? false,
       logStart: log?.minOffset ?? 0,
       logEnd: log?.end ?? 0,
@@ -415,6 +419,7 @@ export class RunningMember {
         'this member is no longer the leader: its broker shuts down, and starts again as a follower',
       )
     }
+    this.#features = member.broker.store.features.state
     this.#member = undefined
     member.abandon()
     this.#registration.closes(wasLeader)
@@ -481,6 +486,7 @@ export class RunningMember {
     const { broker, gateway, node } = member
     this.#member = member
     this.#trouble = ''
+    broker.store.features.onChange = () => this.#mesh.report()
     if (node) node.isLeaving = this.#isLeaving
     const { problem } = this.#report
     if (problem !== '' && problem !== REMOVED)

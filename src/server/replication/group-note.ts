@@ -16,6 +16,8 @@ interface Content {
   readonly decision: Decision | undefined
   /** Address of the former slave that is the master now; '' if there is none. */
   readonly replacedBy: string
+  /** Address of the last master that this broker has copied; '' if there is none. */
+  readonly lastMaster: string
   /** Whether this broker was a slave when it last ran. */
   readonly wasSlave: boolean
 }
@@ -49,6 +51,7 @@ export class GroupNote {
       registered: [],
       decision: undefined,
       replacedBy: '',
+      lastMaster: '',
       wasSlave: false,
     }
   }
@@ -64,6 +67,16 @@ export class GroupNote {
 
   get wasSlave(): boolean {
     return this.#content.wasSlave
+  }
+
+  /** `host:port` of all brokers that this one knows to have a copy of its log. */
+  get replicas(): readonly string[] {
+    return [...new Set([...this.slaves, ...this.registered, this.#content.lastMaster])].filter(Boolean)
+  }
+
+  /** Called when this slave begins to copy a master. */
+  follows(lastMaster: string): void {
+    if (this.#content.lastMaster !== lastMaster) this.#put({ ...this.#content, lastMaster })
   }
 
   /** Ids of the slaves. */
@@ -128,11 +141,12 @@ export class GroupNote {
 
 function decode(content: Buffer): Content {
   const fields = JsonFields.ofBody(content, 'note about the group')
-  // the last four are missing in files of earlier versions
+  // the last five are missing in files of earlier versions
   const decision = fields.optionalObject('decision')
   return {
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
+    lastMaster: fields.text('lastMaster', ''),
     wasSlave: fields.flag('wasSlave', false),
     slaveIds: fields.list('slaveIds', readInteger),
     registered: fields.texts('registered'),

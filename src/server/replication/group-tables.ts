@@ -1,7 +1,7 @@
 import type { UserCopies } from '../../auth/user-copies.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
-import type { ReplicaTables, TableContents } from '../../replication/replica-tables.ts'
+import type { CopiedChange, ReplicaTables, TableContents } from '../../replication/replica-tables.ts'
 
 /** Name of users and policies among the tables. Slaves without authentication ignore it. */
 export const USERS = 'usersAndPolicies'
@@ -9,15 +9,17 @@ export const USERS = 'usersAndPolicies'
 /** The tables of the broker, and its users. */
 export class GroupTables implements ReplicaTables {
   readonly #tables: ReplicaTables
-  readonly #users: UserCopies
+  readonly #users: UserCopies | undefined
 
-  constructor(tables: ReplicaTables, users: UserCopies) {
+  /** @param users undefined if the broker has no users, or if they are not copied */
+  constructor(tables: ReplicaTables, users: UserCopies | undefined) {
     this.#tables = tables
     this.#users = users
   }
 
   contents(): TableContents {
-    return [...this.#tables.contents(), [USERS, this.#users.encode()]]
+    const tables = this.#tables.contents()
+    return this.#users ? [...tables, [USERS, this.#users.encode()]] : tables
   }
 
   follow(
@@ -26,16 +28,20 @@ export class GroupTables implements ReplicaTables {
   ): () => void {
     const stops = [
       this.#tables.follow(onLines, onTable),
-      this.#users.follow((content) => onTable(USERS, content)),
+      this.#users?.follow((content) => onTable(USERS, content)),
     ]
     return () => {
-      for (const stop of stops) stop()
+      for (const stop of stops) stop?.()
     }
   }
 
   *prepare(name: string, content: Buffer, logEnd?: number): Steps<() => void> {
-    if (name === USERS) return () => this.#users.take(content)
+    if (name === USERS) return () => this.#users?.take(content)
     return yield* this.#tables.prepare(name, content, logEnd)
+  }
+
+  check(change: CopiedChange): void {
+    if ('lines' in change || change.table !== USERS) this.#tables.check(change)
   }
 
   apply(lines: string): void {

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
+import { ROCKETMQ } from '../../base/release.ts'
 import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
@@ -207,7 +208,7 @@ export class MasterReplication implements Replication {
   }
 
   status(): ReplicationStatus {
-    const { broker, config, processId, store } = this.#parts
+    const { broker, config, note, processId, store } = this.#parts
     const { inSyncReplicas, brokerRole } = config
     const refused = this.#master.refused.map(
       ({ address, isDiverged, reason }): ReplicaStatus => ({
@@ -223,6 +224,7 @@ export class MasterReplication implements Replication {
       role: brokerRole,
       self: { ...NO_REPLICA, ...ownStatus(broker, processId, store) },
       slaves: [...present, ...this.#missing.list(present)],
+      formerReplicas: note.replicas,
       copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
       ...epochStatus(this.#epochs, store),
     }
@@ -236,6 +238,7 @@ export class MasterReplication implements Replication {
       connectedFrom: address,
       brokerId: member?.brokerId ?? NO_REPLICA.brokerId,
       processId: member?.processId ?? NO_REPLICA.processId,
+      release: member?.release ?? ROCKETMQ,
       logEnd: ackedEnd,
       lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
       // under load, the newest messages are always on their way

@@ -41,10 +41,17 @@ export function sharedParts({ broker, config, host, processId, store, users }: R
     host,
     store,
     epochs: new Epochs(host.disk, config.storePathRootDir),
-    tables: users ? new GroupTables(broker.tableCopies, users) : broker.tableCopies,
+    tables: new GroupTables(broker.tableCopies, users),
     // brokers of RocketMQ have no TLS between them
     plainNet: config.tlsEnable ? host.net.secured({}) : host.net,
-    self: { clusterName, brokerName, brokerId, processId, address: endpointText(advertised) },
+    self: {
+      clusterName,
+      brokerName,
+      brokerId,
+      processId,
+      address: endpointText(advertised),
+      release: store.features.release,
+    },
     settings: {
       secret: config.haSecret,
       isTrusted: (connection) => isTrusted(connection, config),
@@ -124,7 +131,10 @@ export function ownStatus(
   { settings }: Broker,
   processId: number,
   store: MessageStore,
-): Pick<ReplicaStatus, 'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync'> {
+): Pick<
+  ReplicaStatus,
+  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'featureLevel'
+> {
   const { advertised, brokerId } = settings
   return {
     address: endpointText(advertised),
@@ -132,5 +142,7 @@ export function ownStatus(
     processId,
     logEnd: store.storedEnd,
     isInSync: true,
+    release: store.features.release,
+    featureLevel: store.features.state.level,
   }
 }

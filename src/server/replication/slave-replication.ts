@@ -67,6 +67,7 @@ export class SlaveReplication implements Replication {
       onBegun: () => {
         this.#others?.forget()
         parts.broker.slaveReads.begin()
+        parts.note.follows(this.#slave.master?.address ?? '')
       },
       onPlainMaster: (address) => {
         this.#plainMaster = address

@@ -45,8 +45,6 @@ export interface SharedParts {
   readonly grpcPort: GrpcPort
   /** The Kafka port opens before a broker starts. Undefined if Kafka is off. */
   readonly kafkaPort: KafkaPort | undefined
-  /** Release of the program. */
-  readonly version?: string | undefined
   readonly registrationHistory: RegistrationHistory
   /** See `ListedBroker`. */
   readonly startId: string

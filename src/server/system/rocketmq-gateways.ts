@@ -3,6 +3,8 @@ import type { AuditLog } from '../../broker/audit/audit-log.ts'
 import { alertHandlers } from '../../gateways/rocketmq/admin/alert-requests.ts'
 import { permissionTestHandlers } from '../../gateways/rocketmq/admin/permission-test.ts'
 import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
+import { roleCheck } from '../../gateways/rocketmq/admin/role-requests.ts'
+import { upgradeHandlers } from '../../gateways/rocketmq/admin/upgrade-request.ts'
 import { leaderHistoryHandlers } from '../../gateways/rocketmq/audit/history-requests.ts'
 import type { AuditParts } from '../../gateways/rocketmq/audit/request-audit.ts'
 import { kafkaHandlers } from '../../gateways/rocketmq/clients/kafka-requests.ts'
@@ -67,7 +69,7 @@ export const rocketmqGateway = {
         [GRPC_MARKS_INFO]: parts.grpcPort.marks.join(' '),
         ...grpcFactsOf(parts),
         ...parts.kafkaPort?.facts,
-        ...(parts.version && { [TERNMQ_VERSION_INFO]: parts.version }),
+        [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
       }),
       ...(onNameLost && { onNameLost }),
       ...(onNameWanted && { onNameWanted }),
@@ -92,6 +94,12 @@ export const rocketmqGateway = {
     for (const family of authFamilies(parts)) gateway.add(family)
     gateway.add(permissionTestHandlers(auth.authority, audit.sources))
     gateway.add(leaderHistoryHandlers(parts.histories.leaders))
+    gateway.add(
+      upgradeHandlers(
+        broker,
+        roleCheck(({ peer }) => mayChangeSettings(peer), 'the feature level'),
+      ),
+    )
     gateway.add(kafkaHandlers(parts.kafkaPort))
     broker.kafkaFigures = parts.kafkaPort
     broker.alerting = parts.alerting

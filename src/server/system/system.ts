@@ -33,8 +33,6 @@ export interface SystemOptions {
   readonly host: Host
   readonly config: LiveConfig
   readonly processId: number
-  /** Release of the program, which tools show. Default: it is unknown. */
-  readonly version?: string
   readonly hasNamesrv: boolean
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
@@ -384,7 +382,6 @@ export class System {
       alerting: this.#alerts,
       grpcPort: this.grpcPort,
       kafkaPort: undefined,
-      version: this.#options.version,
       mayChangeSettings,
       registrationHistory: { wasAccepted: false },
       startId: `${this.#options.processId}-${host.clock.nowMs()}`,

@@ -1,3 +1,4 @@
+import { RELEASE } from '#ternmq/base/release.ts'
 import { Epochs } from '#ternmq/replication/epochs.ts'
 import { HaMaster } from '#ternmq/replication/master/ha-master.ts'
 import type { ReplicaTables } from '#ternmq/replication/replica-tables.ts'
@@ -15,6 +16,7 @@ const noTables: ReplicaTables = {
     yield
     return () => undefined
   },
+  check: () => undefined,
   apply: () => undefined,
   ownCommits: () => [],
   ownCommitsSent: () => undefined,
@@ -100,6 +102,7 @@ function memberAt(address: string): Member {
     brokerName: 'b',
     brokerId: Number(address.split('.').at(-1)),
     address: `${address}:10911`,
+    release: RELEASE,
     processId: 1,
   }
 }

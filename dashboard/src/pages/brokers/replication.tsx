@@ -15,6 +15,8 @@ interface Replica {
   readonly role: Maybe<string>
   readonly term?: Maybe<number>
   readonly address: Maybe<string>
+  readonly version: Maybe<string>
+  readonly featureLevel: Maybe<number>
   readonly behind: Maybe<number>
   readonly behindSeconds: Maybe<number>
   readonly isInSync: Maybe<boolean>
@@ -41,6 +43,8 @@ export function Replication(): ReactNode {
               { title: t('State'), key: 'isInSync', cell: stateOf },
               { title: t('Role'), key: 'role' },
               { title: t('Address'), key: 'address' },
+              { title: t('Version'), key: 'version' },
+              { title: t('Feature level'), key: 'featureLevel', kind: 'number' },
               ...(rows.some(({ term }) => isKnown(term))
                 ? [{ title: t('Term'), key: 'term', kind: 'number' } as const]
                 : []),

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { FaultyDisk } from '../../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { DiskSpace } from '../../../base/host.ts'
+import { RELEASE } from '../../../base/release.ts'
 import { rememberSubscription } from '../../../broker/pull/implicit-subscription.ts'
 import {
   BrokerFixture,
@@ -222,7 +223,16 @@ describe('brokerInfoHandlers', () => {
     }
     const status: ReplicationStatus = {
       role: 'SYNC_MASTER',
-      self: { ...replica, address: '10.0.0.1:10911', brokerId: 0, logEnd: 100, lagBytes: 0, isInSync: true },
+      self: {
+        ...replica,
+        release: RELEASE,
+        featureLevel: 2,
+        address: '10.0.0.1:10911',
+        brokerId: 0,
+        logEnd: 100,
+        lagBytes: 0,
+        isInSync: true,
+      },
       ...{ masterAddress: '', masterHaAddress: '', masterReadMs: 0, masterWriteMs: 0 },
       slaves: [replica],
       copiesNeeded: 2,

@@ -39,13 +39,16 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
   }
 }
 
-/** Returns a function that throws MqError noPermission unless the sender of a request may change roles. */
-export function roleCheck(mayChange: (request: Request) => boolean): (request: Request) => void {
+/** Returns a function that throws MqError noPermission unless the sender of a request may change the group. */
+export function roleCheck(
+  mayChange: (request: Request) => boolean,
+  what = 'roles',
+): (request: Request) => void {
   return (request) => {
     if (mayChange(request)) return
     throw new MqError(
       'noPermission',
-      `without users, roles can only be changed on the machine of the broker, not from ${shownAddressOf(request.peer)}: run the command there`,
+      `without users, ${what} can only be changed on the machine of the broker, not from ${shownAddressOf(request.peer)}: run the command there`,
     )
   }
 }

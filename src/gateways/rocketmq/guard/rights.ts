@@ -246,6 +246,7 @@ const rights: Readonly<Record<RequestCodeName, Right | BodyRight>> = {
   TERN_TEST_ALERT: cluster('Update'),
   TERN_TRANSFER_LEADER: cluster('Update'),
   TERN_REMOVE_MEMBER: cluster('Update'),
+  TERN_RAISE_FEATURE_LEVEL: cluster('Update'),
   TERN_HAND_OVER: cluster('Update'),
   TERN_REBUILD_SLAVE: cluster('Update'),
   TERN_LEAVE_MASTER: cluster('Update'),

@@ -1,7 +1,9 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Random } from '../../../base/host.ts'
+import { RELEASE_0_2, type Release } from '../../../base/release.ts'
 import { readEndpoint } from '../../../protocol/body/grpc-route.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { releaseIn } from '../../../protocol/model/group-features.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
 import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
 
@@ -13,6 +15,7 @@ export interface Identity {
   readonly address: string
   /** Random for each process, to tell a restart from a second member of this name. */
   readonly instance: string
+  readonly release: Release
   /** Settings that all members must have in common, by name. */
   readonly shared: Readonly<Record<string, string>>
 }
@@ -148,6 +151,7 @@ function readIdentity(fields: JsonFields, self: Identity): Identity {
     name: fields.text('name'),
     address: fields.text('address'),
     instance: fields.text('instance'),
+    release: releaseIn(fields) ?? RELEASE_0_2,
     shared: Object.fromEntries(Object.keys(self.shared).map((name) => [name, shared.text(name, '')])),
   }
 }

@@ -1,4 +1,5 @@
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
 import { NO_POSITION } from '../log/entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
@@ -29,6 +30,7 @@ export interface MemberReport {
   readonly peers: readonly string[]
   /** The names in its preferredLeaderId. */
   readonly preferred: readonly string[]
+  readonly features: GroupFeatures
   /** Whether its store has topics or groups. */
   readonly hasTables: boolean
   readonly logStart: number
@@ -78,6 +80,7 @@ export const NO_NODE: Omit<
   | 'problem'
   | 'peers'
   | 'preferred'
+  | 'features'
   | 'hasTables'
   | 'logStart'
   | 'logEnd'
@@ -115,6 +118,7 @@ export function decodeReport(content: Buffer): MemberReport {
     problem: fields.text('problem'),
     peers: fields.texts('peers'),
     preferred: fields.texts('preferred'),
+    features: featuresIn(fields) ?? FIRST_LEVEL,
     hasTables: fields.flag('hasTables'),
     logStart: fields.integer('logStart'),
     logEnd: fields.integer('logEnd'),

@@ -2,6 +2,7 @@ import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import { endpointOf } from '../../../base/written/address.ts'
+import { unsupportedBy } from '../../../protocol/model/group-features.ts'
 import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
 import { ticksOf } from '../timing.ts'
@@ -86,10 +87,14 @@ export class Mesh {
     if (++this.#tickCount % REPORT_TICKS === 0) this.report()
   }
 
-  /** Sends the report of this member to all others. */
+  /** Sends the report of this member to all others. Disconnects those that do not support its features. */
   report(): void {
-    const content = Buffer.from(JSON.stringify(this.#parts.events.report()))
-    for (const peer of this.peers.values()) peer.sendReport(content)
+    const report = this.#parts.events.report()
+    const content = Buffer.from(JSON.stringify(report))
+    for (const peer of this.peers.values()) {
+      if (peer.release && unsupportedBy(peer.release, report.features) !== undefined) peer.destroy()
+      else peer.sendReport(content)
+    }
   }
 
   /**
@@ -175,11 +180,17 @@ export class Mesh {
   /** @param callMsMax time for the greeting if this member calls */
   #greet(connection: Connection, outcomes: Outcomes, callMsMax?: number): Greeting {
     const { host, pool, turn } = this.#parts
+    const { remote } = connection
     const timer =
       callMsMax === undefined
         ? undefined
         : host.clock.after(callMsMax, () =>
-            link.destroy(new MqError('connectionLost', 'the greeting took too long')),
+            link.destroy(
+              new MqError(
+                'connectionLost',
+                `Raft handshake with ${remote.host}:${remote.port} timed out after ${callMsMax} ms`,
+              ),
+            ),
           )
     const forget = (): void => {
       timer?.cancel()
@@ -207,8 +218,11 @@ export class Mesh {
     return greeting
   }
 
-  #refusalOf({ address, instance, name }: Identity): string | undefined {
+  #refusalOf({ address, instance, name, release }: Identity): string | undefined {
     const peer = this.peers.get(name)
+    if (peer && !peer.isLinked) peer.release = release
+    const unsupported = unsupportedBy(release, this.#parts.events.report().features)
+    if (unsupported !== undefined) return `${name} is too old: ${unsupported}`
     if (!peer?.isHeard || peer.instance === instance) return undefined
     const places = peer.address === address ? address : `${peer.address} and ${address}`
     return `two running members are ${name} (${places}): stop the old one, or give each its own dLegerSelfId`
@@ -245,6 +259,8 @@ export class Mesh {
 
   #unlinked(peer: Peer, link: FrameLink, error: unknown): void {
     peer.unlink(link)
+    // the last report may be lost with the connection
+    peer.sendReport(Buffer.from(JSON.stringify(this.#parts.events.report())))
     if (peer.isLinked || this.#isClosed) return
     this.#endRelayed(peer)
     const fields = { member: peer.name, ...(error !== undefined && { error: messageOf(error) }) }

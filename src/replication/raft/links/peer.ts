@@ -1,5 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { lowestOf } from '../../../base/lists.ts'
+import type { Release } from '../../../base/release.ts'
 import { ticksOf } from '../timing.ts'
 import { FrameKind, type FrameLink } from './frame-link.ts'
 import type { Identity } from './greeting.ts'
@@ -20,6 +21,8 @@ export class Peer {
   /** `host:port` for the other members. */
   address: string
   instance = ''
+  /** From its last handshake, also a refused one. */
+  release: Release | undefined
   /** Its last report. Undefined while there is no connection. */
   report: MemberReport | undefined
   /** Like `report`, but kept after the connection is lost. */
@@ -56,11 +59,12 @@ export class Peer {
     return this.#first?.unsentBytes ?? 0
   }
 
-  link(link: FrameLink, { address, instance }: Identity): void {
+  link(link: FrameLink, { address, instance, release }: Identity): void {
     // those of the process before it have not noticed its end
-    if (instance !== this.instance) for (const old of [...this.#links.keys()]) old.destroy()
+    if (instance !== this.instance) this.destroy()
     this.address = address
     this.instance = instance
+    this.release = release
     this.refusal = ''
     this.hangUps = 0
     this.#links.set(link, 0)
@@ -89,7 +93,8 @@ export class Peer {
 
   /** Sends a report on the connection in use. The others get an empty frame, so that they stay open. */
   sendReport(report: Buffer): void {
-    this.send(FrameKind.REPORT, [report])
+    // never dropped, because later entries can depend on its features
+    this.#first?.send(FrameKind.REPORT, [report])
     for (const link of this.#links.keys()) if (link !== this.#first) link.send(FrameKind.NOTHING, [])
   }
 
@@ -107,6 +112,11 @@ export class Peer {
       this.hasFallenSilent = !this.isHeard
       link.destroy(new MqError('timeout', 'it has been silent for 3 s'))
     }
+  }
+
+  /** Closes the connections at once. */
+  destroy(): void {
+    for (const link of [...this.#links.keys()]) link.destroy()
   }
 
   end(): void {

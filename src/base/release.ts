@@ -1,0 +1,37 @@
+/** Stored or replicated data that an older program would misread. CONTRIBUTING.md has the steps to add one. */
+export interface Feature {
+  /** Stored, and shown in errors. It never changes. */
+  readonly name: string
+  /** The feature level that allows it. Its first use raises the store's format to the same number. */
+  readonly level: number
+}
+
+/** What a program supports. Replicas send it in their handshake. */
+export interface Release {
+  readonly version: string
+  /** The highest feature level and store format. */
+  readonly level: number
+  /** The names of its features above level 1. */
+  readonly features: readonly string[]
+}
+
+/** This program. A test compares the version with package.json. */
+export const RELEASE: Release = { version: '0.3.0', level: 2, features: [] }
+
+/** A TernMQ replica that states no release. */
+export const RELEASE_0_2: Release = { version: '0.2.0', level: 1, features: [] }
+
+export const ROCKETMQ: Release = { version: 'RocketMQ', level: 1, features: [] }
+
+/** The first version that supports each level. */
+export const FIRST_VERSIONS: Readonly<Record<number, string>> = { 1: '0.1.0', 2: '0.3.0' }
+
+/** Returns `TernMQ 0.2.0` or `RocketMQ`. */
+export function programOf({ version }: Release): string {
+  return version === ROCKETMQ.version ? version : `TernMQ ${version}`
+}
+
+/** Names the programs that begin with a version, for errors. */
+export function programsSince(version: string | undefined): string {
+  return version === undefined ? 'a newer TernMQ' : `TernMQ ${version} or newer`
+}

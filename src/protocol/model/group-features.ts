@@ -1,0 +1,63 @@
+import { MqError } from '../../base/errors.ts'
+import { FIRST_VERSIONS, programOf, programsSince, type Release } from '../../base/release.ts'
+import type { JsonFields } from '../json/json-fields.ts'
+
+/** What a broker and its replicas may store, and have stored. `format <= levelMin <= level`. */
+export interface GroupFeatures {
+  /** The feature level: the group may use the features up to it. */
+  readonly level: number
+  /** The level that each replica must support. `ternmq cluster upgrade` and the first use of a feature raise it. */
+  readonly levelMin: number
+  /** The store format: the highest level of a used feature. */
+  readonly format: number
+  /** The names of the used features, sorted. */
+  readonly used: readonly string[]
+}
+
+/** A group of RocketMQ, or of TernMQ before 0.3.0. */
+export const FIRST_LEVEL: GroupFeatures = { level: 1, levelMin: 1, format: 1, used: [] }
+
+/** Why a program cannot be part of a group, and what to do; undefined if it can. */
+export function unsupportedBy(release: Release, { levelMin, used }: GroupFeatures): string | undefined {
+  if (release.level < levelMin)
+    return `${programOf(release)} does not support feature level ${levelMin} of this group. Replace it with ${programsSince(FIRST_VERSIONS[levelMin])}`
+  const missing = used.filter((name) => !release.features.includes(name))
+  if (missing.length === 0) return undefined
+  return `${programOf(release)} does not support ${missing.join(', ')}, which this group uses. Replace it with a newer TernMQ`
+}
+
+/**
+ * Reads the field `features` of a message between brokers.
+ * @throws MqError badBody
+ */
+export function featuresIn(message: JsonFields): GroupFeatures | undefined {
+  const fields = message.optionalObject('features')
+  return fields && readGroupFeatures(fields)
+}
+
+/** @throws MqError badBody */
+export function readGroupFeatures(fields: JsonFields): GroupFeatures {
+  const format = fields.integer('format')
+  const levelMin = fields.integer('levelMin', format)
+  const level = fields.integer('level', levelMin)
+  if (!(format >= 1 && format <= levelMin && levelMin <= level))
+    throw new MqError(
+      'badBody',
+      `1 <= format <= levelMin <= level must hold, got ${format}, ${levelMin} and ${level}`,
+    )
+  return { level, levelMin, format, used: fields.texts('used') }
+}
+
+/**
+ * Reads the field `release` of a message between brokers.
+ * @throws MqError badBody
+ */
+export function releaseIn(message: JsonFields): Release | undefined {
+  const fields = message.optionalObject('release')
+  if (!fields) return undefined
+  return {
+    version: fields.text('version'),
+    level: fields.integer('level'),
+    features: fields.texts('features'),
+  }
+}

@@ -1,0 +1,122 @@
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import fc from 'fast-check'
+import { readFile, replaceFileSync } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import { MemoryDisk } from '../base/host/simulated/memory-disk.ts'
+import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { RELEASE, RELEASE_0_2, ROCKETMQ } from '../base/release.ts'
+import { FIRST_LEVEL } from '../protocol/model/group-features.ts'
+import { FeatureLevel } from './feature-level.ts'
+import { checkStoreFormat } from './store-format.ts'
+import { silentLog } from './test-kit/test-store.ts'
+
+const PATH = '/store/ternmq/format.json'
+const BATCHES = { name: 'batches', level: 2 }
+const release = { ...RELEASE, level: 2, features: [BATCHES.name] }
+
+function emptyDisk() {
+  const disk = new MemoryDisk({ clock: new VirtualClock(0) })
+  disk.mkdirSync('/store/ternmq')
+  return disk
+}
+
+function open(disk: MemoryDisk, logEnd = 0) {
+  const host = { disk, log: silentLog, release }
+  const features = new FeatureLevel(host, '/store')
+  features.open(checkStoreFormat(host, '/store'), logEnd)
+  return features
+}
+
+describe('FeatureLevel', () => {
+  it('is the newest in a new store, whose format stays 1', () => {
+    const disk = emptyDisk()
+    open(disk)
+    assert.deepEqual(open(disk, 100).state, { ...FIRST_LEVEL, level: 2 })
+  })
+
+  it('is 1 in a store with messages, with topics, or with the format file of 0.2.0', () => {
+    assert.deepEqual(open(emptyDisk(), 100).state, FIRST_LEVEL)
+    for (const path of ['/store/config/topics.json', PATH]) {
+      const disk = emptyDisk()
+      disk.mkdirSync('/store/config')
+      replaceFileSync(disk, path, Buffer.from('{"format":1,"neededVersion":"0.1.0"}'))
+      assert.deepEqual(open(disk).state, FIRST_LEVEL, path)
+    }
+  })
+
+  it('refuses a feature below its level, and names the command', () => {
+    const features = open(emptyDisk(), 100)
+    assert.equal(features.allows(BATCHES), false)
+    assert.throws(() => features.use(BATCHES), {
+      kind: 'notSupported',
+      message: /^batches needs feature level 2, .* ternmq cluster upgrade$/,
+    })
+    assert.deepEqual(features.state, FIRST_LEVEL)
+  })
+
+  it('raises the format at the first use, not at the upgrade, and in the backup file too', () => {
+    const disk = emptyDisk()
+    const formats = () => [PATH, `${PATH}.bak`].map((path) => JSON.parse(String(readFile(disk, path))).format)
+    const features = open(disk, 100)
+    features.upgrade(2)
+    assert.deepEqual(formats(), [1, 1])
+    features.use(BATCHES)
+    assert.deepEqual(formats(), [2, 2])
+    assert.throws(() => checkStoreFormat({ disk, release: RELEASE_0_2 }, '/store'), /needs TernMQ 0\.3\.0/)
+    assert.throws(() => checkStoreFormat({ disk }, '/store'), { kind: 'storeTooNew', message: /batches/ })
+  })
+
+  it('does not use a feature if the format cannot be saved', (t) => {
+    const disk = emptyDisk()
+    const features = open(disk)
+    t.mock.method(disk, 'renameSync', () => assert.fail('EIO'), { times: 1 })
+    assert.throws(() => features.use(BATCHES), /EIO/)
+    features.use(BATCHES)
+    assert.equal(open(disk).state.format, 2)
+  })
+
+  it('falls for an older replica of a new group, but not after an upgrade or a use', () => {
+    const disk = emptyDisk()
+    open(disk).admit(ROCKETMQ)
+    assert.equal(open(disk).allows(BATCHES), false)
+    open(disk).upgrade(2)
+    assert.throws(() => open(disk).admit(ROCKETMQ), /RocketMQ does not support feature level 2/)
+    const used = open(emptyDisk())
+    used.use(BATCHES)
+    assert.throws(() => used.admit(RELEASE_0_2), /TernMQ 0\.2\.0 does not support feature level 2/)
+    assert.throws(() => used.admit(RELEASE), /does not support batches/)
+  })
+
+  it('keeps a used feature whatever a master says, and refuses what it does not support', () => {
+    const features = open(emptyDisk())
+    features.use(BATCHES)
+    const { state } = features
+    features.adopt(FIRST_LEVEL)
+    assert.throws(() => features.adopt({ ...state, used: ['segments'] }), { kind: 'storeTooNew' })
+    assert.throws(() => features.upgrade(3), { kind: 'storeTooNew' })
+    assert.deepEqual(features.state, state)
+  })
+
+  it('reads any format file as a consistent state, or refuses it', () => {
+    const value = fc.oneof(
+      { arbitrary: fc.integer({ min: -1, max: 3 }), weight: 5 },
+      { arbitrary: fc.jsonValue(), weight: 1 },
+    )
+    const file = fc.record(
+      { format: value, level: value, levelMin: value, used: fc.oneof(fc.constant([]), value) },
+      { requiredKeys: ['format'] },
+    )
+    const property = fc.property(file, (content) => {
+      const disk = emptyDisk()
+      replaceFileSync(disk, PATH, Buffer.from(JSON.stringify(content)))
+      try {
+        const { format, level, levelMin } = open(disk).state
+        return format >= 1 && format <= levelMin && levelMin <= level
+      } catch (error) {
+        return error instanceof MqError && ['storeTooNew', 'storeUnreadable'].includes(error.kind)
+      }
+    })
+    fc.assert(property, { seed: 1, numRuns: 500 })
+  })
+})

@@ -1,0 +1,124 @@
+import { MqError } from '../base/errors.ts'
+import type { Host } from '../base/host.ts'
+import { type Feature, programOf, RELEASE, type Release } from '../base/release.ts'
+import { FIRST_LEVEL, type GroupFeatures, unsupportedBy } from '../protocol/model/group-features.ts'
+import { writeStoreFormat } from './store-format.ts'
+
+/** A store without messages is not new if it has one of these. */
+const SIGNS_OF_USE = ['config/topics.json', 'ternmq/journal']
+
+/**
+ * The feature level of this store's group (docs/decisions/0027-feature-levels.md). The master or leader changes it, and
+ * replicas copy it. A change is durable when its method returns. Each can throw the disk's error.
+ */
+export class FeatureLevel {
+  /** What this program supports. */
+  readonly release: Release
+  /** Called after each change. Replicas must get the new state before any later data. */
+  onChange: () => void = () => undefined
+  readonly #host: Pick<Host, 'disk' | 'log'>
+  readonly #rootDir: string
+  #state = FIRST_LEVEL
+
+  constructor(host: Pick<Host, 'disk' | 'log' | 'release'>, rootDir: string) {
+    this.release = host.release ?? RELEASE
+    this.#host = host
+    this.#rootDir = rootDir
+  }
+
+  get state(): GroupFeatures {
+    return this.#state
+  }
+
+  /**
+   * A new store begins at the newest level. Any other without a format file has level 1.
+   * @param stored the result of `checkStoreFormat`
+   */
+  open(stored: GroupFeatures | undefined, logEnd: number): void {
+    if (stored) {
+      this.#state = stored
+      return
+    }
+    const { disk } = this.#host
+    const isNew = logEnd === 0 && !SIGNS_OF_USE.some((path) => disk.statSync(`${this.#rootDir}/${path}`))
+    if (isNew) this.#state = { ...FIRST_LEVEL, level: this.release.level }
+    writeStoreFormat(disk, this.#rootDir, this.#state)
+  }
+
+  /** Whether a default may choose the feature. If not, it keeps the old form. */
+  allows(feature: Feature): boolean {
+    return feature.level <= this.#state.level
+  }
+
+  /**
+   * Call this before any data of a feature is stored. The first call raises the store's format.
+   * @throws MqError notSupported below the feature's level
+   */
+  use(feature: Feature): void {
+    const { level, name } = feature
+    if (this.#state.used.includes(name)) return
+    if (!this.allows(feature))
+      throw new MqError(
+        'notSupported',
+        `${name} needs feature level ${level}, but this broker has level ${this.#state.level}. Run: ternmq cluster upgrade`,
+      )
+    this.adopt({ ...this.#state, format: level, used: [name] })
+  }
+
+  /** Raises the level for good. The caller has checked all replicas. */
+  upgrade(level: number): void {
+    this.merge({ ...FIRST_LEVEL, levelMin: level })
+  }
+
+  /** Why a program cannot be a replica; undefined if it can. */
+  refusalOf(replica: Release): string | undefined {
+    return unsupportedBy(replica, this.#state)
+  }
+
+  /**
+   * Accepts a replica. An older one lowers the level of a new group to its own.
+   * @throws MqError refused: see `refusalOf`
+   */
+  admit(replica: Release): void {
+    const refusal = this.refusalOf(replica)
+    if (refusal !== undefined) throw new MqError('refused', refusal)
+    if (replica.level >= this.#state.level) return
+    this.adopt({ ...this.#state, level: replica.level })
+    this.#host.log.warn(
+      {},
+      `a replica runs ${programOf(replica)}, so the group uses feature level ${replica.level}. When that replica is upgraded or removed, run: ternmq cluster upgrade`,
+    )
+  }
+
+  /**
+   * Adds what another store of this group knows about upgrades and used features.
+   * @param level the level of the leader. Default: the level stays
+   * @throws as `adopt`
+   */
+  merge(other: GroupFeatures, level = this.#state.level): void {
+    this.adopt({ ...other, level, levelMin: Math.max(other.levelMin, this.#state.levelMin) })
+  }
+
+  /**
+   * Takes the levels of a master, or of a group that this store joins. Used features stay, because their data does.
+   * @throws MqError storeTooNew if this program does not support the result
+   */
+  adopt(given: GroupFeatures): void {
+    const own = this.#state
+    const format = Math.max(given.format, own.format)
+    const levelMin = Math.max(given.levelMin, format)
+    const level = Math.max(given.level, levelMin)
+    const added = given.used.filter((name) => !own.used.includes(name))
+    if (level === own.level && levelMin === own.levelMin && added.length === 0) return
+    const state = { level, levelMin, format, used: [...own.used, ...added].sort() }
+    const reason = unsupportedBy(this.release, state)
+    if (reason !== undefined) throw new MqError('storeTooNew', reason)
+    writeStoreFormat(this.#host.disk, this.#rootDir, state)
+    this.#state = state
+    this.#host.log.info(
+      { featureLevel: level, format, used: state.used },
+      'saved the feature level of the group',
+    )
+    this.onChange()
+  }
+}
