@@ -16,7 +16,9 @@ const QUERY_MESSAGE = 12
 const RESUME_CHECK_HALF_MESSAGE = 323
 const GET_ALL_MESSAGE_REQUEST_MODE = 402
 
-const folder = new URL('test/fixtures/store-format-1/', import.meta.resolve('ternmq/package.json'))
+/** test/upgrade sets the variable to a store of the previous release. */
+const fixture = process.env.STORE_FIXTURE ?? 'test/fixtures/store-format-1'
+const folder = new URL(`${fixture}/`, import.meta.resolve('ternmq/package.json'))
 const ledger: Ledger = JSON.parse(readFileSync(new URL('ledger.json', folder), 'utf8'))
 
 function open(t: TestContext, archive: string, afterMs = 3 * HOUR_MS): Promise<OpenedStore> {

@@ -1,6 +1,9 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { flagsOf } from '../harness/broker-process.ts'
+import { ServerProcess } from '../harness/server-process.ts'
+import type { TestEnd } from '../harness/test-end.ts'
 
 const run = promisify(execFile)
 
@@ -12,11 +15,11 @@ export class ReleasedProgram {
   /** `host:port` of its NameServer. */
   readonly namesrv: string
   readonly #main: string
-  readonly #child: ChildProcess
+  readonly #server: ServerProcess
 
-  private constructor(main: string, child: ChildProcess, namesrv: string) {
+  private constructor(main: string, server: ServerProcess, namesrv: string) {
     this.#main = main
-    this.#child = child
+    this.#server = server
     this.namesrv = namesrv
   }
 
@@ -25,6 +28,7 @@ export class ReleasedProgram {
    * @throws Error with its output if it ends
    */
   static async start(
+    ending: TestEnd,
     checkout: string,
     dir: string,
     settings: Readonly<Record<string, string>>,
@@ -32,20 +36,10 @@ export class ReleasedProgram {
     const main = join(checkout, 'dist/program/main.js')
     const flags = { ...settings, storePathRootDir: dir, namesrvPort: '0', listenPort: '0', httpPort: '0' }
     const user = JSON.stringify({ username: ROOT.accessKey, password: ROOT.secretKey })
-    const child = spawn(process.execPath, [main, 'start', ...flagsOf(flags)], {
-      env: { PATH: process.env.PATH, TERNMQ_INIT_AUTHENTICATION_USER: user },
-      stdio: ['ignore', 'pipe', 'inherit'],
-    })
-    process.once('exit', () => child.kill('SIGKILL'))
-    let output = ''
-    for await (const text of child.stdout.setEncoding('utf8').iterator({ destroyOnReturn: false })) {
-      output += text
-      const namesrv = /"clients":"NAMESRV_ADDR=([^"]+)"/.exec(output)?.[1]
-      if (namesrv === undefined) continue
-      child.stdout.resume()
-      return new ReleasedProgram(main, child, namesrv)
-    }
-    throw new Error(`the program has ended: ${output}`)
+    const environment = { TERNMQ_INIT_AUTHENTICATION_USER: user }
+    const server = new ServerProcess(ending, ['start', ...flagsOf(flags)], { main, environment })
+    const { clients } = await server.logged('ready')
+    return new ReleasedProgram(main, server, String(clients).replace('NAMESRV_ADDR=', ''))
   }
 
   /**
@@ -61,18 +55,7 @@ export class ReleasedProgram {
   }
 
   /** @returns once the process has ended */
-  end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
-    return new Promise((resolve) => {
-      this.#child.once('exit', () => resolve())
-      this.#child.kill(signal)
-    })
+  async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    await this.#server.stop(signal)
   }
-}
-
-/** Converts settings or options to command line flags. */
-export function flagsOf(options: Readonly<Record<string, string | number | boolean>>): string[] {
-  return Object.entries(options).flatMap(([name, value]) => [
-    `--${name.replace(/[A-Z]+/g, (letters) => `-${letters.toLowerCase()}`)}`,
-    String(value),
-  ])
 }

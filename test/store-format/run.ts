@@ -1,13 +1,14 @@
 // Writes the store of a release twice, as left by kill -9 and by a clean stop, and a list of its
 // expected contents:
 //     node dist/test/store-format/run.js <checkout, built> <folder>
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { flagsOf } from '../harness/broker-process.ts'
+import { Ending, testFolder } from '../harness/test-end.ts'
 import { changedSettings, cluster, keyValues, settings } from './cluster.ts'
 import { type Ledger, ledgerText } from './ledger.ts'
-import { flagsOf, ReleasedProgram, ROOT } from './released-program.ts'
+import { ReleasedProgram, ROOT } from './released-program.ts'
 import { packStore } from './store-archive.ts'
 import { committedOffsets, writeFilter, writeOrdered, writeReset, writeRetries } from './write-groups.ts'
 import { writeArchive, writeDeletedTopic, writeKeyed, writeOrders } from './write-messages.ts'
@@ -21,7 +22,8 @@ if (checkout === undefined || folder === undefined) throw new Error('usage: run.
 const entryPoints =
   ['dist/entry-points', 'dist/faces'].find((name) => existsSync(resolve(checkout, name))) ?? ''
 const library: ClientLibrary = await import(pathToFileURL(resolve(checkout, entryPoints, 'client.js')).href)
-const dir = mkdtempSync(join(tmpdir(), 'ternmq-store-'))
+const ending = new Ending()
+const dir = testFolder(ending)
 const store = join(dir, 'store')
 
 /**
@@ -78,7 +80,7 @@ async function write(writing: Writing): Promise<Omit<Ledger, 'writtenMs'>> {
 }
 
 async function main(checkoutDir: string, target: string): Promise<void> {
-  const first = await ReleasedProgram.start(checkoutDir, store, settings)
+  const first = await ReleasedProgram.start(ending, checkoutDir, store, settings)
   const client = await library.connect({ namesrv: first.namesrv, ...ROOT })
   const early = new Writing(first, library, client)
   await writeArchive(early)
@@ -89,7 +91,7 @@ async function main(checkoutDir: string, target: string): Promise<void> {
 
   // the log contains records with and without a CRC over the whole record
   const checked = { ...settings, enabledAppendPropCRC: 'true' }
-  const second = await ReleasedProgram.start(checkoutDir, store, checked)
+  const second = await ReleasedProgram.start(ending, checkoutDir, store, checked)
   const writing = new Writing(second, library, await library.connect({ namesrv: second.namesrv, ...ROOT }))
   writing.messages.push(...early.messages)
   const found = await write(writing)
@@ -98,7 +100,7 @@ async function main(checkoutDir: string, target: string): Promise<void> {
   writeFileSync(join(target, 'killed.tar.gz'), packStore(store))
   writeFileSync(join(target, 'ledger.json'), ledgerText({ writtenMs: Date.now(), ...found }))
 
-  const third = await ReleasedProgram.start(checkoutDir, store, settings)
+  const third = await ReleasedProgram.start(ending, checkoutDir, store, settings)
   await third.end('SIGTERM')
   writeFileSync(join(target, 'stopped.tar.gz'), packStore(store))
 }
@@ -106,7 +108,7 @@ async function main(checkoutDir: string, target: string): Promise<void> {
 try {
   await main(resolve(checkout), resolve(folder))
 } finally {
-  rmSync(dir, { recursive: true })
+  await ending.run()
 }
 // consumers of the killed program would keep trying to reconnect
 process.exit()

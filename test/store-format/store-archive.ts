@@ -25,6 +25,8 @@ interface Field {
 export function packStore(dir: string): Buffer {
   const blocks: Buffer[] = []
   for (const path of readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()) {
+    // the lock of a killed process has a socket, and names this machine
+    if (path.includes('lock-owner')) continue
     const stats = statSync(join(dir, path))
     const isFolder = stats.isDirectory()
     const content = isFolder ? Buffer.alloc(0) : readFileSync(join(dir, path))

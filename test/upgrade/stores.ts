@@ -1,0 +1,121 @@
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { readdirSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { realHost } from '#ternmq/base/host/real/real-host.ts'
+import { RELEASE } from '#ternmq/base/release.ts'
+import { SILENT_LOG } from '#ternmq/base/silent-log.ts'
+import { FeatureLevel } from '#ternmq/store/feature-level.ts'
+import { checkStoreFormat } from '#ternmq/store/store-format.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
+import { MAIN, ServerProcess } from '../harness/server-process.ts'
+import { testFolder } from '../harness/test-end.ts'
+import { listedPorts } from './kafka-state.ts'
+import { oldCluster, releasesOf, SETTINGS } from './old-cluster.ts'
+import { PREVIOUS, PREVIOUS_DIR } from './previous-release.ts'
+
+export function storeTests(): void {
+  for (const shape of ['single', 'master-slave', 'raft'] as const)
+    it(`${shape}: opens the stores after kill -9, and the backup`, (t) => openStores(t, shape))
+  it('opens a store with timers, retries, pops, transactions and users', openLedger)
+  it('keeps the feature level through a rollback with writes, and in backups of both releases', keepLevel)
+  it('is refused by 0.2.0 after the first use of a feature', refuseFormat)
+}
+
+async function openStores(t: TestContext, shape: 'single' | 'master-slave' | 'raft'): Promise<void> {
+  const { cluster, kafka, load } = await oldCluster(t, shape)
+  await load.finish()
+  const restored = await restoredCopy(t, await cluster.leader(), PREVIOUS)
+  await restored.start()
+  // the original still runs, and must get no clients of the copy
+  assert.deepEqual(await listedPorts(restored), [restored.ports.kafka])
+  await load.checkStored(restored.namesrv)
+  await kafka.copy().check(restored)
+  assert.deepEqual(await releasesOf(restored.namesrv, [restored]), [`${RELEASE.version}/1`])
+
+  await restored.stop()
+  await Promise.all(cluster.brokers.map((broker) => broker.kill()))
+  await Promise.all(cluster.brokers.map((broker) => broker.start({ main: MAIN })))
+  const leader = await cluster.settled()
+  await load.checkStored(cluster.namesrv)
+  await kafka.check(leader)
+  assert.deepEqual(await releasesOf(cluster.namesrv, [leader]), [`${RELEASE.version}/1`])
+}
+
+/** Runs the tests of the committed 0.1.0 store on one that 0.2.0 writes now. */
+async function openLedger(t: TestContext): Promise<void> {
+  const folder = testFolder(t)
+  const node = (file: string, ...args: string[]) =>
+    promisify(execFile)(process.execPath, [fileURLToPath(new URL(file, import.meta.url)), ...args], {
+      env: { PATH: process.env.PATH, STORE_FIXTURE: folder },
+    }).catch((error) => assert.fail(`${error.message}${error.stdout}`))
+  await node('../store-format/run.js', PREVIOUS_DIR, folder)
+  assert.match((await node('../e2e/store-format.test.js')).stdout, /pass [1-9]\d*\n. fail 0\n/)
+}
+
+async function keepLevel(t: TestContext): Promise<void> {
+  const { cli, cluster, kafka, load } = await oldCluster(t, 'single')
+  const broker = cluster.broker()
+  await broker.restart({ main: MAIN })
+  await cli.json('cluster', 'upgrade', '--yes')
+  await broker.restart({ main: PREVIOUS })
+  await kafka.write(broker)
+  await load.progress()
+  await broker.restart({ main: MAIN })
+  await load.finish()
+  await kafka.check(broker)
+  for (const each of [broker, await restoredCopy(t, broker, PREVIOUS), await restoredCopy(t, broker, MAIN)]) {
+    if (each !== broker) await each.start()
+    await load.checkStored(each.namesrv)
+    assert.deepEqual(await releasesOf(each.namesrv, [each]), [`${RELEASE.version}/${RELEASE.level}`])
+  }
+}
+
+async function refuseFormat(t: TestContext): Promise<void> {
+  const broker = await BrokerProcess.start(t, { settings: SETTINGS })
+  await broker.restart({ main: PREVIOUS })
+  await broker.stop()
+  const { dir } = broker
+  const host = { ...realHost(SILENT_LOG), release: { ...RELEASE, features: ['batches'] } }
+  const features = new FeatureLevel(host, dir)
+  features.open(checkStoreFormat(host, dir), 0)
+  features.use({ name: 'batches', level: 2 })
+
+  const files = () =>
+    readdirSync(dir, { recursive: true, encoding: 'utf8' }).map((name) => [
+      name,
+      statSync(join(dir, name)).mtimeMs,
+    ])
+  const before = files()
+  const backup = new ServerProcess(t, ['backup', testFolder(t), '--store-path-root-dir', dir], {
+    main: PREVIOUS,
+  })
+  for (const { code, stderr } of [await broker.spawn().ended, await backup.ended]) {
+    assert.match(stderr, /has format 2, which needs TernMQ 0\.3\.0 or newer/)
+    assert.equal(code, 1)
+  }
+  assert.deepEqual(files(), before)
+}
+
+/** Backs up a running broker with one program. Restores it with this build. */
+async function restoredCopy(
+  t: TestContext,
+  source: BrokerProcess,
+  backupMain: string,
+): Promise<BrokerProcess> {
+  const backups = testFolder(t)
+  const copy = await BrokerProcess.create(t, { protocols: ['kafka'], settings: SETTINGS })
+  for (const [command, { dir }, main] of [
+    ['backup', source, backupMain],
+    ['restore', copy, MAIN],
+  ] as const) {
+    const { code, stderr } = await new ServerProcess(t, [command, backups, '--store-path-root-dir', dir], {
+      main,
+    }).ended
+    assert.equal(code, 0, stderr)
+  }
+  return copy
+}
