@@ -82,9 +82,13 @@ function removeStale() {
   }
 }
 
+/** Does not enter the folders of downloads, which a running suite can be changing. */
 function filesIn(folder, pattern) {
-  return readdirSync(folder, { recursive: true })
-    .filter((name) => pattern.test(name) && !/(^|[\\/])(node_modules|target)[\\/]/.test(name))
-    .map((name) => join(folder, name))
+  return readdirSync(folder, { withFileTypes: true })
+    .flatMap((entry) => {
+      const path = join(folder, entry.name)
+      if (!entry.isDirectory()) return pattern.test(entry.name) ? [path] : []
+      return ['node_modules', 'target'].includes(entry.name) ? [] : filesIn(path, pattern)
+    })
     .sort()
 }
