@@ -112,5 +112,7 @@ function schedulesOf(kind: ScheduleKind, failed: (failure: Failure) => boolean):
   if (values.seed !== undefined && values.count === undefined)
     return runSchedules(kind, { from, count: 1, step: 1 }, { failed, log: printed })
   const count = Number(values.count ?? (values.short ? kind.shortCount : undefined) ?? kind.count)
+  // a thread would load the program again, for each planted bug
+  if (count === 1) return runSchedules(kind, { from, count, step: 1 }, { failed })
   return runOnThreads(kind.name, { from, count }, { threads: availableParallelism(), failed })
 }
