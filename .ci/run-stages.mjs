@@ -24,10 +24,14 @@ export async function runStages(stages) {
   const runLane = async (lane) => {
     for (const step of lane) results.push(await runStep(step, dir))
   }
+  const isBackground = (lane) => lane.every((step) => step.isBackground)
+  const background = []
   for (const lanes of stages) {
-    await Promise.all(lanes.map(runLane))
+    background.push(...lanes.filter(isBackground).map(runLane))
+    await Promise.all(lanes.filter((lane) => !isBackground(lane)).map(runLane))
     if (results.some(({ failed, isRequired }) => isRequired && failed > 0)) break
   }
+  await Promise.all(background)
   const sum = (field) => results.reduce((total, result) => total + result[field], 0)
   // again at the end, because only the end of a long log may be shown
   print(`\n${results.map(lineOf).join('\n')}`)

@@ -4,7 +4,7 @@
 //     name, command   the command runs in bash, and must print `N passed, N failed`
 //     hasNoTests      the command prints no such line, so only its exit code counts
 //     isRequired      if the step fails, the later stages do not run
-//     isBackground    the step only computes, so it runs at the lowest priority
+//     isBackground    the step only computes, so it runs at the lowest priority, and the next stage does not wait for it
 //     isLong          only `--all` or its name chooses the step
 
 const npm = (name, words) => ({ name, command: `npm run --silent ${words}` })
@@ -28,30 +28,37 @@ export const stages = [
   ],
   // these steps measure CPU time, so nothing runs beside them
   [[npm('gate', 'bench -- gate'), npm('commands', 'bench -- commands')]],
+  // RocketMQ and its clients have timeouts of 3 s, so only light steps and background steps run beside `interop`
+  [
+    [npm('interop', 'test:interop -- --short')],
+    [
+      npm('replication', 'test:crash -- replication --cycles 1'),
+      npm('monitoring', 'test:monitoring'),
+      npm('addresses', 'test:addresses'),
+      // writes into a folder that `packed` and `deploy` pack, so it must not run beside them
+      npm('examples', 'examples -- --official'),
+      npm('soak', 'bench -- soak --short'),
+    ],
+    [background(npm('simulation', 'test:faults -- simulation --short'))],
+    [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
+  ],
   [
     [
       { name: 'test', command: 'npm test' },
       onNode24('node24-unit', '--tier unit'),
-      onNode24('node24-gateways', 'e2e/send-and-consume e2e/grpc-port e2e/kafka-port'),
-      npm('browser', 'test:browser -- --size small'),
-      // `examples` writes into a folder that the next two steps pack
-      npm('examples', 'examples -- --official'),
-      npm('packed', 'test:packed'),
-      npm('deploy', 'test:deploy -- --short'),
-    ],
-    // `npm test` keeps the cores busiest, so the steps with short timeouts come late in these two lanes
-    [npm('kafka', 'test:kafka -- --short'), npm('interop', 'test:interop -- --short')],
-    [
-      npm('soak', 'bench -- soak --short'),
-      npm('monitoring', 'test:monitoring'),
-      npm('replication', 'test:crash -- replication --cycles 1'),
-      npm('addresses', 'test:addresses'),
-      npm('upgrade', 'test:upgrade'),
-      npm('cluster', 'test:faults -- cluster --short'),
+      onNode24('node24-gateways', 'e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records'),
       npm('sweeps', 'test:sweeps'),
     ],
-    [background(npm('simulation', 'test:faults -- simulation --short'))],
-    [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
+    [
+      npm('kafka', 'test:kafka -- --short'),
+      npm('packed', 'test:packed'),
+      npm('browser', 'test:browser -- --size small'),
+    ],
+    [
+      npm('cluster', 'test:faults -- cluster --short'),
+      npm('upgrade', 'test:upgrade'),
+      npm('deploy', 'test:deploy -- --short'),
+    ],
   ],
   // one lane, because some scenarios depend on the speed of the machine
   [

@@ -9,7 +9,9 @@ const GET_BROKER_CLUSTER_INFO = 106
 const GET_ALL_TOPIC_LIST_FROM_NAMESERVER = 206
 const TERN_GET_REPLICATION = 31_004
 const SUCCESS = 0
-const ANSWER_MS_MAX = 3000
+
+/** On a busy machine RocketMQ needs seconds for its runtime info, and repeated requests would queue up. */
+const ANSWER_MS_MAX = 30_000
 
 /** @returns cluster info of the NameServer as text, because fastjson's output is not valid JSON */
 export async function clusterInfo(port, signer) {
