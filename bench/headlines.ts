@@ -35,7 +35,7 @@ const STEPS: readonly Step[] = [
     times: ['--prewarm', '25', '--secs', '5'],
   },
   { page: 'kafka', bench: ['kafka'], times: ['--secs', '3', '--warm', '12'] },
-  { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '50'] },
+  { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '60'] },
   { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },
 ]
 const PAGES = STEPS.map(({ page }) => page)
