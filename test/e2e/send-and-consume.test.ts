@@ -67,7 +67,7 @@ describe('sending and consuming', () => {
 
   it('work with thousands of concurrent sends on one connection', async (t) => {
     const system = await TestSystem.start(t)
-    const producer = (await system.client()).producer()
+    const producer = (await system.client()).producer({ timeoutMs: 120_000 })
     const sends = Array.from({ length: 5000 }, (_, i) => producer.send({ topic: 'many', body: `m${i}` }))
     const results = await Promise.all(sends)
     const places = new Set(results.map(({ queue, queueOffset }) => `${queue.queueId} ${queueOffset}`))

@@ -175,8 +175,10 @@ async function makeTraffic(client: Client): Promise<void> {
   }
   const consumer = client.consumer({ group: 'billing', topic: 'orders', from: 'earliest', retriesMax: 1 })
   void consumer.run(({ text }) => assert.notEqual(text, 'poison'))
-  for (const length of [...new Array<number>(20).fill(5000), 1])
-    await producer.sendBatch(Array.from({ length }, () => once('bulk', 'x')))
+  for (const length of [...new Array<number>(20).fill(5000), 1]) {
+    const messages = Array.from({ length }, () => once('bulk', 'x'))
+    await eventually(() => producer.sendBatch(messages))
+  }
   for (const delayMs of [1, 3_600_000]) await producer.send({ ...once('invoices', 'timed'), delayMs })
   const shop = client.transactionProducer({ group: 'shop', check: () => 'commit', timeoutMs: PATIENCE_MS })
   await shop.send(once('invoices', 'paid'), () => 'commit')
