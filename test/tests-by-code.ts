@@ -3,9 +3,9 @@ import type { RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 /** Request codes that the broker or NameServer supports, by the file that tests them. */
 const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'src/client/consumer/lite-pull-consumer.test.ts': ['LITE_PULL_MESSAGE'],
-  'test/e2e/many-entries.test.ts': ['TERN_GET_TOPIC_ENDS', 'TERN_CHECK_TOPIC_LIST', 'TERN_CHECK_GROUP_LIST'],
+  'test/e2e/many-entries.sweep.test.ts': ['TERN_GET_TOPIC_ENDS', 'TERN_CHECK_TOPIC_LIST', 'TERN_CHECK_GROUP_LIST'],
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
-  'test/e2e/alerts.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
+  'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
   'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],

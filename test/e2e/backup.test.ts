@@ -34,7 +34,7 @@ function modesIn(dir: string): string[] {
 }
 
 describe('ternmq backup and ternmq restore', () => {
-  it('restore a running Raft group as a new one, in private files', async (t) => {
+  it('restore a running Raft group as a new one, in private files [sweep]', async (t) => {
     const dir = testFolder(t)
     const [conf, backups, store] = [`${dir}/broker.conf`, `${dir}/backups`, `${dir}/store`]
     writeFileSync(conf, `${SMALL}storePathRootDir=${store}\n`)

@@ -30,7 +30,7 @@ const readings: readonly (readonly [words: string, wanted: RegExp])[] = [
   ['mqadmin queryMsgByKey -t orders -k k1', /paid/],
 ]
 
-it('commands read from the slave while the master is down, and those that change something name the master', async (t) => {
+it('commands read from the slave while the master is down, and those that change something name the master [sweep]', async (t) => {
   const system = await TestSystem.start(t, { settings: { slaveReadEnable: 'true', brokerName: 'broker-a' } })
   const slave = await system.startSlave()
   const cli = new TestCli(system)

@@ -68,7 +68,7 @@ function linesOf(out: string): Shown[] {
 }
 
 describe('message browse', () => {
-  it('shows each message once, in the order of time, with equal times, two brokers and new messages', async (t) => {
+  it('shows each message once, in the order of time, with equal times, two brokers and new messages [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const stopOther = await system.addBroker('broker-b')
     const [client, cli] = [await system.client(), cliOf(system)]

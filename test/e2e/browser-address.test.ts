@@ -72,7 +72,7 @@ describe('the address of a user of the dashboard', { skip }, () => {
     assert.deepEqual(await (await start(t, dir)).creations(), ['broker-a office 127.0.0.2 dashboard ok'])
   })
 
-  it('reaches the processes of all shards', async (t) => {
+  it('reaches the processes of all shards [sweep]', async (t) => {
     const { addUser, call, creations, namesrv, server } = await start(t, testFolder(t), ['--shards', '2'])
     await addUser('office', '127.0.0.2')
     await addUser('office', '127.0.0.2', '--broker', namesrv)

@@ -75,7 +75,7 @@ function isSettingFlag(flag: string): boolean {
 }
 
 describe('ternmq start', () => {
-  it('logs its addresses, serves health checks, locks its store, and stops on SIGTERM', async (t) => {
+  it('logs its addresses, serves health checks, locks its store, and stops on SIGTERM [sweep]', async (t) => {
     const dir = testFolder(t)
     const args = ['start', ...FREE_PORTS, '--store-path-root-dir', dir]
     const server = new ServerProcess(t, args)
@@ -333,7 +333,7 @@ describe('ternmq export', () => {
   })
 })
 
-it('a store that a start creates is hidden from git, but not a folder of the user', async (t) => {
+it('a store that a start creates is hidden from git, but not a folder of the user [sweep]', async (t) => {
   const [own, created] = [testFolder(t), join(testFolder(t), 'data')]
   for (const dir of [own, created]) {
     const server = new ServerProcess(t, ['start', ...FREE_PORTS, '--store-path-root-dir', dir])

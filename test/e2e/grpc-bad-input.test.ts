@@ -13,7 +13,7 @@ import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
 import { testFolder } from '../harness/test-end.ts'
 import { FaultLog } from '../harness/test-system.ts'
 
-it('a process closes gRPC connections with bad input, plain and TLS, and serves a client beside them', async (t) => {
+it('a process closes gRPC connections with bad input, plain and TLS, and serves a client beside them [sweep]', async (t) => {
   const server = new ServerProcess(t, ['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t)])
   const to = endpointOf(String((await server.logged('ready')).grpcEndpoints))
   const quiet = new TestGrpcClient(await new RealNet(new FaultLog()).connect(to, 30_000))

@@ -78,7 +78,7 @@ describe('the port for gRPC of a process', () => {
     assert.deepEqual(files.filter(hasGateway), ['program/grpc', 'entry-points/grpc'])
   })
 
-  it('is named for each shard, and a shard starts without it if it is optional and in use', async (t) => {
+  it('is named for each shard, and a shard starts without it if it is optional and in use [sweep]', async (t) => {
     const { http: taken } = await freePorts()
     const other = createServer().listen(taken, '127.0.0.1')
     t.after(() => other.close())

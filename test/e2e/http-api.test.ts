@@ -173,7 +173,7 @@ it('a server that enforces TLS serves the API with TLS only, and probes without'
   assert.deepEqual([(await call(`${plain}/readyz`)).status, (await call('/readyz')).status], [200, 200])
 })
 
-it('with shards, a new user can log in, has only its own rights, and loses its session when disabled', async (t) => {
+it('with shards, a new user can log in, has only its own rights, and loses its session when disabled [sweep]', async (t) => {
   const { call, lines, server, urlOf } = await started(t, ['--shards', '2'], USERS)
   const created = await call('acl/create-user', { username: 'ann', password: 'ann-secret' }, ROOT)
   assert.match(created.text ?? '', /on broker-a-0, broker-a-1, NameServer /)

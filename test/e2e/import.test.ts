@@ -210,7 +210,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match(notTakenText(later), /^messages orders broker-a\/0@1: The import has left out/)
   })
 
-  it('continues after an interruption, a lost response, restarts and another import', async (t) => {
+  it('continues after an interruption, a lost response, restarts and another import [sweep]', async (t) => {
     const { source, target } = await startPair(t)
     await source.send(numbered(12))
     const [one, other] = [new TestCli(target.system), new TestCli(target.system)]
@@ -604,7 +604,7 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
     assert.match(notTakenText(await target.import(source)), /^user accounts at .+ Give this replica/)
   })
 
-  it('continues at the next leader of a Raft group', async (t) => {
+  it('continues at the next leader of a Raft group [sweep]', async (t) => {
     const source = await Side.start(t)
     await source.client.admin.createTopic({ topic: 'orders', queueCount: 1 })
     await source.cli.json('group', 'create', 'billing')

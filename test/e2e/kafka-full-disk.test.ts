@@ -62,7 +62,7 @@ function untilCommitted({ system }: Machine): Promise<void> {
 }
 
 describe('a Kafka transaction', () => {
-  it('ends in a Raft group whose disks are full, unless a majority has no space at all', async (t) => {
+  it('ends in a Raft group whose disks are full, unless a majority has no space at all [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, KAFKA)
     const leader = await group.settled()
     const producer = await openTransaction(t, leader)

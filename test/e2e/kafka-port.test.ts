@@ -352,7 +352,7 @@ describe('Kafka clients of a master and its slave', () => {
 })
 
 describe('Kafka clients of a Raft group', () => {
-  it('learn the leader and the members in sync from each member, after a hand-over and after a crash', async (t) => {
+  it('learn the leader and the members in sync from each member, after a hand-over and after a crash [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, KAFKA)
     const [first, second, third] = [await group.settled(), ...group.followers]
     assert.ok(second && third)
@@ -368,7 +368,7 @@ describe('Kafka clients of a Raft group', () => {
     await untilLed(t, third, next, [first, third])
   })
 
-  it('get a member that is down as an offline replica, and tools do not get it as a broker', async (t) => {
+  it('get a member that is down as an offline replica, and tools do not get it as a broker [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, KAFKA)
     const first = await group.settled()
     const ids = await untilLed(t, first, first, group.members)

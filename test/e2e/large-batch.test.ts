@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { createTestBroker } from '#ternmq/testing/index.ts'
 
 describe('a batch with thousands of messages', () => {
-  it('gets a response that the client can read', async () => {
+  it('gets a response that the client can read [sweep]', async () => {
     await using broker = await createTestBroker({ topics: ['orders'] })
     const producer = (await broker.connect()).producer()
     for (const count of [8000, 20_000]) {

@@ -132,7 +132,7 @@ describe('the PROXY protocol', () => {
     assert.equal((await ask(address, RequestCode.UPDATE_BROKER_CONFIG, {}, 'fileReservedTime=1')).code, 16)
   })
 
-  it('works with shards', async (t) => {
+  it('works with shards [sweep]', async (t) => {
     const options = ['--shards', '1', '--proxy-protocol-addresses', '127.0.0.1']
     const server = new ServerProcess(t, [
       'start',

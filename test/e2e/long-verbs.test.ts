@@ -32,7 +32,7 @@ async function setUp(t: Parameters<typeof TestSystem.start>[0]) {
 }
 
 describe('long commands', () => {
-  it('continue at the next leader, which keeps the time of its start', async (t) => {
+  it('continue at the next leader, which keeps the time of its start [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const producer = (await group.topic()).producer()
     for (const body of BODIES) await producer.send({ topic: 'orders', body })

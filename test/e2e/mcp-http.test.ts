@@ -65,7 +65,7 @@ function post(
 const outcomeOf = async (...args: Parameters<typeof post>): Promise<string> => (await post(...args)).outcome
 
 describe('ternmq mcp --port', () => {
-  it('with users', async (t) => {
+  it('with users [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: GUARDED })
     const cli = new TestCli(system)
     cli.credentials = ROOT
@@ -126,7 +126,7 @@ describe('ternmq mcp --port', () => {
     assert.doesNotMatch(stderr, /of-ann|root-secret/)
   })
 
-  it('without users serves only this machine', async (t) => {
+  it('without users serves only this machine [sweep]', async (t) => {
     const system = await TestSystem.start(t)
     const [place, server] = await serve(t, system)
     const agent = await connect(t, place, {})
@@ -147,7 +147,7 @@ describe('ternmq mcp --port', () => {
     assert.equal(await outcomeOf(`https://${place}`, { ...asRoot, ...KNOWN }), '200')
   })
 
-  it('refuses flags that cannot work', async (t) => {
+  it('refuses flags that cannot work [sweep]', async (t) => {
     const cases = [
       [['--hosts', 'mcp.example'], /--hosts is for HTTP\. Add --port/],
       [['--port', '0', '--bind-address', '0.0.0.0'], /needs TLS/],

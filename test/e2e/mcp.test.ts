@@ -239,7 +239,7 @@ describe('ternmq mcp on standard input and output', () => {
     assert.deepEqual(agent.errors, [])
   })
 
-  it('starts without a cluster, and reports the missing NameServer at a call', async (t) => {
+  it('starts without a cluster, and reports the missing NameServer at a call [sweep]', async (t) => {
     const { namesrv } = await freePorts()
     const agent = await new Agent().start(t, ['mcp'], {
       NAMESRV_ADDR: `127.0.0.1:${namesrv}`,
@@ -248,7 +248,7 @@ describe('ternmq mcp on standard input and output', () => {
     assert.match(await agent.refusal('doctor'), /Is a NameServer running at 127\.0\.0\.1/)
   })
 
-  it('ends with its input, and prints nothing', async (t) => {
+  it('ends with its input, and prints nothing [sweep]', async (t) => {
     const { ended } = new ServerProcess(t, ['mcp', '-n', `127.0.0.1:${(await freePorts()).namesrv}`])
     assert.deepEqual(await ended, { code: 0, stdout: '', stderr: '' })
   })

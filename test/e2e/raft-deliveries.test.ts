@@ -12,7 +12,7 @@ describe('across changes of its leader, a Raft group', () => {
     timers: { soon: { deliverAtMs: 300 }, late: { deliverAtMs: 1_800_000 } },
   }
   for (const [kind, { late, soon }] of Object.entries(kinds))
-    it(`delivers each message once: ${kind}`, async (t) => {
+    it(`delivers each message once: ${kind} [sweep]`, async (t) => {
       const group = await RaftGroup.startSkewed(t, { messageDelayLevel: '1s 30m' })
       await group.topic()
       const send = async (body: string, delay: Partial<Message>): Promise<void> => {
@@ -36,7 +36,7 @@ describe('across changes of its leader, a Raft group', () => {
       await group.expectTexts(['delivered', 'pending', 'last'])
     })
 
-  it('checks only open transactions, and delivers each committed one once', async (t) => {
+  it('checks only open transactions, and delivers each committed one once [sweep]', async (t) => {
     const group = await RaftGroup.startSkewed(t, {
       transactionTimeOut: '600000',
       transactionCheckInterval: '100',
@@ -63,7 +63,7 @@ describe('across changes of its leader, a Raft group', () => {
     assert.deepEqual([...asked].sort(), ['later', 'never'])
   })
 
-  it('returns popped messages again unless they were acknowledged', async (t) => {
+  it('returns popped messages again unless they were acknowledged [sweep]', async (t) => {
     const group = await RaftGroup.startSkewed(t)
     const client = await group.topic()
     const producer = client.producer()
@@ -94,7 +94,7 @@ describe('across changes of its leader, a Raft group', () => {
     await group.expectTexts(['open'], '%RETRY%g_orders')
   })
 
-  it('stores messages with the same deduplication key once', async (t) => {
+  it('stores messages with the same deduplication key once [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, { dedupWindowMs: '600000' })
     await group.topic()
     const send = async (key: string): Promise<number | undefined> => {

@@ -62,7 +62,7 @@ describe('a store of format 1', () => {
   const ledger: Ledger = JSON.parse(readFileSync(new URL('ledger.json', folder), 'utf8'))
 
   for (const archive of ['killed', 'stopped'])
-    it(`becomes a Raft group with its messages, offsets and pending deliveries (${archive})`, async (t) => {
+    it(`becomes a Raft group with its messages, offsets and pending deliveries (${archive}) [sweep]`, async (t) => {
       const group = await RaftGroup.create(t, 3, {
         ...ledger.settings,
         brokerName: 'broker-a',

@@ -35,7 +35,7 @@ describe('the leader of a Raft group', () => {
     await load.check()
   })
 
-  it('passes requests on when it stops, so that no send fails in a rolling restart', async (t) => {
+  it('passes requests on when it stops, so that no send fails in a rolling restart [sweep]', async (t) => {
     const group = await createGroup(t)
     const lingering = { raftLingerMs: '60000' }
     for (const member of group.members) await member.start(lingering)
@@ -65,7 +65,7 @@ describe('the leader of a Raft group', () => {
     await route.tool.close()
   })
 
-  it('is the member of preferredLeaderId whenever that one runs', async (t) => {
+  it('is the member of preferredLeaderId whenever that one runs [sweep]', async (t) => {
     const group = await startGroup(t, { preferredLeaderId: 'n2' })
     const preferred = group.member(2)
     await until(() => group.leader === preferred)
@@ -86,7 +86,7 @@ describe('the leader of a Raft group', () => {
     await group.expectTexts(['a'])
   })
 
-  it('hands over without a failed send when its disk is nearly full', async (t) => {
+  it('hands over without a failed send when its disk is nearly full [sweep]', async (t) => {
     const group = await startGroup(t)
     await group.topic()
     const [tool, full] = [new RaftTool(t), await group.settled()]

@@ -111,7 +111,7 @@ describe('the members of a Raft group', () => {
     await group.expectTexts(['a'])
   })
 
-  it('catch up from a snapshot, with the topics that were deleted and created meanwhile', async (t) => {
+  it('catch up from a snapshot, with the topics that were deleted and created meanwhile [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, behind] = [new RaftTool(t), group.member(0), group.member(2)]
     await group.topic()
@@ -134,7 +134,7 @@ describe('the members of a Raft group', () => {
     await group.expectTexts([], 'gone')
   })
 
-  it('begin again if their next messages have expired, with the same queue offsets', async (t) => {
+  it('begin again if their next messages have expired, with the same queue offsets [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader, behind] = [new RaftTool(t), group.member(0), group.member(2)]
     const client = await group.topic('quiet')
@@ -155,7 +155,7 @@ describe('the members of a Raft group', () => {
     assert.deepEqual(behind.texts('quiet'), ['new'])
   })
 
-  it('delete messages before they expire only if a majority needs the space', async (t) => {
+  it('delete messages before they expire only if a majority needs the space [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     await group.topic()
     const [tool, leader] = [new RaftTool(t), group.member(0)]
@@ -178,7 +178,7 @@ describe('the members of a Raft group', () => {
     await until(async () => (await hasDeleted()) || leader.broker?.store.log.minOffset !== 0)
   })
 
-  it('count for the majority while they begin again', async (t) => {
+  it('count for the majority while they begin again [sweep]', async (t) => {
     const sizes = { tailMemoryBytes: String(2 * MIB), mappedFileSizeCommitLog: String(4 * MIB) }
     const group = await RaftGroup.start(t, 3, sizes)
     const [lost, survivor, behind] = [group.member(0), group.member(1), group.member(2)]

@@ -67,7 +67,7 @@ describe('a Raft group gives nothing to', () => {
     await second.stop()
   })
 
-  it('a member whose certificate is not trusted, with mutual TLS', async (t) => {
+  it('a member whose certificate is not trusted, with mutual TLS [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 2, MUTUAL_TLS)
     const client = await group.topic()
     const stranger = await group.prepare(2)

@@ -51,7 +51,7 @@ describe('after its leader is killed, a Raft group has', () => {
     assert.equal((await group.crashLeader()).broker?.topics.get('%RETRY%gone'), undefined)
   })
 
-  it('no topic whose deletion was announced', async (t) => {
+  it('no topic whose deletion was announced [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const [tool, leader] = [new RaftTool(t), await group.settled()]
     await group.topic()
@@ -146,7 +146,7 @@ describe('after its leader is killed, a Raft group has', () => {
     assert.equal(await tool.lock(next, 'first', 0), true)
   })
 
-  it('its users and policies, which also apply to requests through a follower', async (t) => {
+  it('its users and policies, which also apply to requests through a follower [sweep]', async (t) => {
     const root = { accessKey: 'root', secretKey: 'root-secret' }
     const group = await RaftGroup.start(t, 3, {
       authenticationEnabled: 'true',

@@ -57,7 +57,7 @@ describe('a Raft group', () => {
     for (const { broker } of group.members) assert.equal(broker?.topics.get('lost'), undefined)
   })
 
-  it('says why it refuses requests without a majority, and continues when one is back', async (t) => {
+  it('says why it refuses requests without a majority, and continues when one is back [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const last = await group.settled()
     const client = await group.topic()

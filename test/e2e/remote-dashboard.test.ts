@@ -34,7 +34,7 @@ async function serve(t: TestContext, namesrv: string, ...words: string[]) {
 }
 
 describe('ternmq dashboard', () => {
-  it('lets the users of the cluster log in, each with its rights', async (t) => {
+  it('lets the users of the cluster log in, each with its rights [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: GUARDED })
     const cli = new TestCli(system)
     cli.credentials = ROOT

@@ -81,7 +81,7 @@ async function setUp(t: TestContext, settings: Record<string, string> = {}) {
 }
 
 describe('summaries', () => {
-  it('count the lag of several brokers, and that of a slave only without its master', async (t) => {
+  it('count the lag of several brokers, and that of a slave only without its master [sweep]', async (t) => {
     const { cli, clock, create, other, problems, rows, send, system } = await setUp(t)
     const [slave] = await Promise.all([system.startSlave(), system.addBroker('broker-b')])
     await until(async () => (await rows('broker', 'list')).length === 3)
@@ -551,7 +551,7 @@ describe('summaries', () => {
       assert.match((await cli.run(...words.split(' '))).error, /no permission/, words)
   })
 
-  it('show the members of a Raft group, also one that is down', async (t) => {
+  it('show the members of a Raft group, also one that is down [sweep]', async (t) => {
     const group = await RaftGroup.start(t)
     const { cli } = group
     await (await group.topic()).producer().send({ topic: 'orders', body: 'x' })

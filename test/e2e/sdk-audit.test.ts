@@ -72,7 +72,7 @@ function ordered(client: Client, audit: Audit): Consumer {
 }
 
 describe('the SDK', () => {
-  it('loses no message and keeps the order during rebalances and restarts of the broker', async () => {
+  it('loses no message and keeps the order during rebalances and restarts of the broker [sweep]', async () => {
     await using broker = await createTestBroker()
     await broker.createTopic(topic, QUEUES)
     const audit = new Audit()

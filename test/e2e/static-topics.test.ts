@@ -56,7 +56,7 @@ describe('a queue of a static topic that has moved', { concurrency: 3 }, () => {
     })
   })
 
-  it('brings the settings of its groups to the new broker', async (t) => {
+  it('brings the settings of its groups to the new broker [sweep]', async (t) => {
     const cluster = await StaticCluster.start(t, 1)
     const { cli } = cluster
     const settings = ['--retry-max', '2', '--enable', 'false', '--attributes', '+priority.factor=5']

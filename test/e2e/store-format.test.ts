@@ -33,7 +33,7 @@ for (const archive of ['killed.tar.gz', 'stopped.tar.gz']) {
       await checkKeys(store)
     })
 
-    it('has topics, groups, offsets, settings, users and permissions', async (t) => {
+    it('has topics, groups, offsets, settings, users and permissions [sweep]', async (t) => {
       await using store = await open(t, archive)
       await checkTables(store)
       await checkSettings(store)
@@ -45,19 +45,19 @@ for (const archive of ['killed.tar.gz', 'stopped.tar.gz']) {
       await checkRepetitions(store)
     })
 
-    it('checks open transactions', async (t) => {
+    it('checks open transactions [sweep]', async (t) => {
       await using store = await open(t, archive)
       await checkTransactions(store)
     })
 
-    it('delivers due messages once, and no others', async (t) => {
+    it('delivers due messages once, and no others [sweep]', async (t) => {
       await using store = await open(t, archive)
       await checkDeliveries(store)
       await checkPoppedInOrder(store)
       await checkOrdered(store)
     })
 
-    it('has all messages after ten years, including those that became due in the meantime', async (t) => {
+    it('has all messages after ten years, including those that became due in the meantime [sweep]', async (t) => {
       await using store = await open(t, archive, 10 * YEAR_MS)
       await store.run(['broker', 'clean-log'])
       await checkDeliveries(store)
@@ -73,7 +73,7 @@ describe('a slave of a master with a store of format 1', () => {
       atMs: ledger.writtenMs + 3 * HOUR_MS,
     })
 
-  it('has all messages, and delivers due ones once, when it is the master', async (t) => {
+  it('has all messages, and delivers due ones once, when it is the master [sweep]', async (t) => {
     await using store = await copied(t)
     await checkPlaces(store, new Set(ledger.messages.map(({ topic }) => topic)))
     await checkKeys(store)
@@ -82,7 +82,7 @@ describe('a slave of a master with a store of format 1', () => {
     await checkOrdered(store)
   })
 
-  it('has topics, groups, offsets and open transactions, and detects messages that are sent again', async (t) => {
+  it('has topics, groups, offsets and open transactions, and detects messages that are sent again [sweep]', async (t) => {
     await using store = await copied(t)
     await checkTables(store)
     await checkRepetitions(store)

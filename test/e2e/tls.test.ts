@@ -68,7 +68,7 @@ it('a broker registers with its own NameServer without tlsEnable, which refuses 
 })
 
 describe('a system that enforces TLS', () => {
-  it('runs shards and their members without tlsEnable, and refuses other plain clients', async (t) => {
+  it('runs shards and their members without tlsEnable, and refuses other plain clients [sweep]', async (t) => {
     const server = new ServerProcess(t, [
       ...['start', ...FREE_PORTS, '--store-path-root-dir', testFolder(t), '--shards', '2', '--replicas', '2'],
       ...['--tls-server-mode', 'enforcing', '--tls-server-need-client-auth', 'require'],
@@ -91,7 +91,7 @@ describe('a system that enforces TLS', () => {
     await server.stop('SIGTERM')
   })
 
-  it('registers brokers, sends and consumes over TLS', async (t) => {
+  it('registers brokers, sends and consumes over TLS [sweep]', async (t) => {
     const system = await TestSystem.start(t, { settings: MUTUAL_TLS })
     const client = await system.client({ tls })
     const producer = client.producer()

@@ -49,7 +49,7 @@ describe('BrokerProcess', () => {
 
 describe('startCluster', () => {
   for (const shape of ['single', 'master-slave', 'raft'] as const) {
-    it(`starts the shape ${shape}, which keeps its ports and messages across a kill`, async (t) => {
+    it(`starts the shape ${shape}, which keeps its ports and messages across a kill [sweep]`, async (t) => {
       const cluster = await startCluster({ t, shape, protocols: ['kafka'] })
       const client = await cluster.client()
       await client.admin.createTopic({ topic: 'orders', queueCount: 1 })

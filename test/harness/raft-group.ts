@@ -122,9 +122,9 @@ export class RaftGroup {
   async transfer(to: RaftMember): Promise<void> {
     await until(
       async () => {
-        // a member that is behind for a moment is refused
+        // a member that is behind for a moment is refused, and so is a repetition during the hand-over
         await this.change(RequestCode.TERN_TRANSFER_LEADER, to.name).catch((error) =>
-          assert.match(error.message, /cannot take over now/),
+          assert.match(error.message, /cannot take over now|is electing a leader/),
         )
         return this.leader === to
       },

@@ -234,7 +234,7 @@ describe('the tables of a slave', () => {
     ])
   })
 
-  it('are those of its master, whatever changes, and while either side is away', async () => {
+  it('are those of its master, whatever changes, and while either side is away [sweep]', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => new Run().run(steps)),
       { numRuns: Number(process.env.RUNS ?? 15), endOnFailure: process.env.RUNS !== undefined },

@@ -169,7 +169,7 @@ async function takeOver({ afterMs, flushDiskType, isBack, isKill, seed }: Takeov
 }
 
 describe('a slave that becomes the master', () => {
-  it('continues all work of its master, with nothing lost, early or delivered again', async () => {
+  it('continues all work of its master, with nothing lost, early or delivered again [sweep]', async () => {
     const takeover = fc.record({
       isKill: fc.boolean(),
       afterMs: fc.nat(40_000),
