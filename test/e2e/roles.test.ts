@@ -49,7 +49,7 @@ function hasAll(master: GroupBroker, slave: GroupBroker): Promise<void> {
 }
 
 describe('a slave becomes the master', () => {
-  it('when its settings and then those of the old master are changed, with no message in between', async (t) => {
+  it('when its settings and then those of the old master are changed, with no message in between [sweep]', async (t) => {
     const { master, send, slave } = await start(t)
     for (const [old, next] of [
       [master, slave],
@@ -71,7 +71,7 @@ describe('a slave becomes the master', () => {
     assert.equal(await send('last'), 2)
   })
 
-  it('only by a decision if the old master has got messages in between', async (t) => {
+  it('only by a decision if the old master has got messages in between [sweep]', async (t) => {
     const { cli, master, send, slave } = await start(t)
     await send('one')
     await hasAll(master, slave)
@@ -365,7 +365,7 @@ const LOOK_MS_MAX = 15_000
 const ROUTE_MS_MAX = 15_000
 
 describe('with a NameServer on each machine', () => {
-  it('all of them name the new master, whether the old one returns as a master or as a slave', async (t) => {
+  it('all of them name the new master, whether the old one returns as a master or as a slave [sweep]', async (t) => {
     const { clientOf, first, isMaster, second } = await startPair(t)
     await first.stop()
     await promote(await clientOf(1), second)
@@ -521,7 +521,7 @@ it('a slave that is behind another one is not promoted while the master runs, an
   await until(() => first.status?.self.isInSync === true, { withinMs: 10_000 })
 })
 
-it('a slave that was behind another one needs --force also after that one has ended', async (t) => {
+it('a slave that was behind another one needs --force also after that one has ended [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, first, second] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   for (const broker of [master, first, second]) await broker.start()
@@ -618,7 +618,7 @@ it('clients read from a slave that has the messages, not from an empty one that 
   assert.equal((await late.pull({ waitMs: 10_000 })).length, 1)
 })
 
-it('clients read all topics and messages while the master is down, although a slave without them starts first', async (t) => {
+it('clients read all topics and messages while the master is down, although a slave without them starts first [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, behind, slave] = (await groupOf(t, test, 3)) as [GroupBroker, GroupBroker, GroupBroker]
   const reads = { slaveReadEnable: 'true' }
@@ -796,7 +796,7 @@ it('an old master that was alone for a while compares its log with that of a sla
   assert.match(first.system?.refusal ?? '', /has messages of group that are missing here/)
 })
 
-it('a slave keeps the files of its log until its master has deleted them', async (t) => {
+it('a slave keeps the files of its log until its master has deleted them [sweep]', async (t) => {
   const test = await TestSystem.start(t)
   const [master, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
   // nothing else deletes files meanwhile
@@ -1016,7 +1016,7 @@ describe('a slave that has other messages than its master', () => {
   })
 })
 
-it('a slave that is too far behind keeps its old log when it is rebuilt', async (t) => {
+it('a slave that is too far behind keeps its old log when it is rebuilt [sweep]', async (t) => {
   const { cli, client, master, send, slave } = await start(t)
   await send('only here later')
   await hasAll(master, slave)
