@@ -213,7 +213,7 @@ export class HaMaster implements CopyRule {
     if (!settings.isPlainAllowed(remoteHost)) {
       this.#refuseHost(
         link,
-        'it does not authenticate. If it is a broker of RocketMQ, add its address to haRocketmqPeers',
+        'it does not authenticate. If it is a RocketMQ broker, add its address to haRocketmqPeers',
       )
       return
     }

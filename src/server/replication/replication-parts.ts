@@ -42,7 +42,7 @@ export function sharedParts({ broker, config, host, processId, store, users }: R
     store,
     epochs: new Epochs(host.disk, config.storePathRootDir),
     tables: new GroupTables(broker.tableCopies, users),
-    // brokers of RocketMQ have no TLS between them
+    // RocketMQ brokers have no TLS between them
     plainNet: config.tlsEnable ? host.net.secured({}) : host.net,
     self: {
       clusterName,

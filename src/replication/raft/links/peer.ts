@@ -60,7 +60,7 @@ export class Peer {
   }
 
   link(link: FrameLink, { address, instance, release }: Identity): void {
-    // those of the process before it have not noticed its end
+    // connections to its previous process can still be open
     if (instance !== this.instance) this.destroy()
     this.address = address
     this.instance = instance
