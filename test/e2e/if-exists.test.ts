@@ -116,3 +116,16 @@ describe('--if-exists', () => {
     }
   })
 })
+
+it('acl revoke --with-namesrv removes a permission that only the NameServer still has', async (t) => {
+  const system = await TestSystem.start(t, { settings: GUARDED })
+  const cli = new TestCli(system)
+  cli.credentials = ROOT
+  await succeeds(cli, 'acl create-user shop --password long-enough --with-namesrv')
+  await succeeds(cli, 'acl grant User:shop Topic:orders Pub --with-namesrv')
+  await cli.json('acl', 'revoke', 'User:shop', '--yes')
+  const revoke = 'acl revoke User:shop --yes --with-namesrv --if-exists'
+  assert.match(await succeeds(cli, revoke), /Removed permissions of User:shop on NameServer/)
+  assert.deepEqual(await cli.json('acl', 'list', '--broker', system.namesrv), [])
+  assert.match(await succeeds(cli, revoke), /Nothing to delete/)
+})

@@ -58,6 +58,18 @@ export async function namesrvHasUsers(cluster: Cluster, address: string): Promis
 }
 
 /**
+ * The NameServers that `--with-namesrv` adds to the brokers.
+ * @throws ClientError if one does not respond
+ */
+export async function namesrvsWithUsers(cluster: Cluster, places: UserPlaces): Promise<BrokerAddress[]> {
+  const asked = places.withNamesrv && places.broker === undefined ? cluster.client.admin.namesrvAddresses : []
+  const haveUsers = await Promise.all(asked.map((address) => namesrvHasUsers(cluster, address)))
+  return asked
+    .filter((_, index) => haveUsers[index])
+    .map((address) => ({ cluster: '', brokerName: `NameServer ${address}`, brokerId: 0, address }))
+}
+
+/**
  * Changes users or permissions on brokers, and then on the NameServers that have their own: a user whom those do
  * not know gets no routes. A NameServer that fails causes a warning.
  * @returns the names of the changed servers, and the number of brokers among them

@@ -1,15 +1,31 @@
 import { isSameResource } from '../../auth/resource.ts'
+import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { askAboutUser, changeUsers, LACKS_USER } from '../cluster/namesrv-users.ts'
+import {
+  askAboutUser,
+  changeUsers,
+  LACKS_USER,
+  namesrvsWithUsers,
+  type UserPlaces,
+} from '../cluster/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
 import { joined, oneOf, required, text } from '../option.ts'
-import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
+import {
+  done,
+  NothingDeletedError,
+  type Output,
+  type Row,
+  table,
+  type Verb,
+  type VerbContext,
+  verb,
+} from '../verb.ts'
 import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
 import { type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
@@ -119,23 +135,40 @@ const revoke = deletion('acl', 'revoke', {
     flags: { ...brokerFlags, 's,subject': 'subject', 'r,resources': 'resource' },
   },
   async run(context, input) {
-    const { cluster } = context
-    const fields = { subject: input.subject, resource: input.resource }
-    const masters: BrokerAddress[] = []
-    await askAboutUser(await cluster.masters(input), async (master) => {
-      const held = await heldRights(cluster, master, input.subject)
-      if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
-    })
-    const which = input.resource === undefined ? '' : ` for ${input.resource}`
-    if (masters.length === 0)
-      throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
-    const { brokers, names } = await changeUsers(context, { masters, places: input }, [
-      RequestCode.AUTH_DELETE_ACL,
-      fields,
-    ])
-    return done(`Removed permissions of ${input.subject} on ${names}.`, { brokers })
+    try {
+      return await revokeAt(context, await context.cluster.masters(input), input)
+    } catch (error) {
+      // an earlier command may have reached the brokers only
+      const isGone = error instanceof NothingDeletedError || LACKS_USER.test(messageOf(error))
+      const namesrvs = isGone ? await namesrvsWithUsers(context.cluster, input) : []
+      if (!namesrvs[0]) throw error
+      return revokeAt(context, namesrvs, { ...input, broker: namesrvs[0].address })
+    }
   },
 })
+
+/** @throws NothingDeletedError if none of the servers has such a permission */
+async function revokeAt(
+  context: VerbContext,
+  servers: readonly BrokerAddress[],
+  input: UserPlaces & { readonly subject: string; readonly resource: string | undefined },
+): Promise<Output> {
+  const { cluster } = context
+  const fields = { subject: input.subject, resource: input.resource }
+  const masters: BrokerAddress[] = []
+  await askAboutUser(servers, async (master) => {
+    const held = await heldRights(cluster, master, input.subject)
+    if (held.some((right) => isAbout(right, input.resource))) masters.push(master)
+  })
+  const which = input.resource === undefined ? '' : ` for ${input.resource}`
+  if (masters.length === 0)
+    throw new NothingDeletedError('notFound', `${input.subject} has no permissions${which} to remove.`)
+  const { brokers, names } = await changeUsers(context, { masters, places: input }, [
+    RequestCode.AUTH_DELETE_ACL,
+    fields,
+  ])
+  return done(`Removed permissions of ${input.subject} on ${names}.`, { brokers })
+}
 
 const list = verb('acl', 'list', {
   about: 'list the permissions on each broker',
