@@ -67,8 +67,8 @@ async function runStep(step, dir) {
 function countsOf({ hasNoTests }, output, code) {
   const line = [...output.matchAll(CLOSING_LINE)].at(-1) ?? []
   const [passed, failed, skipped] = [1, 2, 3].map((index) => Number(line[index] ?? 0))
-  // a step with an exit code, or without a test, has failed even if it has counted no failure
-  const isComplete = code === 0 && (hasNoTests || passed + skipped > 0)
+  // a step with an exit code, or without a passed test, has failed even if it has counted no failure
+  const isComplete = code === 0 && (hasNoTests || passed > 0)
   return { passed, failed: Math.max(failed, isComplete ? 0 : 1), skipped }
 }
 

@@ -17,7 +17,7 @@ import {
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { pause } from './peer/interruption.ts'
+import { poll } from './peer/interruption.ts'
 import { MeasuredServer } from './peer/measured-server.ts'
 import { Remoting } from './peer/remoting.ts'
 import { runServerBench } from './peer/server-bench.ts'
@@ -165,8 +165,8 @@ function launchers(): [master: string[], slave: string[]] {
 /** Waits until the broker's log has at least this length. */
 async function awaitLog(port: number, endMin: number): Promise<{ end: number; atMs: number }> {
   const broker = await Remoting.open(port)
-  let end = await broker.logEnd()
-  for (; end < endMin; end = await broker.logEnd()) await pause(POLL_MS)
+  const reached = (): Promise<number | false> => broker.logEnd().then((end) => end >= endMin && end)
+  const end = await poll(reached, { what: `log offset ${endMin}`, everyMs: POLL_MS, withinMs: 3_600_000 })
   broker.close()
   return { end, atMs: performance.now() }
 }

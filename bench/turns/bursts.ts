@@ -1,4 +1,4 @@
-import { pause, poll } from '../peer/interruption.ts'
+import { poll } from '../peer/interruption.ts'
 import { type Remoting, sendFields } from '../peer/remoting.ts'
 import { ask, askMany, connectTo } from './bench-client.ts'
 import { useEveryTopic } from './every-topic.ts'
@@ -93,8 +93,8 @@ async function lockAndFallSilent({ brokers, connection, sizes }: LoadParts): Pro
     }
     const last = { consumerGroup: groupOf(count - 1) }
     const isThere = async (): Promise<boolean> => (await ask(connection, [203, last], [0, 206])).code === 0
-    for (const endMs = Date.now() + SILENT_MS_MAX; await isThere(); await pause(1000))
-      if (Date.now() > endMs) throw new Error('the broker has not removed the silent clients')
+    const options = { what: 'the removal of the silent clients', withinMs: SILENT_MS_MAX, everyMs: 1000 }
+    await poll(async () => !(await isThere()), options)
   } finally {
     for (const client of clients) client.close()
   }

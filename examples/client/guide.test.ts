@@ -153,7 +153,7 @@ it('pops messages', async () => {
     if (message.reconsumeTimes > 3) await byHand.postpone(message, 600_000)
     else await byHand.ack(message)
   }
-  while (seen.length < 1) await pause(5)
+  await until(() => seen.length > 0)
   assert.deepEqual(seen, ['slow work'])
 })
 

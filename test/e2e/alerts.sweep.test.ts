@@ -17,7 +17,7 @@ type Settings = Readonly<Record<string, string>>
 const NO_DISK_LIMIT = ['broker', 'set', 'alertDiskPercent', '0']
 
 /** `ternmq broker` in a process, which can be started again with its store and ports. */
-class BrokerProcess {
+class AlertingBroker {
   readonly runs: ServerProcess[] = []
   address = ''
   metricsUrl = ''
@@ -34,8 +34,8 @@ class BrokerProcess {
     namesrv: string,
     { url }: AlertReceiver,
     settings: Settings = {},
-  ): Promise<BrokerProcess> {
-    const [broker, ports] = [new BrokerProcess(t), await freePorts()]
+  ): Promise<AlertingBroker> {
+    const [broker, ports] = [new AlertingBroker(t), await freePorts()]
     broker.address = `127.0.0.1:${ports.broker}`
     broker.metricsUrl = `http://127.0.0.1:${ports.http}/metrics`
     const all = {
@@ -129,7 +129,7 @@ function assertOnce(lines: readonly string[], ends: readonly string[]): void {
 describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concurrency: true }, () => {
   it('start once and end once, with users, over https, and through a kill', async (t) => {
     const [system, receiver] = [await startNamesrv(t), await AlertReceiver.start(t, 'https')]
-    const broker = await BrokerProcess.create(t, system.namesrv, receiver, {
+    const broker = await AlertingBroker.create(t, system.namesrv, receiver, {
       authenticationEnabled: 'true',
       authorizationEnabled: 'true',
       initAuthenticationUser: '{"username":"root","password":"secret-of-root"}',
@@ -213,7 +213,7 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
 
   it('wait for a receiver that fails, do not hold up the stop, and keep the URL secret', async (t) => {
     const [system, receiver] = [await startNamesrv(t), await AlertReceiver.start(t)]
-    const [broker, cli] = [await BrokerProcess.create(t, system.namesrv, receiver), new TestCli(system)]
+    const [broker, cli] = [await AlertingBroker.create(t, system.namesrv, receiver), new TestCli(system)]
     await broker.start()
     await until(async () => (await cli.run('broker', 'test-alert')).exitCode === 0)
     assert.deepEqual(receiver.lines, [`test ${broker.address} firing`])
@@ -259,8 +259,8 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
   it('come from the master only, about its slave too, and continue at a promoted slave', async (t) => {
     const [system, receiver] = [await startNamesrv(t), await AlertReceiver.start(t)]
     // a slave counts as down until it has confirmed its log, which is an alert with alertAfterMs=0
-    const master = await BrokerProcess.create(t, system.namesrv, receiver, { alertIgnore: 'brokerDown' })
-    const slave = await BrokerProcess.create(t, system.namesrv, receiver, {
+    const master = await AlertingBroker.create(t, system.namesrv, receiver, { alertIgnore: 'brokerDown' })
+    const slave = await AlertingBroker.create(t, system.namesrv, receiver, {
       brokerRole: 'SLAVE',
       brokerId: '1',
     })
@@ -317,10 +317,14 @@ describe('alerts of real processes (TERN_GET_ALERTS, TERN_TEST_ALERT)', { concur
     const group = { enableDLegerCommitLog: 'true', dLegerPeers: peers.join(';'), raftLingerMs: '0' }
     const members = await Promise.all(
       names.map((name) =>
-        BrokerProcess.create(t, system.namesrv, receiver, { ...group, dLegerSelfId: name, alertIgnore: '*' }),
+        AlertingBroker.create(t, system.namesrv, receiver, {
+          ...group,
+          dLegerSelfId: name,
+          alertIgnore: '*',
+        }),
       ),
     )
-    const member = (name: string): BrokerProcess => members[names.indexOf(name)] ?? assert.fail(name)
+    const member = (name: string): AlertingBroker => members[names.indexOf(name)] ?? assert.fail(name)
     const cli = new TestCli(system)
     /** @returns the leader, once so many members vote and are in sync */
     const settled = async (count: number): Promise<string> => {
