@@ -88,6 +88,20 @@ describe('FeatureLevel', () => {
     assert.throws(() => used.admit(RELEASE), /does not support batches/)
   })
 
+  it('follows an older master down, unless the group was upgraded', () => {
+    const features = open(emptyDisk())
+    features.follow(FIRST_LEVEL)
+    assert.equal(features.state.level, 1)
+    features.upgrade(2)
+    features.follow(FIRST_LEVEL)
+    assert.equal(features.state.level, 2)
+  })
+
+  it('never adds a feature to an existing level, whose groups would use it before all replicas have it', () => {
+    const featuresByLevel: Record<number, string[]> = { 1: [], 2: [] }
+    assert.deepEqual(RELEASE.features, featuresByLevel[RELEASE.level])
+  })
+
   it('keeps a used feature whatever a master says, and refuses what it does not support', () => {
     const features = open(emptyDisk())
     features.use(BATCHES)

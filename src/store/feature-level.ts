@@ -92,15 +92,19 @@ export class FeatureLevel {
 
   /**
    * Adds what another store of this group knows about upgrades and used features.
-   * @param level the level of the leader. Default: the level stays
    * @throws as `adopt`
    */
-  merge(other: GroupFeatures, level = this.#state.level): void {
-    this.adopt({ ...other, level, levelMin: Math.max(other.levelMin, this.#state.levelMin) })
+  merge(other: GroupFeatures): void {
+    this.follow({ ...other, level: this.#state.level })
+  }
+
+  /** Like `merge`, and also takes the level of the master or leader. One that was rolled back undoes no upgrade. */
+  follow(master: GroupFeatures): void {
+    this.adopt({ ...master, levelMin: Math.max(master.levelMin, this.#state.levelMin) })
   }
 
   /**
-   * Takes the levels of a master, or of a group that this store joins. Used features stay, because their data does.
+   * Takes the levels of a group that this store joins. Used features stay, because their data does.
    * @throws MqError storeTooNew if this program does not support the result
    */
   adopt(given: GroupFeatures): void {

@@ -11,6 +11,7 @@ import { eventually, until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem } from '../harness/test-system.ts'
+import { GUARDED, ROOT } from './guarded.ts'
 
 const BATCHES = { name: 'batches', level: RELEASE.level }
 const NEXT = { ...RELEASE, version: '9.0.0', features: [...RELEASE.features, BATCHES.name] }
@@ -56,13 +57,24 @@ describe('the release', () => {
 
 describe('the feature level of a master and its slave', { concurrency: true }, () => {
   it('is the newest in a new group', async (t) => {
-    const { cli } = await pair(t, RELEASE, NEXT)
+    const { cli, slave } = await pair(t, RELEASE, NEXT)
     const rows = await cli.json<Record<string, unknown>[]>('broker', 'replication')
     assert.deepEqual(
       rows.map(({ featureLevel, features, version }) => ({ version, level: featureLevel, features })),
       [RELEASE, NEXT],
     )
+    await cli.json('cluster', 'upgrade', '--yes')
+    assert.deepEqual(featuresOf(slave).state, UPGRADED)
     assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /nothing to upgrade/)
+  })
+
+  it('is blocked, already in the dry run, for a user who may only read', async (t) => {
+    const cli = new TestCli(await TestSystem.start(t, { settings: GUARDED }))
+    cli.credentials = ROOT
+    await cli.json('acl', 'create-user', 'ann', '--password', 'of-ann', '--with-namesrv')
+    await cli.json('acl', 'grant', 'User:ann', 'Cluster:*', 'Get,List', '--with-namesrv')
+    cli.credentials = { accessKey: 'ann', secretKey: 'of-ann' }
+    assert.match((await cli.run('cluster', 'upgrade', '--dry-run')).out, /blocked.*permission/is)
   })
 
   it('rises only by the command, when all replicas support it', async (t) => {
@@ -71,7 +83,7 @@ describe('the feature level of a master and its slave', { concurrency: true }, (
     assert.match(blocked.out, /slave .* runs TernMQ 0\.2\.0/)
     assert.equal(blocked.exitCode, 1)
     const { admin } = await test.client()
-    const extFields = { level: String(RELEASE.level), ignoresAbsent: 'true' }
+    const extFields = { level: String(RELEASE.level), ignoresAbsent: 'true', isDryRun: 'false' }
     const raise = { code: RequestCode.TERN_RAISE_FEATURE_LEVEL, extFields }
     await assert.rejects(admin.ask(master.address, raise), /runs TernMQ 0\.2\.0/)
 

@@ -1,10 +1,12 @@
 import { highestOf } from '../../base/lists.ts'
 import { RELEASE, ROCKETMQ } from '../../base/release.ts'
+import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { VerbContext } from '../verb.ts'
 import { awaitChange } from './awaited-change.ts'
+import type { Cluster } from './cluster.ts'
 import { raftGroupOf } from './raft-groups.ts'
 import { statusAt } from './refused-brokers.ts'
 import { type Registered, reportOf } from './replication-report.ts'
@@ -28,13 +30,30 @@ export async function planUpgrades(
   ignoresAbsent: boolean,
 ): Promise<UpgradePlan[]> {
   const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
-  return [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
+  const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
     ...{ brokerName, ignoresAbsent },
     ...planOf(
       reports.filter((each) => each.brokerName === brokerName),
       ignoresAbsent,
     ),
   }))
+  return Promise.all(plans.map((plan) => (plan.state === 'ready' ? checked(cluster, plan) : plan)))
+}
+
+/** Asks the master or leader whether it would accept the request of this user. */
+async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
+  const { address, ignoresAbsent, level } = plan
+  try {
+    await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+      level,
+      ignoresAbsent,
+      isDryRun: true,
+    })
+    return plan
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    return { ...plan, state: 'blocked', obstacles: [error.message] }
+  }
 }
 
 /**
@@ -44,7 +63,11 @@ export async function planUpgrades(
 export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Promise<void> {
   const { cluster } = context
   const { address, brokerName, ignoresAbsent, level } = plan
-  await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, { level, ignoresAbsent })
+  await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+    level,
+    ignoresAbsent,
+    isDryRun: false,
+  })
   const isSaved = async (): Promise<boolean> => {
     const status = await statusAt(cluster, address)
     if (!status) return false
@@ -52,7 +75,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
     const replicas =
       status.raft?.members.filter(hasSeat) ??
       (await Promise.all(slaves.map(async (slave) => (await statusAt(cluster, slave.address))?.self)))
-    return replicas.every((replica) => (replica?.featureLevel ?? 0) >= level)
+    return replicas.every((replica) => (replica?.features?.levelMin ?? 0) >= level)
   }
   await awaitChange(
     context,
@@ -68,11 +91,11 @@ function planOf(
   const releases = group.flatMap(({ status }) => status?.self.release ?? [])
   const level = highestOf([RELEASE, ...releases].map((release) => release.level))
   const master = group.find(({ status }) => status && status.role !== 'SLAVE')
-  const presentLevel = master?.status?.self.featureLevel
-  const plan = { level, presentLevel, address: master?.address ?? '', obstacles: [] }
+  const features = master?.status?.self.features
+  const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
   if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
   if (releases.every((release) => release === ROCKETMQ)) return { ...plan, state: 'RocketMQ' }
-  if (presentLevel === level) return { ...plan, state: 'current' }
+  if (features?.levelMin === level) return { ...plan, state: 'current' }
   const obstacles = upgradeObstacles(completed(master.status, group), { level, ignoresAbsent })
   return { ...plan, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
 }

@@ -27,7 +27,7 @@ export function raftGroupOf(brokers: readonly Registered[]): RaftGroup | undefin
       address: member.address || own?.address || '',
       processId: member.processId || own?.processId || 0,
       release: own?.release ?? member.release,
-      featureLevel: own?.featureLevel ?? member.featureLevel,
+      features: own?.features ?? member.features,
     }
   })
   // members that are not part of the group yet, or not any more, know only themselves

@@ -10,7 +10,7 @@ import type { BrokerAddress } from './servers.ts'
 import { slaveEntries } from './slave-entries.ts'
 
 /** A broker of a group, from its own report and that of its master. */
-export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'featureLevel'> {
+export interface GroupMember extends Pick<ReplicaStatus, 'release' | 'features'> {
   /** `SLAVE`, `ASYNC_MASTER` or `SYNC_MASTER`. Undefined for a master that does not respond. */
   readonly role: string | undefined
   readonly address: string
@@ -141,7 +141,7 @@ function masterOf({ address, brokerId, failure, status }: Registered): GroupMemb
     brokerId,
     processId: status?.self.processId || undefined,
     release: status?.self.release,
-    featureLevel: status?.self.featureLevel,
+    features: status?.self.features,
     logEnd: status?.self.logEnd,
     lagBytes: status && 0,
     lagMs: status && 0,
@@ -166,7 +166,7 @@ function slaveOf(
     brokerId,
     processId: status?.self.processId || copied?.processId || undefined,
     release: status?.self.release ?? copied?.release,
-    featureLevel: status?.self.featureLevel,
+    features: status?.self.features,
     masterHaAddress: status?.masterHaAddress ?? '',
   }
   // a RocketMQ master does not notice it, and lists the slave at each attempt

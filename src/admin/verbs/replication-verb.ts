@@ -113,10 +113,10 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
   }
 }
 
-function releaseCells({ featureLevel, release }: GroupMember | MemberStatus): Row {
+function releaseCells({ features, release }: GroupMember | MemberStatus): Row {
   return {
     version: release?.version,
-    featureLevel,
+    featureLevel: features?.level,
     featureLevelMax: release?.level,
     features: release && new JsonOnly(release.features),
   }

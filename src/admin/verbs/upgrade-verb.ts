@@ -1,3 +1,4 @@
+import { messageOf } from '../../base/errors.ts'
 import { planUpgrades, type UpgradePlan, upgradeGroup } from '../cluster/group-upgrade.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { flag } from '../option.ts'
@@ -29,14 +30,21 @@ const upgrade = verb('cluster', 'upgrade', {
     if (obstacles.length > 0)
       return {
         ...table(rows, undefined, obstacles),
-        failure: 'Nothing was changed, because not all replicas are ready.',
+        failure: 'Nothing was changed, because not all groups are ready.',
       }
     if (ready.length === 0) return table(rows, undefined, 'There is nothing to upgrade.')
     if (input.dryRun)
       return table(rows, undefined, ['To upgrade, repeat the command without --dry-run.', NO_WAY_BACK])
-    for (const plan of ready) await upgradeGroup(context, plan)
-    const results = rows.map((row) => (row.state === 'ready' ? { ...row, state: 'upgraded' } : row))
-    return table(results, undefined, NO_WAY_BACK)
+    for (const plan of ready) {
+      try {
+        await upgradeGroup(context, plan)
+      } catch (error) {
+        // the rows show which groups are upgraded already
+        return { ...table(rows), failure: messageOf(error) }
+      }
+      rows[plans.indexOf(plan)] = { ...rowOf(plan), state: 'upgraded' }
+    }
+    return table(rows, undefined, NO_WAY_BACK)
   },
 })
 

@@ -1,6 +1,6 @@
 import { RELEASE_0_2, type Release } from '../../base/release.ts'
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
-import { releaseIn } from '../model/group-features.ts'
+import { FIRST_LEVEL, featuresIn, type GroupFeatures, releaseIn } from '../model/group-features.ts'
 
 /** A broker of a replicated group, as the others see it. */
 export interface ReplicaStatus {
@@ -33,7 +33,7 @@ export interface ReplicaStatus {
   /** Undefined if the broker that reports does not know it. */
   readonly release?: Release | undefined
   /** The feature level in its store. A master does not know that of its slaves. */
-  readonly featureLevel?: number | undefined
+  readonly features?: GroupFeatures | undefined
 }
 
 /**
@@ -142,7 +142,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
   const raft = fields.optionalObject('raft')
   return {
     role: fields.word('role', ['ASYNC_MASTER', 'SYNC_MASTER', 'SLAVE']),
-    self: { release: RELEASE_0_2, featureLevel: RELEASE_0_2.level, ...readReplica(fields.object('self')) },
+    self: { release: RELEASE_0_2, features: FIRST_LEVEL, ...readReplica(fields.object('self')) },
     masterAddress: fields.text('masterAddress'),
     masterHaAddress: fields.text('masterHaAddress'),
     masterReadMs: fields.integer('masterReadMs'),
@@ -193,6 +193,6 @@ function readReplica(fields: JsonFields): ReplicaStatus {
     problem: fields.text('problem'),
     isDiverged: fields.flag('isDiverged'),
     ...(fields.has('release') && { release: releaseIn(fields) }),
-    ...(fields.has('featureLevel') && { featureLevel: fields.integer('featureLevel') }),
+    ...(fields.has('features') && { features: featuresIn(fields) }),
   }
 }

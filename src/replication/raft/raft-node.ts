@@ -208,8 +208,8 @@ export class RaftNode {
   #takeFeatures({ release, report }: Peer): void {
     if (!release || !report) return
     const { features } = this.#parts.store
-    const isLeader = report.isLeader && report.term >= this.#log.state.term
-    features.merge(report.features, isLeader ? report.features.level : undefined)
+    if (report.isLeader && report.term >= this.#log.state.term) features.follow(report.features)
+    else features.merge(report.features)
     if (this.leadership) features.admit(release)
   }
 

@@ -294,7 +294,7 @@ export class HaSlave implements CopyRule {
       logStart,
       ownAddress: self.address,
       onBegun: () => {
-        store.features.adopt(FIRST_LEVEL)
+        store.features.follow(FIRST_LEVEL)
         epochs.forget()
         this.#begun()
         onPlainMaster(address)

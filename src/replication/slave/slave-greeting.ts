@@ -105,7 +105,7 @@ export class SlaveGreeting {
     } else if (kind === ControlKind.CHANGES) tables.apply(content.toString())
     else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
-    else if (kind === ControlKind.FEATURES) store.features.adopt(decodeFeatures(content))
+    else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
     else
       throw new MqError(
         'storeTooNew',
@@ -164,7 +164,7 @@ export class SlaveGreeting {
   #welcome(content: Buffer): void {
     const { copier, epochs, onWelcome, store, tables } = this.#parts
     const welcome = decodeWelcome(content)
-    store.features.adopt(welcome.features)
+    store.features.follow(welcome.features)
     if (store.log.files.isEmpty && welcome.from !== store.log.end) store.beginAt(welcome.from)
     copier.restart()
     epochs.replace(welcome.epochs)

@@ -226,7 +226,7 @@ export class GroupView {
       brokerId: role === 'LEADER' ? MASTER_ID : followerIdOf(name),
       processId: report?.processId ?? 0,
       release: this.#releaseOf(name),
-      featureLevel: report?.features.level,
+      features: report?.features,
       term: report?.term ?? 0,
       logEnd,
       lagBytes,

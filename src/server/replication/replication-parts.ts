@@ -133,7 +133,7 @@ export function ownStatus(
   store: MessageStore,
 ): Pick<
   ReplicaStatus,
-  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'featureLevel'
+  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'features'
 > {
   const { advertised, brokerId } = settings
   return {
@@ -143,6 +143,6 @@ export function ownStatus(
     logEnd: store.storedEnd,
     isInSync: true,
     release: store.features.release,
-    featureLevel: store.features.state.level,
+    features: store.features.state,
   }
 }

@@ -226,7 +226,7 @@ describe('brokerInfoHandlers', () => {
       self: {
         ...replica,
         release: RELEASE,
-        featureLevel: 2,
+        features: { level: 2, levelMin: 2, format: 1, used: [] },
         address: '10.0.0.1:10911',
         brokerId: 0,
         logEnd: 100,

@@ -19,7 +19,7 @@ export function upgradeHandlers(
       const upgrade = { level: request.integer('level'), ignoresAbsent: request.boolean('ignoresAbsent') }
       const [obstacle] = broker.replication ? upgradeObstacles(broker.replication.status(), upgrade) : []
       if (obstacle !== undefined) throw new MqError('refused', obstacle)
-      broker.store.features.upgrade(upgrade.level)
+      if (!request.boolean('isDryRun')) broker.store.features.upgrade(upgrade.level)
       return {}
     },
   }
