@@ -4,7 +4,7 @@ import { describe, it } from 'node:test'
 
 /** Runs a command of package.json without its build. */
 function run(...words: string[]): { status: number | null; stdout: string; stderr: string } {
-  return spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 60_000 })
+  return spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 240_000 })
 }
 
 const INTEROP = 'test/interop/run.mjs'

@@ -3,7 +3,11 @@ import type { RequestCodeName } from '#ternmq/protocol/frame/request-code.ts'
 /** Request codes that the broker or NameServer supports, by the file that tests them. */
 const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'src/client/consumer/lite-pull-consumer.test.ts': ['LITE_PULL_MESSAGE'],
-  'test/e2e/many-entries.sweep.test.ts': ['TERN_GET_TOPIC_ENDS', 'TERN_CHECK_TOPIC_LIST', 'TERN_CHECK_GROUP_LIST'],
+  'test/e2e/many-entries.sweep.test.ts': [
+    'TERN_GET_TOPIC_ENDS',
+    'TERN_CHECK_TOPIC_LIST',
+    'TERN_CHECK_GROUP_LIST',
+  ],
   'test/e2e/audit-log.test.ts': ['TERN_GET_AUDIT_LOG', 'TERN_TEST_PERMISSION', 'TERN_GET_LEADER_CHANGES'],
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],

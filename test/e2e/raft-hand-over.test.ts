@@ -1,30 +1,15 @@
 import assert from 'node:assert/strict'
-import { describe, it, type TestContext } from 'node:test'
+import { describe, it } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
-import { SteadyClock } from '../harness/steady-clock.ts'
 import { RaftLoad } from './raft-load.ts'
 import { RaftTool } from './raft-tool.ts'
 
-/** A member holds a send for 2 s at most. On a busy machine, three members in one process need longer for a hand-over. */
-async function createGroup(t: TestContext, settings: Record<string, string> = {}): Promise<RaftGroup> {
-  const group = await RaftGroup.create(t, 3, settings)
-  const clock = new SteadyClock()
-  for (const member of group.members) member.clock = clock
-  return group
-}
-
-async function startGroup(t: TestContext, settings: Record<string, string> = {}): Promise<RaftGroup> {
-  const group = await createGroup(t, settings)
-  await group.startAll()
-  return group
-}
-
 describe('the leader of a Raft group', () => {
   it('hands over under load without a failed send, whichever member the client uses', async (t) => {
-    const group = await startGroup(t)
+    const group = await RaftGroup.startSteady(t)
     await group.topic()
     const tool = new RaftTool(t)
     const load = new RaftLoad(t, group, (body) => tool.send(group.member(Number(body) % 3), body))
@@ -36,7 +21,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('passes requests on when it stops, so that no send fails in a rolling restart [sweep]', async (t) => {
-    const group = await createGroup(t)
+    const group = await RaftGroup.createSteady(t)
     const lingering = { raftLingerMs: '60000' }
     for (const member of group.members) await member.start(lingering)
     await group.settled()
@@ -66,7 +51,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('is the member of preferredLeaderId whenever that one runs [sweep]', async (t) => {
-    const group = await startGroup(t, { preferredLeaderId: 'n2' })
+    const group = await RaftGroup.startSteady(t, { preferredLeaderId: 'n2' })
     const preferred = group.member(2)
     await until(() => group.leader === preferred)
     await assert.rejects(group.change(RequestCode.TERN_TRANSFER_LEADER, 'n1'), /preferredLeaderId/)
@@ -87,7 +72,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('hands over without a failed send when its disk is nearly full [sweep]', async (t) => {
-    const group = await startGroup(t)
+    const group = await RaftGroup.startSteady(t)
     await group.topic()
     const [tool, full] = [new RaftTool(t), await group.settled()]
     const load = new RaftLoad(t, group, (body) => tool.send(full, body))
@@ -102,7 +87,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('is shown as faulty while its broker cannot start on a full disk', async (t) => {
-    const group = await startGroup(t)
+    const group = await RaftGroup.startSteady(t)
     await group.topic()
     const [tool, full] = [new RaftTool(t), await group.settled()]
     full.disk.capacityBytes = 0
@@ -118,7 +103,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('knows the elections before its own restart', async (t) => {
-    const group = await startGroup(t)
+    const group = await RaftGroup.startSteady(t)
     for (let round = 0; round < 3; round++) {
       await group.crashLeader()
       await group.startAll()
@@ -127,7 +112,7 @@ describe('the leader of a Raft group', () => {
   })
 
   it('does not hand over to a member that is down', async (t) => {
-    const group = await startGroup(t)
+    const group = await RaftGroup.startSteady(t)
     const { follower, leader } = group
     await follower.crash()
     await group.settled()

@@ -92,7 +92,7 @@ describe('a follower in a Raft group', () => {
   })
 
   it('tells the next leader about its consumers, also if they are many', async (t) => {
-    const group = await RaftGroup.start(t)
+    const group = await RaftGroup.startSteady(t)
     const [via, next] = [group.member(1), group.member(2)]
     const ids = Array.from({ length: 120 }, (_, index) => `client-${index}`).sort()
     const tools = ids.map(() => new RaftTool(t))

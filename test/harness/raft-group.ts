@@ -9,6 +9,7 @@ import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
 import { RaftMember } from './raft-member.ts'
+import { SteadyClock } from './steady-clock.ts'
 import { TestCli } from './test-cli.ts'
 import { FaultLog, TestSystem, untilTopic } from './test-system.ts'
 
@@ -68,6 +69,24 @@ export class RaftGroup {
     for (const member of group.members.slice(1)) member.aheadMs = 3_600_000
     await group.startAll()
     assert.equal(group.leader?.name, 'n0')
+    return group
+  }
+
+  /**
+   * Prepares a group for a test in which no request may fail. A member holds a request for 2 s at most, and on a
+   * busy machine three members in one process need longer for an election.
+   */
+  static async createSteady(t: TestContext, settings: Record<string, string> = {}): Promise<RaftGroup> {
+    const group = await RaftGroup.create(t, 3, settings)
+    const clock = new SteadyClock()
+    for (const member of group.members) member.clock = clock
+    return group
+  }
+
+  /** `createSteady`, then `startAll`. */
+  static async startSteady(t: TestContext, settings: Record<string, string> = {}): Promise<RaftGroup> {
+    const group = await RaftGroup.createSteady(t, settings)
+    await group.startAll()
     return group
   }
 
