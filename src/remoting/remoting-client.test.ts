@@ -48,6 +48,19 @@ describe('RemotingClient', () => {
     assert.deepEqual(lost, [SERVER_ADDRESS])
   })
 
+  it('uses a new connection for a request that is repeated as soon as the old one is lost', async () => {
+    const ends = await silentEnds()
+    const client = ends.client()
+    const connection = await ends.result(client.connection(SERVER_ADDRESS))
+    const body = Buffer.from('again')
+    const repeated = new Promise<{ body: Buffer }>((resolve, reject) => {
+      const failed = () => resolve(client.invoke(SERVER_ADDRESS, { code: ECHO, body }, 3000))
+      connection.request({ code: NEVER }, 3000, { responded: reject, failed })
+    })
+    ends.network.reset(CLIENT_IP, SERVER_IP)
+    assert.deepEqual((await ends.result(repeated)).body, body)
+  })
+
   it('fails with connectionLost if no server listens, and tries again with the next request', async () => {
     const ends = await echoEnds()
     const client = ends.client()

@@ -163,7 +163,11 @@ export class RemotingClient {
 
   /** Returns the connection to an address if it is open. */
   connected(address: string): RemotingConnection | undefined {
-    return this.#open.get(address)
+    const connection = this.#open.get(address)
+    if (!connection?.isClosed) return connection
+    // its requests fail before `onClosed`, and their retries need a new connection
+    this.#remove(address, connection)
+    return undefined
   }
 
   /** Closes all connections after sending their output, and stops opening new ones. */
