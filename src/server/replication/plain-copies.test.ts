@@ -93,6 +93,16 @@ describe('PlainCopies', () => {
     assert.equal(await isCopy(master, slave, end, end + 100), undefined)
   })
 
+  it('lets a known empty slave try again before it copies without a comparison', async () => {
+    const note = { registered: [SLAVE], addRegistered: () => undefined }
+    const copies = new PlainCopies({ store: (await logOf()).store, note, log: silentLog, brokerName: 'a' })
+    const invoke = () => Promise.reject(new MqError('timeout', 'no response'))
+    copies.connected({ gateway: { invoke }, namesrvAddrs: [NAMESRV] })
+    for (let attempt = 0; attempt < 3; attempt++)
+      assert.match((await copies.check('10.0.0.2', 0))?.reason ?? '', /could not be compared/)
+    assert.equal(await copies.check('10.0.0.2', 0), undefined)
+  })
+
   it('compares a slave that it knew before while no NameServer responds', async () => {
     const master = await logOf('three')
     const slave = await logOf()

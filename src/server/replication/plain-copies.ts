@@ -9,6 +9,9 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { GroupNote } from './group-note.ts'
 import { endsAlike, type OtherLog } from './last-record.ts'
 
+/** An empty slave that cannot be compared is refused this often. One that has just started responds late. */
+const EMPTY_REFUSALS_MAX = 3
+
 interface Parts {
   readonly store: MessageStore
   readonly note: Pick<GroupNote, 'addRegistered' | 'registered'>
@@ -29,6 +32,8 @@ interface Lines {
 export class PlainCopies {
   readonly #parts: Parts
   readonly #lines: Promise<Lines>
+  /** How often an empty slave could not be compared, by host. */
+  readonly #uncompared = new Map<string, number>()
   #connect: (lines: Lines) => void = () => undefined
 
   constructor(parts: Parts) {
@@ -62,17 +67,26 @@ export class PlainCopies {
       const refusals = await Promise.all(
         (near.length > 0 ? near : slaves).map((address) => this.#compare(requests, { address, logEnd: end })),
       )
-      if (refusals.length > 0) return refusals.find((refusal) => refusal !== undefined)
+      if (refusals.length > 0) {
+        this.#uncompared.delete(host)
+        return refusals.find((refusal) => refusal !== undefined)
+      }
     } catch (error) {
       log.warn({ host, error: messageOf(error) }, 'could not compare the log of a RocketMQ slave')
     }
     // no message ends at 1
-    if (end <= 1) return undefined
+    if (end <= 1 && !this.#mayRespondLater(host)) return undefined
     // as while it starts or stops. It tries again after 5 s
     const reason =
       `its log could not be compared with that of this master, because no known slave has a log that ends at ${end}. ` +
       'If this stays so, check that the NameServers respond, and that this master can reach the brokerIP1 of the slave'
     return { reason, isDiverged: false }
+  }
+
+  #mayRespondLater(host: string): boolean {
+    const count = (this.#uncompared.get(host) ?? 0) + 1
+    this.#uncompared.set(host, count)
+    return this.#parts.note.registered.length > 0 && count <= EMPTY_REFUSALS_MAX
   }
 
   /** @throws MqError connectionLost, timeout */
