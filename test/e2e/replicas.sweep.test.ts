@@ -149,6 +149,8 @@ describe('The commands for a Raft group', () => {
     assert.match(await succeeds(run('broker', 'remove-member', 'n7', '--yes', '--if-exists')), /^Nothing to/)
     assert.equal((await remove(next.member)).exitCode, 1)
     assert.match(await succeeds(remove(other.member)), /2 voters, of which none may fail/)
+    const again = run('broker', 'remove-member', other.member, '--yes', '--if-exists')
+    assert.match(await succeeds(again), /^Nothing to/)
     await server.stop('SIGTERM')
   })
 

@@ -25,8 +25,10 @@ const remove = deletion('broker', 'remove-member', {
     `This removes the member ${member} from its Raft group, so that it gets no more messages.`,
   async run(context, { broker, member }) {
     const { address, group, isCertain } = await groupOf(context.cluster, { broker, member })
-    if (!group.members.some(({ name }) => name === member)) {
-      const names = group.members.map(({ name }) => name).join(', ')
+    // a removed member is listed while it runs
+    const members = group.members.filter(({ role }) => role !== 'REMOVED')
+    if (!members.some(({ name }) => name === member)) {
+      const names = members.map(({ name }) => name).join(', ')
       const text = `${group.group} has no member ${member}. Its members are: ${names}`
       if (isCertain) throw new NothingDeletedError('notFound', text)
       throw new ClientError('notFound', `${text}. A leader did not respond, so the member may still exist`)
