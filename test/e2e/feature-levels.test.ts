@@ -125,6 +125,20 @@ describe('the feature level of a master and its slave', { concurrency: true }, (
     )
   })
 
+  it('waits for an absent slave of the former master after a takeover', async (t) => {
+    const { cli, master, slave, test } = await pair(t)
+    const sibling = (await groupOf(t, test, 3))[2] ?? assert.fail()
+    await sibling.start()
+    await until(() => sibling.status?.self.isInSync === true)
+    await sibling.stop()
+    await master.stop()
+    await cli.json('broker', 'promote', slave.address, '--force')
+    assert.match(
+      (await cli.run('cluster', 'upgrade', '--yes')).out,
+      new RegExp(`${sibling.address} cannot be checked`),
+    )
+  })
+
   it('raises the format of the slave at the first use', async (t) => {
     const { master, slave } = await pair(t, NEXT, NEXT)
     featuresOf(master).use(BATCHES)

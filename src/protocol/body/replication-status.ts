@@ -101,7 +101,7 @@ export interface ReplicationStatus {
   readonly masterWriteMs: number
   /** Slaves of a master: connected ones, those that were refused, and those that are missing. */
   readonly slaves: readonly ReplicaStatus[]
-  /** `host:port` of all brokers that have copied this master, and of the master that it has replaced. */
+  /** `host:port` of all brokers that this master knows to have had a copy of its log. */
   readonly formerReplicas?: readonly string[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number

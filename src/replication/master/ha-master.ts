@@ -45,6 +45,8 @@ interface Parts {
   readonly self: Member
   /** Called for each TernMQ slave that begins to copy. */
   readonly onSlave?: (slave: Member) => void
+  /** Returns the addresses of all known replicas. */
+  readonly replicas?: () => readonly string[]
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
   /** Called when a RocketMQ slave begins to copy. */
@@ -121,6 +123,17 @@ export class HaMaster implements CopyRule {
   /** Slaves that were refused and did not return since. */
   get refused(): readonly RefusedSlave[] {
     return this.#refusals.list(this.#parts.host.clock.monoMs())
+  }
+
+  /** Sends the known replicas to all TernMQ slaves. */
+  sendReplicas(): void {
+    const replicas = this.#parts.replicas?.()
+    if (replicas) this.#writeToAll(encodeControl(ControlKind.REPLICAS, { replicas }))
+  }
+
+  /** Sends a frame ahead of all later data, to the TernMQ slaves whose stream has begun. */
+  #writeToAll(frame: Buffer): void {
+    for (const link of this.#links) if (link.member && link.sentEnd >= 0) link.write(frame)
   }
 
   /** Called when this machine has everything before `position`. */
@@ -331,6 +344,7 @@ export class HaMaster implements CopyRule {
     for (const [name, table] of tables) link.write(encodeTable(name, table))
     host.log.info({ ...nameOf(link), from, behindBytes: store.storedEnd - from }, 'a slave copies the log')
     link.begin(from)
+    this.sendReplicas()
     this.#settle()
     if (hello.wantsExpired && store.log.minOffset > 0) void this.#sendExpired(link)
   }
@@ -353,11 +367,10 @@ export class HaMaster implements CopyRule {
   #sendFeatures(): void {
     const { features } = this.#parts.store
     for (const link of [...this.#links]) {
-      const hasBegun = link.sentEnd >= 0
-      const release = link.member?.release ?? (hasBegun ? ROCKETMQ : undefined)
+      const release = link.member?.release ?? (link.sentEnd >= 0 ? ROCKETMQ : undefined)
       if (release && features.refusalOf(release) !== undefined) link.destroy()
-      else if (link.member && hasBegun) link.write(encodeControl(ControlKind.FEATURES, features.state))
     }
+    this.#writeToAll(encodeControl(ControlKind.FEATURES, features.state))
   }
 
   /** Sends changes of tables to all TernMQ slaves. */

@@ -63,6 +63,8 @@ interface Parts {
   readonly findMaster: () => Promise<MasterAddress | undefined>
   /** Called when this slave begins to copy a master. */
   readonly onBegun?: () => void
+  /** Called with the addresses of the replicas that the master knows. */
+  readonly onReplicas?: (addresses: readonly string[]) => void
   /** Called when the log of a RocketMQ master is copied, and with undefined when that ends. */
   readonly onPlainMaster: (address: string | undefined) => void
 }

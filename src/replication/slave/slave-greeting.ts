@@ -12,6 +12,7 @@ import {
   decodeChallenge,
   decodeFeatures,
   decodeRefusal,
+  decodeReplicas,
   decodeWelcome,
   encodeSlaveMessage,
   GREETING,
@@ -37,6 +38,7 @@ interface Parts {
   /** Whether this process has saved the ends of a master's expired queues. */
   readonly hasExpired: boolean
   readonly onExpired: () => void
+  readonly onReplicas?: (addresses: readonly string[]) => void
   readonly onWelcome: () => void
   readonly onRefused: (refusal: Refusal) => void
 }
@@ -94,7 +96,7 @@ export class SlaveGreeting {
    * @throws MqError badBody, badFrame, storeTooNew
    */
   control(kind: number, content: Buffer): Steps | undefined {
-    const { onRefused, store, tables } = this.#parts
+    const { onRefused } = this.#parts
     if (this.#next === 'proof') {
       if (kind !== ControlKind.CHALLENGE) throw unexpected(`frame ${-kind}`)
       this.#prove(content)
@@ -102,10 +104,18 @@ export class SlaveGreeting {
     else if (this.#next === 'welcome') {
       if (kind !== ControlKind.WELCOME) throw unexpected(`frame ${-kind}`)
       this.#welcome(content)
-    } else if (kind === ControlKind.CHANGES) tables.apply(content.toString())
+    } else return this.#takeState(kind, content)
+    return undefined
+  }
+
+  /** Handles a control frame that follows the welcome. */
+  #takeState(kind: number, content: Buffer): Steps | undefined {
+    const { onReplicas, store, tables } = this.#parts
+    if (kind === ControlKind.CHANGES) tables.apply(content.toString())
     else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
+    else if (kind === ControlKind.REPLICAS) onReplicas?.(decodeReplicas(content))
     else
       throw new MqError(
         'storeTooNew',

@@ -45,6 +45,8 @@ export const ControlKind = {
   EXPIRED: 6,
   /** `GroupFeatures` after a change. It precedes all data that depends on the change. */
   FEATURES: 7,
+  /** `replicas`: the addresses of all replicas that the master knows. A slave needs them after its promotion. */
+  REPLICAS: 8,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */
@@ -197,6 +199,11 @@ export function decodeWelcome(content: Buffer): Welcome {
 /** @throws MqError badBody */
 export function decodeFeatures(content: Buffer): GroupFeatures {
   return readGroupFeatures(JsonFields.ofBody(content, 'features of the master'))
+}
+
+/** @throws MqError badBody */
+export function decodeReplicas(content: Buffer): string[] {
+  return JsonFields.ofBody(content, 'replicas of the master').texts('replicas')
 }
 
 /** @throws MqError badBody */

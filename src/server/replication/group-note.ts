@@ -16,8 +16,8 @@ interface Content {
   readonly decision: Decision | undefined
   /** Address of the former slave that is the master now; '' if there is none. */
   readonly replacedBy: string
-  /** Address of the last master that this broker has copied; '' if there is none. */
-  readonly lastMaster: string
+  /** `host:port` of the masters that this broker has copied, and of their replicas. 0.2.0 drops it; a master sends it again. */
+  readonly others: readonly string[]
   /** Whether this broker was a slave when it last ran. */
   readonly wasSlave: boolean
 }
@@ -51,7 +51,7 @@ export class GroupNote {
       registered: [],
       decision: undefined,
       replacedBy: '',
-      lastMaster: '',
+      others: [],
       wasSlave: false,
     }
   }
@@ -71,12 +71,14 @@ export class GroupNote {
 
   /** `host:port` of all brokers that this one knows to have a copy of its log. */
   get replicas(): readonly string[] {
-    return [...new Set([...this.slaves, ...this.registered, this.#content.lastMaster])].filter(Boolean)
+    return [...new Set([...this.slaves, ...this.registered, ...this.#content.others])]
   }
 
-  /** Called when this slave begins to copy a master. */
-  follows(lastMaster: string): void {
-    if (this.#content.lastMaster !== lastMaster) this.#put({ ...this.#content, lastMaster })
+  /** Called when this slave learns of its master, or of further replicas. */
+  addOthers(addresses: readonly string[]): void {
+    const others = [...new Set([...this.#content.others, ...addresses])]
+    if (others.length > this.#content.others.length)
+      this.#put({ ...this.#content, others: others.slice(-SLAVES_MAX) })
   }
 
   /** Ids of the slaves. */
@@ -146,7 +148,7 @@ function decode(content: Buffer): Content {
   return {
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
-    lastMaster: fields.text('lastMaster', ''),
+    others: fields.texts('others'),
     wasSlave: fields.flag('wasSlave', false),
     slaveIds: fields.list('slaveIds', readInteger),
     registered: fields.texts('registered'),

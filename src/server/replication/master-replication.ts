@@ -78,8 +78,9 @@ export class MasterReplication implements Replication {
     this.#master = new HaMaster({
       ...common,
       onSlave: (slave) => this.#noteSlave(slave),
+      replicas: () => parts.note.replicas,
       onDiverged: (slave) => this.#refused(slave),
-      onPlainSlave: () => void this.#plainCopies.learn(),
+      onPlainSlave: () => void this.#plainCopies.learn().then(() => this.#master.sendReplicas()),
       checkPlain: (remoteHost, end) => this.#plainCopies.check(remoteHost, end),
       settings: {
         ...common.settings,

@@ -67,8 +67,10 @@ export class SlaveReplication implements Replication {
       onBegun: () => {
         this.#others?.forget()
         parts.broker.slaveReads.begin()
-        parts.note.follows(this.#slave.master?.address ?? '')
+        const address = this.#slave.master?.address
+        if (address !== undefined) parts.note.addOthers([address])
       },
+      onReplicas: (addresses) => parts.note.addOthers(addresses),
       onPlainMaster: (address) => {
         this.#plainMaster = address
         if (address !== undefined) this.#tableRequests.renew()
