@@ -91,9 +91,10 @@ function nest(version, microservices) {
 }
 
 async function runNestTests({ cwd }) {
+  const harness = new URL('../dist/test/harness/', import.meta.url).href
   for (const name of readdirSync('dist/test/nestjs').filter((each) => each.endsWith('.js'))) {
     // the tests import #ternmq/client/index.ts, projects import ternmq/client
-    const text = readFileSync(join('dist/test/nestjs', name), 'utf8')
+    const text = readFileSync(join('dist/test/nestjs', name), 'utf8').replaceAll('../harness/', harness)
     writeFileSync(join(cwd, name), text.replaceAll(/'#ternmq\/(\w+)\/index\.ts'/g, "'ternmq/$1'"))
   }
   const tests = ['docs', 'listeners', 'spring', 'transactions', 'transport'].map((name) => `${name}.test.js`)

@@ -542,6 +542,8 @@ const checks = {
     assert.match(await cli.fail('broker', 'promote', broker), /is the master|does not support/)
     assert.match(await cli.fail('broker', 'rebuild', broker, '--yes'), /is the master|does not support/)
     assert.match(await cli.fail('broker', 'remove-member', 'n1', '--broker', broker, '--yes'), /Raft group/)
+    const [upgrade] = await cli.value('cluster', 'upgrade', '--yes')
+    assert.equal(upgrade.state, isTernmq ? 'upgraded' : 'RocketMQ')
     assert.deepEqual(
       (await cli.value('cluster', 'list')).map(({ masters }) => masters),
       [1],

@@ -4,8 +4,10 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { Command } from 'commander'
 import { addAdminCommands } from '../../../dist/admin/cli/commands.js'
+import { reachWith } from '../../../dist/admin/reach.js'
 import { verbs } from '../../../dist/admin/verbs.js'
 import { RealClock } from '../../../dist/base/host/real/real-clock.js'
+import { realHost } from '../../../dist/base/host/real/real-host.js'
 import { connect } from '../../../dist/client/index.js'
 
 const VERB_MS_MAX = 120_000
@@ -99,6 +101,7 @@ export class CommandLine {
       askSecret: async () => undefined,
       listenForQuit: () => () => undefined,
       readParts: (path) => Readable.from([Buffer.from(this.files.get(path))]),
+      reach: reachWith(realHost(silent), AbortSignal.timeout(VERB_MS_MAX)),
       readFile: (path) => Buffer.from(this.files.get(path)),
       readFileIfThere: (path) => this.files.has(path) && Buffer.from(this.files.get(path)),
       writeFile: (path, content) => this.files.set(path, content),
