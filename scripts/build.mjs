@@ -31,7 +31,7 @@ const pageStamp = hashOf([...settings, 'scripts/bundle-page.mjs', ...filesIn('da
 const stamp = `${hashOf(settings)}\n${hashOf([...sourceFiles(), 'engine/raft.wasm'])}\n${pageStamp}`
 const last = stampIn(STAMP)
 if (last !== stamp) {
-  process.stderr.write('Building TernMQ. This takes about 15 s.\n')
+  process.stderr.write('Building TernMQ. This can take a minute.\n')
   rmSync(STAMP, { force: true })
   // the compiler does not see all changes of settings
   if (!last.startsWith(hashOf(settings))) rmSync('dist/.tsbuildinfo', { recursive: true, force: true })
