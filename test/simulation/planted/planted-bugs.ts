@@ -33,7 +33,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'recovery skips queue entries',
     part: 'store',
-    seed: 1,
+    seed: 0,
     file: 'store/recovery/recovery.js',
     find: 'redo.queue(record, rules);',
     replace: 'if (walk.recordCount % 5 !== 4) redo.queue(record, rules);',
@@ -163,7 +163,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a retry does not increase reconsumeTimes',
     part: 'cluster',
-    seed: 1,
+    seed: 0,
     file: 'broker/retry/retry-rules.js',
     find: 'reconsumeTimes: reconsumeTimes + 1,',
     replace: 'reconsumeTimes,',
@@ -203,7 +203,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'consumers that are ahead of a new master miss its first messages',
     part: 'cluster',
-    seed: 40,
+    seed: 84,
     file: 'broker/offsets/readers-ahead.js',
     find: 'if (isNew || isSystemGroup(group.group))',
     replace: 'if (pullOffset >= 0)',
@@ -251,7 +251,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a member confirms entries without syncing their messages',
     part: 'raft',
-    seed: 14,
+    seed: 13,
     file: 'replication/raft/log/raft-log.js',
     find: 'hasMessages && log.datasync()',
     replace: 'false',
@@ -259,7 +259,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
-    seed: 5,
+    seed: 1,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
@@ -267,7 +267,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
-    seed: 4,
+    seed: 10,
     file: 'gateways/rocketmq/member/gated-connection.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.gate : undefined',
     replace: 'undefined',
@@ -307,7 +307,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a topic is deleted before the group knows it',
     part: 'raft',
-    seed: 20,
+    seed: 21,
     file: 'broker/admin/deletions.js',
     find: '!replication?.committed ||',
     replace: 'true ||',
