@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { OWN_LIBRARY } from '../../protocol/body/client-kind.ts'
 import { type ConsumerData, encodeHeartbeatData } from '../../protocol/body/heartbeat-data.ts'
@@ -201,8 +201,6 @@ export class Heartbeats {
       }
     } catch (error) {
       this.#announced.delete(connection)
-      // no response: the connection may be dead
-      if (error instanceof MqError && error.kind === 'timeout') connection.destroy()
       throw error
     }
   }

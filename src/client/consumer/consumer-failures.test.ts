@@ -187,6 +187,24 @@ describe('Consumer with failing brokers', () => {
     await shop.cluster.until(() => seen.length === 1)
   })
 
+  for (const name of ['HEART_BEAT', 'PULL_MESSAGE'] as const)
+    it(`keeps a connection whose sends get responses, although a ${name} gets none in time`, async () => {
+      const shop = await Shop.open(1)
+      note(shop.consumer())
+      await shop.cluster.clock.advance(1000)
+      const lost: string[] = []
+      shop.client.on('disconnected', ({ address }) => lost.push(address))
+      let count = 0
+      shop.broker.intercept.set(RequestCode[name], () => new Promise(() => count++))
+      for (let second = 0; second < 90; second++) {
+        await shop.send(1)
+        await shop.cluster.clock.advance(1000)
+      }
+      assert(count > 2, `${count} requests`)
+      assert.deepEqual(lost, [])
+      assert.equal(shop.broker.maxOffset('orders', 0), 90)
+    })
+
   it('waits a second after an error', async () => {
     const shop = await Shop.open(1)
     let count = 0

@@ -160,11 +160,6 @@ export class PullLoop {
     const code = isLite ? RequestCode.LITE_PULL_MESSAGE : RequestCode.PULL_MESSAGE
     const extFields = this.#fields(commitOffset)
     return new Promise((resolve, reject) => {
-      const failed = (error: MqError): void => {
-        // no response: the connection may be dead
-        if (error.kind === 'timeout') connection.destroy()
-        reject(error)
-      }
       connection.request({ code, extFields }, suspendMs + RESPONSE_MS_MAX, {
         responded: (header, bodyAt, bodyEnd) => {
           try {
@@ -173,7 +168,7 @@ export class PullLoop {
             reject(error)
           }
         },
-        failed,
+        failed: reject,
       })
     })
   }
