@@ -10,9 +10,16 @@ import org.apache.rocketmq.common.message.Message;
 public class QuickStart {
     public static void main(String[] args) throws Exception {
         DefaultMQProducer producer = new DefaultMQProducer("quick-start-producer");
+        // the first send also loads the client's classes, which takes seconds on a busy machine
+        producer.setSendMsgTimeout(30_000);
+        producer.setMqClientApiTimeout(30_000);
         producer.start();
-        for (String body : new String[] {"one", "two", "three"})
-            System.out.println(producer.send(new Message("quick-start-java", "demo", body.getBytes())).getSendStatus());
+        try {
+            for (String body : new String[] {"one", "two", "three"})
+                System.out.println(producer.send(new Message("quick-start-java", "demo", body.getBytes())).getSendStatus());
+        } finally {
+            producer.shutdown();
+        }
 
         CountDownLatch remaining = new CountDownLatch(3);
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("quick-start-java");
@@ -26,6 +33,5 @@ public class QuickStart {
         consumer.start();
         remaining.await();
         consumer.shutdown();
-        producer.shutdown();
     }
 }
