@@ -56,8 +56,8 @@ export class DelayLevelQueue implements AppendWaiter {
   readonly #properties = new PropertyScan()
   readonly #progress: DelayProgress
   #timer: Timer | undefined
-  /** Bytes of the pending copies, by entry modulo `IN_FLIGHT_MAX`, and their sum. */
-  readonly #bytesInFlight = new Int32Array(IN_FLIGHT_MAX)
+  /** Bytes of the pending copies, by entry modulo `IN_FLIGHT_MAX`, and their sum. Most levels never have one. */
+  #bytesInFlight: Int32Array | undefined
   #bytesInFlightSum = 0
   /** Monotonic times of the last delivery and of the next one. */
   #copiedMs = Number.NEGATIVE_INFINITY
@@ -142,7 +142,7 @@ export class DelayLevelQueue implements AppendWaiter {
 
   /** Called when a copy is stored or was refused, in the order of the copies. */
   appended(outcome: AppendOutcome, token: number): void {
-    this.#bytesInFlightSum -= this.#bytesInFlight[token % IN_FLIGHT_MAX] as number
+    this.#bytesInFlightSum -= this.#bytesInFlight?.[token % IN_FLIGHT_MAX] ?? 0
     if (outcome === 'notWritable') {
       this.#progress.refused(token)
       if (!this.#isBlocked)
@@ -283,6 +283,7 @@ export class DelayLevelQueue implements AppendWaiter {
       this.#copier.copy(record, changes, this, record.queueOffset)
       this.#stats.delivered(topic, queueId, record.bytes)
       this.#stats.delayEnded(this.level, record.bytes)
+      this.#bytesInFlight ??= new Int32Array(IN_FLIGHT_MAX)
       this.#bytesInFlight[record.queueOffset % IN_FLIGHT_MAX] = record.bytes
       this.#bytesInFlightSum += record.bytes
       this.#progress.copied(record.queueOffset)

@@ -210,8 +210,9 @@ export class RunningMember {
     const directGrpc = listedDirectOf(this.#advertised, grpcPort)
     const isRemoved = standing === 'running' && this.#view.isRemoved(node)
     return {
-      ...node,
       standing,
+      // not first: Node.js 20 is very slow to add fields to a copy that a leading spread has made
+      ...node,
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       grpcAddress: grpcAddress ? endpointText(grpcAddress) : '',

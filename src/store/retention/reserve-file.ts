@@ -1,6 +1,9 @@
 import type { Disk } from '../../base/host.ts'
 import { writeAll } from '../files/file-sequence.ts'
 
+/** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
+let zeros = Buffer.alloc(0)
+
 /**
  * The reserve for the lock and the first files of a start. Checkpoints can use up the one for metadata, so
  * only a start frees this one.
@@ -40,7 +43,8 @@ export class ReserveFile {
   take(sizeBytes: number): void {
     const file = this.#disk.openSync(this.#path, 'create')
     try {
-      writeAll(file, Buffer.alloc(sizeBytes), 0)
+      if (zeros.length < sizeBytes) zeros = Buffer.alloc(sizeBytes)
+      writeAll(file, zeros.subarray(0, sizeBytes), 0)
       this.#sizeBytes = sizeBytes
     } catch (error) {
       this.#sizeBytes = 0
