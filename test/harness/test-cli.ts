@@ -3,6 +3,7 @@ import { Command } from 'commander'
 import { addAdminCommands } from '#ternmq/admin/cli/commands.ts'
 import type { CliEnvironment } from '#ternmq/admin/cli/environment.ts'
 import { reachWith } from '#ternmq/admin/reach.ts'
+import { calledWord } from '#ternmq/admin/verb-files.ts'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
@@ -110,7 +111,10 @@ export class TestCli {
         return client
       },
     }
-    addAdminCommands(program, environment, verbs, (code) => {
+    // as the program does, because adding all verbs takes longer than most commands
+    const word = calledWord(words)
+    const called = word === 'completion' ? verbs : verbs.filter(({ name, noun }) => (noun || name) === word)
+    addAdminCommands(program, environment, called, (code) => {
       exitCode = code
     })
     await program.parseAsync([...words], { from: 'user' })

@@ -266,8 +266,9 @@ describe('captured requests of tools and replicas to a broker', () => {
   })
 
   it('are all replayed, or excluded for a reason', () => {
+    const { codes } = AdminReplay
     const unknown = all.filter(
-      ({ request: { decoded } }) => !AdminReplay.codes.has(decoded.code) && !(decoded.code in excluded),
+      ({ request: { decoded } }) => !codes.has(decoded.code) && !(decoded.code in excluded),
     )
     assert.deepEqual([...new Set(unknown.map(({ request }) => request.decoded.code))], [])
   })

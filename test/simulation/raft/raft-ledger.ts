@@ -13,6 +13,8 @@ const TOPICS = ['Plain', 'Order', SystemTopic.SCHEDULE, SystemTopic.TIMER]
 export class RaftLedger {
   /** The longest committed log that any member has had. */
   #log = Buffer.alloc(0)
+  /** Begins with `#log`, and has room for more. */
+  #memory = Buffer.alloc(0)
   readonly #checkedEnds = new WeakMap<Broker, number>()
   readonly #leaders = new Map<number, string>()
 
@@ -41,8 +43,15 @@ export class RaftLedger {
       known.equals(bytes.subarray(0, known.length)),
       `I9: ${name} has committed other bytes after log offset ${checkedEnd}`,
     )
-    if (bytes.length > known.length) this.#log = Buffer.concat([this.#log, bytes.subarray(known.length)])
+    if (bytes.length > known.length) this.#append(bytes.subarray(known.length))
     this.#checkedEnds.set(broker, confirmedEnd)
+  }
+
+  #append(bytes: Buffer): void {
+    const end = this.#log.length + bytes.length
+    if (end > this.#memory.length) this.#memory = Buffer.concat([this.#log], 2 * end)
+    bytes.copy(this.#memory, this.#log.length)
+    this.#log = this.#memory.subarray(0, end)
   }
 
   /** I1: the last leader has all acknowledged messages. */
