@@ -21,6 +21,8 @@ export const RELEASE: Release = { version: '0.3.0', level: 2, features: [] }
 /** A TernMQ replica that states no release. */
 export const RELEASE_0_2: Release = { version: '0.2.0', level: 1, features: [] }
 
+export const RELEASE_0_1: Release = { version: '0.1.0', level: 1, features: [] }
+
 export const ROCKETMQ: Release = { version: 'RocketMQ', level: 1, features: [] }
 
 /** The first version that supports each level. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
 import { RELEASE, RELEASE_0_2 } from '#ternmq/base/release.ts'
+import { ClientError } from '#ternmq/client/client-error.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { FIRST_LEVEL } from '#ternmq/protocol/model/group-features.ts'
 import type { System } from '#ternmq/server/system/system.ts'
@@ -112,6 +113,25 @@ describe('the feature level of a master and its slave', { concurrency: true }, (
     assert.equal((await cli.run('cluster', 'upgrade', '--yes', '--ignore-absent')).exitCode, 0)
     await slave.start()
     await eventually(() => assert.match(slave.status?.self.problem ?? '', /does not support feature level/))
+    assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /blocked/)
+  })
+
+  it('is unfinished if the request fails, and complete after a repetition', async (t) => {
+    const { cli } = await pair(t)
+    cli.onRequest = ({ extFields }) => assert.notEqual(extFields?.isDryRun, 'false')
+    const { exitCode, out } = await cli.run('cluster', 'upgrade', '--yes')
+    assert.match(out, /unfinished.*safe to repeat/s)
+    assert.equal(exitCode, 1)
+    cli.onRequest = undefined
+    assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, / upgraded\n/)
+  })
+
+  it('is blocked by 0.1.0, which has no replication', async (t) => {
+    const cli = new TestCli(await TestSystem.start(t))
+    cli.onRequest = ({ code }) => {
+      if (code === RequestCode.TERN_GET_REPLICATION) throw new ClientError('notSupported', 'unknown request')
+    }
+    assert.match((await cli.run('cluster', 'upgrade', '--yes')).out, /blocked.*runs TernMQ 0\.1\.0/s)
   })
 
   it('is inherited by a new slave, which remembers its master after a takeover', async (t) => {
@@ -183,6 +203,7 @@ describe('the feature level of a Raft group', { concurrency: true }, () => {
     assert.deepEqual(states(), [FIRST_LEVEL, FIRST_LEVEL, FIRST_LEVEL])
     await group.cli.json('cluster', 'upgrade', '--yes')
     assert.deepEqual(states(), [UPGRADED, UPGRADED, UPGRADED])
+    assert.match((await group.cli.run('cluster', 'upgrade', '--yes')).out, /nothing to upgrade/)
     await group.crashLeader()
     await group.prepare(3)
     await group.startAll()

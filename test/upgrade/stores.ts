@@ -21,7 +21,9 @@ export function storeTests(): void {
   for (const shape of ['single', 'master-slave', 'raft'] as const)
     it(`${shape}: opens the stores after kill -9, and the backup`, (t) => openStores(t, shape))
   it('opens a store with timers, retries, pops, transactions and users', openLedger)
-  it('keeps the feature level through a rollback with writes, and in backups of both releases', keepLevel)
+  for (const shape of ['single', 'raft'] as const)
+    it(`${shape}: keeps the feature level through a rollback with writes, and in backups of both releases`, (t) =>
+      keepLevel(t, shape))
   it('is refused by 0.2.0 after the first use of a feature', refuseFormat)
 }
 
@@ -56,15 +58,18 @@ async function openLedger(t: TestContext): Promise<void> {
   assert.match((await node('../e2e/store-format.test.js')).stdout, /pass [1-9]\d*\n. fail 0\n/)
 }
 
-async function keepLevel(t: TestContext): Promise<void> {
-  const { cli, cluster, kafka, load } = await oldCluster(t, 'single')
-  const broker = cluster.broker()
-  await broker.restart({ main: MAIN })
+async function keepLevel(t: TestContext, shape: 'single' | 'raft'): Promise<void> {
+  const { cli, cluster, kafka, load } = await oldCluster(t, shape)
+  const restartAll = async (main: string): Promise<BrokerProcess> => {
+    await Promise.all(cluster.brokers.map((each) => each.stop()))
+    await Promise.all(cluster.brokers.map((each) => each.start({ main })))
+    return cluster.settled()
+  }
+  await restartAll(MAIN)
   await cli.json('cluster', 'upgrade', '--yes')
-  await broker.restart({ main: PREVIOUS })
-  await kafka.write(broker)
+  await kafka.write(await restartAll(PREVIOUS))
   await load.progress()
-  await broker.restart({ main: MAIN })
+  const broker = await restartAll(MAIN)
   await load.finish()
   await kafka.check(broker)
   for (const each of [broker, await restoredCopy(t, broker, PREVIOUS), await restoredCopy(t, broker, MAIN)]) {

@@ -73,7 +73,7 @@ function addRemoval(command: Command, environment: CliEnvironment): void {
     .action(async (name: string, { ifExists }: { readonly ifExists?: boolean }) => {
       const { current, namesrvByName } = await readContexts(environment)
       if (!namesrvByName.has(name)) {
-        const missing = unknownContext(name, namesrvByName)
+        const missing = unknownContext(name, namesrvByName, '')
         if (!ifExists) throw missing
         return show(environment, `${nothingDeletedText(missing.message)}\n`)
       }

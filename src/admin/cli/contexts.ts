@@ -83,9 +83,13 @@ export async function namesrvOf(
 }
 
 /** The error for a context that does not exist, with the existing ones. */
-export function unknownContext(name: string, contexts: ReadonlyMap<string, string>): MqError {
+export function unknownContext(
+  name: string,
+  contexts: ReadonlyMap<string, string>,
+  advice = 'Add it with ternmq context add. ',
+): MqError {
   const names = [...contexts.keys()].join(', ') || 'none'
-  const text = `There is no context ${name}. Add it with ternmq context add. Existing contexts: ${names}`
+  const text = `There is no context ${name}. ${advice}Existing contexts: ${names}`
   return new MqError('notFound', text)
 }
 

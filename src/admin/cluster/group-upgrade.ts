@@ -95,7 +95,8 @@ function planOf(
   const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
   if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
   if (releases.every((release) => release === ROCKETMQ)) return { ...plan, state: 'RocketMQ' }
-  if (features?.levelMin === level) return { ...plan, state: 'current' }
+  if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
+    return { ...plan, state: 'current' }
   const obstacles = upgradeObstacles(completed(master.status, group), { level, ignoresAbsent })
   return { ...plan, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
 }

@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock } from '../../base/host.ts'
-import { ROCKETMQ } from '../../base/release.ts'
+import { RELEASE_0_1, type Release, ROCKETMQ } from '../../base/release.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { decodeReplicationStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -86,7 +86,7 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
   return {
     role: isMaster ? (isSync ? 'SYNC_MASTER' : 'ASYNC_MASTER') : 'SLAVE',
     self: {
-      ...{ ...UNKNOWN, address, logEnd, release: ROCKETMQ },
+      ...{ ...UNKNOWN, address, logEnd, release: await unstatedRelease(cluster, broker) },
       brokerId: isMaster ? 0 : Number(settings.get('brokerId') ?? brokerId),
       lagMs: masterReadMs === 0 ? 0 : Math.max(clock.nowMs() - masterReadMs, 0),
       isInSync: isMaster,
@@ -110,6 +110,12 @@ async function rocketmqReport(cluster: Cluster, clock: Clock, broker: BrokerAddr
     copiesNeeded: isSync && !hasLedger ? Number(settings.get('inSyncReplicas') ?? (body ? 1 : 2)) : 1,
     hasLogEndOnly: body === undefined,
   }
+}
+
+/** TernMQ 0.1.0 reports its replication as RocketMQ does, but has some requests of its own. */
+async function unstatedRelease(cluster: Cluster, broker: BrokerAddress): Promise<Release> {
+  const body = await bodyIfSupported(cluster, broker, RequestCode.TERN_LIST_OFFSET_CHANGES)
+  return body ? RELEASE_0_1 : ROCKETMQ
 }
 
 async function logEndOf(cluster: Cluster, address: string): Promise<number> {

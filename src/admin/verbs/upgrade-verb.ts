@@ -39,8 +39,8 @@ const upgrade = verb('cluster', 'upgrade', {
       try {
         await upgradeGroup(context, plan)
       } catch (error) {
-        // the rows show which groups are upgraded already
-        return { ...table(rows), failure: messageOf(error) }
+        rows[plans.indexOf(plan)] = { ...rowOf(plan), state: 'unfinished' }
+        return { ...table(rows, undefined, 'It is safe to repeat the command.'), failure: messageOf(error) }
       }
       rows[plans.indexOf(plan)] = { ...rowOf(plan), state: 'upgraded' }
     }

@@ -35,7 +35,7 @@ export function upgradeObstacles(status: ReplicationStatus, { ignoresAbsent, lev
     ...connected.flatMap((slave) => outdated(`slave ${slave.address}`, slave)),
     ...(ignoresAbsent ? [] : [...known]).map(
       (address) =>
-        `replica ${address} cannot be checked, because it does not copy the master as a TernMQ slave. Start it with the new version, or add --ignore-absent if it is gone`,
+        `replica ${address} cannot be checked, because it does not copy the master as a TernMQ slave. If it runs, ternmq broker replication shows why. If it is gone, add --ignore-absent`,
     ),
   ]
 }
