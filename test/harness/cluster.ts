@@ -12,6 +12,8 @@ export interface ClusterOptions
   readonly shape: 'single' | 'master-slave' | 'raft'
   /** Default: 2 for `master-slave`, 3 for `raft`. */
   readonly brokerCount?: number
+  /** A running NameServer for `master-slave` or `raft`, which `close` leaves running. Default: a new one. */
+  readonly nameServer?: BrokerProcess
   /** Options of one broker. Its settings are added to the common ones. */
   readonly each?: (index: number) => Omit<BrokerOptions, 'command' | 'ports' | 'host'>
   /** Closes the cluster at the end of this test. Without it, call `close`. */
@@ -102,7 +104,8 @@ async function startProcesses(ending: Ending, options: ClusterOptions): Promise<
     const broker = await BrokerProcess.start(ending, optionsOf(0, {}))
     return new Cluster(ending, broker, [broker])
   }
-  const nameServer = await BrokerProcess.start(ending, { command: 'namesrv', ...(main && { main }) })
+  const nameServer =
+    options.nameServer ?? (await BrokerProcess.start(ending, { command: 'namesrv', ...(main && { main }) }))
   const group = await Promise.all(Array.from({ length: brokerCount }, () => freePorts()))
   const brokers: BrokerProcess[] = []
   for (const [index, ports] of group.entries()) {

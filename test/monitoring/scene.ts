@@ -2,17 +2,25 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Client, connect } from '#ternmq/client/index.ts'
+import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { BrokerProcess } from '../harness/broker-process.ts'
+import { startCluster } from '../harness/cluster.ts'
 import { freePorts } from '../harness/free-ports.ts'
-import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'
+import type { ServerProcess } from '../harness/server-process.ts'
 import type { TestEnd } from '../harness/test-end.ts'
 import { eventually, PATIENCE_MS } from './check.ts'
 
 export const TOKEN = 'secret-of-the-collector'
 
+const COMMON_CONF = `messageDelayLevel=1s 1s 1s 1s
+dedupWindowMs=3600000
+metricsLabel=zone:north
+metricsGrpcExporterHeader=authorization:Bearer ${TOKEN}
+metricGrpcExporterIntervalInMills=1000
+`
+
 type Queues = Awaited<ReturnType<Client['admin']['queues']>>
-type Settings = Readonly<Record<string, string | number | boolean>>
 
 export interface SceneBroker {
   /** `host:port` of its `/metrics`. */
@@ -47,52 +55,52 @@ export async function startScene(
   dir: string,
   collectors: { readonly grpc: string; readonly http: string },
 ): Promise<Scene> {
-  const start = (name: string, args: readonly string[], settings: Settings): ServerProcess => {
-    const all = {
-      ...{ storePathRootDir: join(dir, name), messageDelayLevel: '1s 1s 1s 1s', metricsLabel: 'zone:north' },
-      ...{
-        metricsGrpcExporterHeader: `authorization:Bearer ${TOKEN}`,
-        metricGrpcExporterIntervalInMills: 1000,
-      },
-      ...{ listenPort: 0, dedupWindowMs: 3_600_000, ...settings },
-    }
-    const file = join(dir, `${name}.conf`)
-    writeFileSync(
-      file,
-      Object.entries(all)
-        .map(([key, value]) => `${key}=${value}\n`)
-        .join(''),
-    )
-    const server = new ServerProcess(ending, [...args, '-c', file])
-    ending.after(() => {
-      server.signal('SIGCONT')
-      return server.stop('SIGTERM')
-    })
-    return server
+  const file = join(dir, 'broker.conf')
+  writeFileSync(file, COMMON_CONF)
+  const args = ['-c', file]
+  const nameServer = await BrokerProcess.create(ending, {
+    args,
+    ports: await freePorts({ brokerCount: 2 }),
+    settings: {
+      shards: 2,
+      httpPort: 0,
+      metricsExporterType: 'OTLP_GRPC',
+      metricsGrpcExporterTarget: collectors.grpc,
+    },
+  })
+  const shards = nameServer.spawn()
+  // lets the supervisor wait for its shards
+  ending.after(() => shards.stop('SIGTERM'))
+  await shards.logged('ready', 'clients')
+  const ofMaster = { inSyncReplicas: 2, slaveTimeout: PATIENCE_MS }
+  const ofSlave = {
+    metricsExporterType: 'OTLP_HTTP',
+    metricsGrpcExporterTarget: collectors.http,
+    metricsInDelta: true,
   }
-  const shards = start('shards', ['start', ...FREE_PORTS, '--shards', '2'], {
-    ...{ metricsExporterType: 'OTLP_GRPC', metricsGrpcExporterTarget: collectors.grpc },
+  const common = { t: ending, nameServer, args }
+  const pair = await startCluster({
+    ...common,
+    shape: 'master-slave',
+    settings: { brokerName: 'broker-m' },
+    each: (index) => ({ settings: index === 0 ? ofMaster : ofSlave }),
   })
-  const namesrv = String((await shards.logged('ready', 'clients')).clients).replace('NAMESRV_ADDR=', '')
-  const broker = ['broker', '-n', namesrv]
-  const master = start('master', broker, {
-    ...{ brokerName: 'broker-m', brokerRole: 'SYNC_MASTER', inSyncReplicas: 2, slaveTimeout: PATIENCE_MS },
-    ...{ listenPort: (await freePorts()).broker, httpPort: 0 },
+  const group = await startCluster({
+    ...common,
+    shape: 'raft',
+    settings: {
+      brokerName: 'broker-r',
+      dLegerGroup: 'broker-r',
+      raftLingerMs: 0,
+      metricsExporterType: 'PROM',
+      metricsPromExporterPort: 0,
+    },
   })
-  const slave = start('slave', broker, {
-    ...{ brokerName: 'broker-m', brokerId: 1, brokerRole: 'SLAVE', httpPort: 0 },
-    ...{ metricsExporterType: 'OTLP_HTTP', metricsGrpcExporterTarget: collectors.http, metricsInDelta: true },
-  })
-  const { broker: firstPort } = await freePorts()
-  const dLegerPeers = [0, 1, 2].map((id) => `n${id}-127.0.0.1:${firstPort - id}`).join(';')
-  const members = [0, 1, 2].map((id) =>
-    start(`n${id}`, broker, {
-      ...{ brokerName: 'broker-r', enableDLegerCommitLog: true, dLegerGroup: 'broker-r', raftLingerMs: 0 },
-      ...{ dLegerPeers, dLegerSelfId: `n${id}`, metricsExporterType: 'PROM', metricsPromExporterPort: 0 },
-    }),
-  )
-  const client = await connect({ namesrv })
-  ending.after(() => client.close())
+  // PROM must also work without the HTTP port, which `startCluster` needs for its wait
+  await group.broker().restart({ settings: { httpPort: undefined } })
+  const [master, slave] = [pair.broker(0).process, pair.broker(1).process]
+  const members = group.brokers.map(({ process }) => process)
+  const client = await group.client()
   const slaveInSync = (): Promise<void> =>
     eventually(async () => {
       const page = await fetch(`http://${brokersOf(master)[0]?.target}/metrics`)
@@ -116,16 +124,15 @@ export async function startScene(
   }
 }
 
-/** Finds the ports in the log. Members have only that of PROM. */
+/** Finds the ports in the log. Members are scraped at that of PROM. */
 function brokersOf(process: ServerProcess): SceneBroker[] {
-  return process.stdout
-    .split('\n')
-    .slice(0, -1)
-    .flatMap((line) => {
-      const { broker, http, metrics } = JSON.parse(line)
-      const endpoint = metrics ?? (broker && http)
-      return endpoint ? [{ target: `${endpoint.host}:${endpoint.port}`, process }] : []
-    })
+  const lines = process.log()
+  const ofProm = lines.flatMap(({ metrics }) => metrics ?? [])
+  const endpoints = ofProm.length > 0 ? ofProm : lines.flatMap(({ broker, http }) => (broker && http) ?? [])
+  return (endpoints as { host: string; port: number }[]).map(({ host, port }) => ({
+    target: `${host}:${port}`,
+    process,
+  }))
 }
 
 /** Creates a topic on all four brokers. */

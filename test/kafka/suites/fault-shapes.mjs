@@ -1,11 +1,13 @@
 // The brokers of the suite `faults`. Each shape has `bootstrap`, `keepsTables` (see FaultLedger), and `faults`: functions
 // that cause one, and resolve when all brokers run again.
 import assert from 'node:assert/strict'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { freePorts } from '#ternmq/test/harness/free-ports.ts'
+import { BrokerProcess } from '#ternmq/test/harness/broker-process.ts'
+import { startCluster } from '#ternmq/test/harness/cluster.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
-import { Target } from '../../interop/runner/targets.mjs'
+import { storeDirs } from '../../interop/runner/targets.mjs'
 import { commandLineOf } from '../runner/cluster.mjs'
 
 const COMMON = { grpcServerMode: 'disabled', kafkaInitialRebalanceDelayMs: 0 }
@@ -16,70 +18,73 @@ const SLAVE_AWAY_MS = 4000
 /** Longer than three times `slaveTimeout`. The master still keeps its connection. */
 const SLAVE_SUSPENDED_MS = 8000
 
-/** @param targets gets each server that has started */
-export async function single(dir, targets) {
-  const kafkaListenPort = (await freePorts()).broker
-  const target = await Target.start({ kind: 'ternmq', dir, settings: { ...COMMON, kafkaListenPort } })
-  targets.push(target)
-  const kill = () => target.killAndStart()
-  const faults = { kill, restart: () => target.restart() }
-  return { bootstrap: `127.0.0.1:${kafkaListenPort}`, keepsTables: true, faults }
+/** @param ending kills the servers */
+export async function single(dir, ending) {
+  const broker = await BrokerProcess.start(ending, {
+    ...placeIn(dir),
+    protocols: ['kafka'],
+    settings: COMMON,
+  })
+  const kill = () => broker.kill().then(() => broker.start())
+  const faults = { kill, restart: () => broker.restart() }
+  return { bootstrap: kafkaAddressOf(broker), keepsTables: true, faults }
 }
 
-export async function raft(dir, targets) {
-  const ports = [await freePorts(), await freePorts(), await freePorts()]
-  const dLegerPeers = ports.map(({ ha }, index) => `n${index}-127.0.0.1:${ha}`).join(';')
-  const group = { enableDLegerCommitLog: true, dLegerPeers, raftLingerMs: 0 }
-  const brokers = await Brokers.start(
-    dir,
-    targets,
-    ports.map(({ broker }, index) => ({ ...group, dLegerSelfId: `n${index}`, kafkaListenPort: broker })),
-  )
+export async function raft(dir, ending) {
+  const brokers = await Brokers.start(dir, ending, 'raft', { raftLingerMs: 0 })
   /** Waits for the next leader before the former one is back. */
   const replace = (end, resume) => async () => {
     const leader = await brokers.whole()
-    await end(leader.target)
-    await brokers.until((rows) => rows.some((row) => isMaster(row) && row.address !== leader.target.broker))
+    await end(leader)
+    await brokers.until((rows) => rows.some((row) => isMaster(row) && row.address !== leader.address))
     await resume(leader)
   }
-  const startAgain = ({ target, settings }) => target.startAs(settings)
+  const startAgain = (broker) => broker.start()
   const faults = {
-    kill: replace((target) => target.kill(), startAgain),
+    kill: replace((broker) => broker.kill(), startAgain),
     handOver: () => brokers.handOver(),
-    stop: replace((target) => target.stop(), startAgain),
+    stop: replace((broker) => broker.stop(), startAgain),
     suspend: replace(
-      (target) => process.kill(target.pids[0], 'SIGSTOP'),
-      ({ target }) => process.kill(target.pids[0], 'SIGCONT'),
+      (broker) => broker.process.signal('SIGSTOP'),
+      (broker) => broker.process.signal('SIGCONT'),
     ),
   }
   return { bootstrap: brokers.bootstrap, keepsTables: true, faults }
 }
 
-export async function slave(dir, targets) {
-  const sync = { inSyncReplicas: 2 }
-  const brokers = await Brokers.start(dir, targets, [
-    { ...sync, brokerRole: 'SYNC_MASTER', kafkaListenPort: (await freePorts()).broker },
-    { ...sync, brokerRole: 'SLAVE', brokerId: 1, kafkaListenPort: (await freePorts()).broker },
-  ])
+export async function slave(dir, ending) {
+  const brokers = await Brokers.start(dir, ending, 'master-slave', { inSyncReplicas: 2 })
   const takeOver = async () => {
     const master = await brokers.whole()
-    await master.target.kill()
+    await master.kill()
     await brokers.promote(master)
   }
   const killSlave = async () => {
-    const { target, settings } = brokers.after(await brokers.whole())
-    await target.kill()
+    const broker = brokers.after(await brokers.whole())
+    await broker.kill()
     await pause(SLAVE_AWAY_MS)
-    await target.startAs(settings)
+    await broker.start()
   }
   const suspendSlave = async () => {
-    const [pid] = brokers.after(await brokers.whole()).target.pids
-    process.kill(pid, 'SIGSTOP')
+    const server = brokers.after(await brokers.whole()).process
+    server.signal('SIGSTOP')
     await pause(SLAVE_SUSPENDED_MS)
-    process.kill(pid, 'SIGCONT')
+    server.signal('SIGCONT')
   }
   const faults = { handOver: () => brokers.handOver('--force'), killSlave, suspendSlave, takeOver }
   return { bootstrap: brokers.bootstrap, keepsTables: false, faults }
+}
+
+/** Puts the log and the store of a server into a folder of the run, which keeps logs after a failure. */
+function placeIn(folder) {
+  mkdirSync(folder, { recursive: true })
+  const dir = join(folder, 'store')
+  storeDirs.add(dir)
+  return { dir, logPath: join(folder, 'ternmq.log') }
+}
+
+function kafkaAddressOf({ host, ports }) {
+  return `${host}:${ports.kafka}`
 }
 
 function isMaster({ role }) {
@@ -91,24 +96,24 @@ class Brokers {
   #all
   #commands
 
-  static async start(dir, targets, settingsOfEach) {
-    const namesrv = await Target.start({ kind: 'ternmq', dir: join(dir, 'namesrv'), runs: 'namesrv' })
-    targets.push(namesrv)
-    const add = async (own, index) => {
-      const settings = { ...COMMON, ...own }
-      const target = await namesrv.addBroker({ dir: join(dir, `broker-${index}`), settings })
-      targets.push(target)
-      return { target, settings }
-    }
+  static async start(dir, ending, shape, settings) {
+    const cluster = await startCluster({
+      t: ending,
+      shape,
+      nameServer: await BrokerProcess.start(ending, { command: 'namesrv', ...placeIn(join(dir, 'namesrv')) }),
+      protocols: ['kafka'],
+      settings: { ...COMMON, ...settings },
+      each: (index) => placeIn(join(dir, `broker-${index}`)),
+    })
     const brokers = new Brokers()
-    brokers.#all = await Promise.all(settingsOfEach.map(add))
-    brokers.#commands = await commandLineOf(namesrv)
+    brokers.#all = cluster.brokers
+    brokers.#commands = await commandLineOf(cluster)
     await brokers.whole()
     return brokers
   }
 
   get bootstrap() {
-    return this.#all.map(({ settings }) => `127.0.0.1:${settings.kafkaListenPort}`).join()
+    return this.#all.map(kafkaAddressOf).join()
   }
 
   /** Waits for a condition on the rows of `ternmq broker replication`. @returns them */
@@ -126,7 +131,7 @@ class Brokers {
       rows.filter(isMaster).length === 1 &&
       rows.filter(({ isInSync }) => isInSync).length === this.#all.length
     const { address } = (await this.until(isWhole)).find(isMaster)
-    return this.#all.find(({ target }) => target.broker === address)
+    return this.#all.find((broker) => broker.address === address)
   }
 
   async handOver(...flags) {
@@ -139,7 +144,7 @@ class Brokers {
 
   /** Lets the broker after this one take over. */
   async promote(former, ...flags) {
-    const { target } = this.after(former)
-    await eventually(() => this.#commands.values('broker', 'promote', target.broker, ...flags))
+    const { address } = this.after(former)
+    await eventually(() => this.#commands.values('broker', 'promote', address, ...flags))
   }
 }

@@ -2,6 +2,7 @@
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { until } from '#ternmq/test/harness/eventually.ts'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { Child } from '../../interop/runner/processes.mjs'
 import { inSuite, java } from '../runner/build.mjs'
 import { FaultLedger } from './fault-ledger.mjs'
@@ -57,10 +58,10 @@ export const faultsSuite = {
 /** @returns the counts of the ledger */
 async function runCheck({ dir, shape, client, faults }) {
   await mkdir(dir)
-  const [targets, ledger] = [[], new FaultLedger()]
+  const [ending, ledger] = [new Ending(), new FaultLedger()]
   let load
   try {
-    const brokers = await plans[shape].start(dir, targets)
+    const brokers = await plans[shape].start(dir, ending)
     const place = { name: client, logFile: join(dir, 'load.log'), onLine: (line) => ledger.take(line) }
     load = new Child({ ...loads[client]([brokers.bootstrap], dir), ...place })
     await progress(load, ledger, 'the start')
@@ -75,7 +76,7 @@ async function runCheck({ dir, shape, client, faults }) {
     ledger.audit(brokers)
     return ledger.counts
   } finally {
-    await Promise.all([load?.stop('SIGKILL'), ...targets.map((target) => target.kill())])
+    await Promise.all([load?.stop('SIGKILL'), ending.run()])
   }
 }
 

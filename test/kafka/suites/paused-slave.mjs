@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
+import { Ending } from '#ternmq/test/harness/test-end.ts'
 import { eventually } from '../../connectors/runner/eventually.mjs'
 import { Child } from '../../interop/runner/processes.mjs'
 import { inSuite } from '../runner/build.mjs'
@@ -30,7 +31,7 @@ export const pausedSlaveSuite = {
 
 /** @returns the confirmed and the stored numbers of each producer */
 async function sendThroughPause(dir) {
-  const [targets, lines] = [[], []]
+  const [ending, lines] = [new Ending(), []]
   let load
   const progress = () => {
     lines.length = 0
@@ -39,7 +40,7 @@ async function sendThroughPause(dir) {
     )
   }
   try {
-    const { bootstrap, faults } = await slave(dir, targets)
+    const { bootstrap, faults } = await slave(dir, ending)
     load = new Child({
       name: 'librdkafka',
       command: inSuite('python/target/bin/python'),
@@ -57,7 +58,7 @@ async function sendThroughPause(dir) {
       return JSON.parse(result.slice('result '.length))
     })
   } finally {
-    await Promise.all([load?.stop('SIGKILL'), ...targets.map((target) => target.kill())])
+    await Promise.all([load?.stop('SIGKILL'), ending.run()])
   }
 }
 
