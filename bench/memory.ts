@@ -17,6 +17,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
+import { untilOrTimeout } from '../test/harness/eventually.ts'
 import { type LimitCheck, reportLimits } from './measure/limits.ts'
 import { describeMachine, machineLine } from './measure/machine.ts'
 import { memoryMiB } from './measure/process-stats.ts'
@@ -25,7 +26,7 @@ import { ReportTarget } from './measure/report-target.ts'
 import { Crowd } from './memory/crowd.ts'
 import { GRPC_LOADS } from './memory/grpc-loads.ts'
 import { type Load, LOADS as REMOTING_LOADS } from './memory/loads.ts'
-import { pause } from './peer/interruption.ts'
+import { interrupted, pause } from './peer/interruption.ts'
 import { runProgram } from './peer/server-processes.ts'
 import { ProbedBrokers, type ProbedOptions, SETUPS } from './turns/probed-brokers.ts'
 import type { QuietSend } from './turns/quiet-client.ts'
@@ -113,9 +114,12 @@ async function measure(
     ended.signal.throwIfAborted()
     quiet.send('end')
     const sends: QuietSend[] = (await once(quiet, 'message', { signal: ended.signal }))[0]
-    const endMs = performance.now() + RETURN_MS_MAX
     const afterMax = before + (load.hasManyStreams ? KEPT_AFTER_STREAMS_MIB_MAX : KEPT_MIB_MAX)
-    while (mib('VmRSS') > afterMax && performance.now() < endMs) await pause(200)
+    await untilOrTimeout(() => mib('VmRSS') <= afterMax, {
+      withinMs: RETURN_MS_MAX,
+      everyMs: 200,
+      signal: interrupted,
+    })
     const [peak, after] = [mib('VmHWM'), mib('VmRSS')]
     const hasElected = leaderCount() > leadersBefore
     for (const line of brokers.logLines(/closed a connection|refused gRPC calls|lost the connection/))

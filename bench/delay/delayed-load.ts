@@ -1,5 +1,6 @@
+import { untilOrTimeout } from '../../test/harness/eventually.ts'
 import { FrameStream } from '../peer/frame-stream.ts'
-import { pause } from '../peer/interruption.ts'
+import { interrupted, pause } from '../peer/interruption.ts'
 import { Lateness, type LatenessFigures } from './lateness.ts'
 
 const QUEUES = 4
@@ -39,8 +40,11 @@ export async function latenessOf(
     while (sends.count < wanted) sends.send()
     await pause(1)
   }
-  const endMs = performance.now() + REST_MS
-  while (lateness.count < sends.count && performance.now() < endMs) await pause(10)
+  await untilOrTimeout(() => lateness.count >= sends.count, {
+    withinMs: REST_MS,
+    everyMs: 10,
+    signal: interrupted,
+  })
   sends.close()
   for (const pull of pulls) pull.close()
   return { ...lateness.figures(sends.count), duplicates: lateness.duplicates }

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { connect } from '#ternmq/client/index.ts'
-import { interrupted, pause } from '../peer/interruption.ts'
+import { interrupted, pause, poll } from '../peer/interruption.ts'
 import { Remoting } from '../peer/remoting.ts'
 import { type Cost, expectCount, type GrownServer, topicOf } from './grown-server.ts'
 
@@ -80,7 +80,8 @@ export async function joiningMembers(server: GrownServer, size: number): Promise
       const member = new Member(await Remoting.open(server.brokerPort), `joining-${size}`)
       await member.join(`10.0.0.1@member-${members.push(member)}`)
     }
-    while (members.some(({ activeMs }) => performance.now() - activeMs < STABLE_MS)) await pause(100)
+    const isStable = (): boolean => members.every(({ activeMs }) => performance.now() - activeMs >= STABLE_MS)
+    await poll(isStable, { what: 'a stable group', withinMs: 600_000, everyMs: 100 })
   })
   expectCount('members that know all', members.filter((member) => member.knownCount === size).length, size)
   for (const { connection } of members) connection.close()

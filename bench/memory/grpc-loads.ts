@@ -19,7 +19,8 @@ import {
   opening,
   prefixOf,
 } from '#ternmq/gateways/grpc/test-kit/raw-frames.ts'
-import { pause } from '../peer/interruption.ts'
+import { untilOrTimeout } from '../../test/harness/eventually.ts'
+import { interrupted, pause } from '../peer/interruption.ts'
 import type { Crowd } from './crowd.ts'
 import type { Load, Outcome } from './loads.ts'
 
@@ -42,8 +43,11 @@ export const GRPC_LOADS: Readonly<Record<string, Load>> = {
       for (const bytesOf of Object.values(BURSTS)) await writing(crowd, 10, bytesOf())
       const sockets: Socket[] = []
       for (const bytes of floods) sockets.push(...(await writing(crowd, 10, bytes)))
-      const endMs = performance.now() + RESPONSE_MS_MAX
-      while (sockets.some(({ destroyed }) => !destroyed) && performance.now() < endMs) await pause(100)
+      await untilOrTimeout(() => sockets.every(({ destroyed }) => destroyed), {
+        withinMs: RESPONSE_MS_MAX,
+        everyMs: 100,
+        signal: interrupted,
+      })
       const { isWrong, text } = await outcomeOf(crowd, sockets)
       return { text, isWrong: isWrong || sockets.some(({ destroyed }) => !destroyed) }
     },

@@ -50,3 +50,16 @@ export async function until(
     isFinal: () => true,
   })
 }
+
+/** `until` that returns at the timeout, for a benchmark that then reports what is missing. */
+export function untilOrTimeout(
+  isDone: () => boolean,
+  { withinMs, everyMs, signal }: { withinMs: number; everyMs: number; signal: AbortSignal },
+): Promise<void> {
+  const endMs = performance.now() + withinMs
+  const isOver = (): boolean => {
+    signal.throwIfAborted()
+    return isDone() || performance.now() >= endMs
+  }
+  return until(isOver, { withinMs: Number.POSITIVE_INFINITY, everyMs })
+}

@@ -136,8 +136,8 @@ export class ServerProcess {
    * Waits for a text on standard output.
    * @throws Error if the process ends before
    */
-  printed(pattern: RegExp): Promise<string> {
-    return this.reached(() => pattern.exec(this.stdout)?.[0], `printing ${pattern}`)
+  printed(pattern: RegExp, withinMs?: number): Promise<string> {
+    return this.reached(() => pattern.exec(this.stdout)?.[0], `printing ${pattern}`, withinMs)
   }
 
   /**
@@ -147,6 +147,7 @@ export class ServerProcess {
   async reached<Found>(
     find: () => Found | false | undefined | Promise<Found | false | undefined>,
     what: string,
+    withinMs = OUTPUT_MS_MAX,
   ): Promise<Found> {
     const attempt = async (): Promise<Found | false> => {
       const { exit } = this
@@ -155,7 +156,7 @@ export class ServerProcess {
       return found || false
     }
     try {
-      return await eventually(attempt, { what, withinMs: OUTPUT_MS_MAX, everyMs: 5, isFinal: () => true })
+      return await eventually(attempt, { what, withinMs, everyMs: 5, isFinal: () => true })
     } catch (cause) {
       throw new Error(`${messageOf(cause)}: ${this.tail}`, { cause })
     }
