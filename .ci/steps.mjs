@@ -73,6 +73,11 @@ export const stages = [
       npm('crash', 'test:crash'),
       npm('crash-features', 'test:crash -- --features'),
       npm('crash-loss', 'test:crash -- loss'),
+      npm('examples-rocketmq', 'examples -- --rocketmq'),
+      // without Loggie, whose program is in no registry
+      ...['debezium', 'canal', 'logback'].map((name) =>
+        npm(`connectors-${name}`, `test:connectors -- ${name}`),
+      ),
       npm('mcp', 'test:mcp'),
       npm('terminal', 'test:terminal'),
       {
