@@ -66,7 +66,7 @@ async function main(args) {
   if (!targetKinds.includes(values.target))
     throw new Error(`--target must be ${targetKinds.join(' or ')}, got ${values.target}`)
   const run = { name, connector: connectors[name], kind: values.target, file: givenFile(name, values) }
-  return values.inside ? check({ ...run, dir: values.inside }) : prepareAndEnter(run, args, values.keep)
+  return values.inside ? check({ ...run, dir: values.inside }) : prepareAndEnter(run, values.keep)
 }
 
 /** Path of a connector that no registry has. */
@@ -82,14 +82,14 @@ function givenFile(name, values) {
 }
 
 /** Downloads with the network of the machine, then runs the checks without it. */
-async function prepareAndEnter({ name, connector, kind }, args, keep) {
+async function prepareAndEnter({ name, connector, kind }, keep) {
   requireTools([...isolationNeeds, ...connector.needs, ...(kind === 'rocketmq' ? ['java', 'mvn'] : [])])
   const dir = await mkdtemp(join(tmpdir(), `connectors-${name}-`))
   // a database that root starts runs as another user
   await chmod(dir, 0o711)
   if (connector.needs.includes('mvn')) await download(name, dir)
   if (kind === 'rocketmq') await buildJava(dir)
-  const code = await runIsolated([...process.execArgv, process.argv[1], ...args, '--inside', dir])
+  const code = await runIsolated(import.meta.url, dir)
   if (code === 0 && !keep) await rm(dir, { recursive: true })
   else process.stderr.write(`files and logs: ${dir}\n`)
   return code

@@ -99,7 +99,9 @@ async function enter(): Promise<void> {
   if (missing.length > 0) throw new Error(`missing ${missing.join(', ')}`)
   if (!values.short && (names.includes('compose') || names.includes('group'))) await buildJavaClient()
   // see WITH_REGISTRY
-  process.exitCode = await runInNamespaces(import.meta.url, [openSync('/proc/self/ns/net', 'r')])
+  process.exitCode = await runInNamespaces(import.meta.url, {
+    descriptors: [openSync('/proc/self/ns/net', 'r')],
+  })
 }
 
 async function buildJavaClient(): Promise<void> {
