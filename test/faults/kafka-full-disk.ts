@@ -60,8 +60,7 @@ class Scene {
   static async start(lab: Lab): Promise<Scene> {
     const disk = SmallDisk.inMemory(lab, DISK_BYTES)
     const ports = await freePorts()
-    // a free port of the same block
-    const kafkaListenPort = String(ports.broker + 2)
+    const kafkaListenPort = String(ports.kafka)
     const settings = { ...smallFiles, mappedFileSizeCommitLog: String(MIB), kafkaListenPort }
     const start = (): Promise<BrokerProcess> => lab.broker({ dir: join(disk.dir, 'store'), ports, settings })
     const broker = await start()

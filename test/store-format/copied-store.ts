@@ -21,10 +21,10 @@ export async function replaceByCopy(
   { file, nodeArgs, store }: { file: string; nodeArgs: readonly string[]; store: string },
 ): Promise<void> {
   const copy = `${store}-copy`
-  const { broker } = await freePorts()
+  const { ha } = await freePorts()
   const secret = { TERNMQ_HA_SECRET: 'ha-secret' }
   const master = new ServerProcess(t, ['start', '-c', file], {
-    environment: { ...secret, TERNMQ_HA_LISTEN_PORT: String(broker + 1) },
+    environment: { ...secret, TERNMQ_HA_LISTEN_PORT: String(ha) },
     nodeArgs,
   })
   const { broker: address, clients } = await master.logged('ready')

@@ -52,7 +52,7 @@ export class Brokers {
   async start(): Promise<Addresses> {
     const [a, b, slave] = [await freePorts(), await freePorts(), await freePorts()]
     const namesrv = `127.0.0.1:${a.namesrv}`
-    this.#relay = new SlowRelay(a.broker + 1)
+    this.#relay = new SlowRelay(a.ha)
     const haMasterAddress = `127.0.0.1:${await this.#relay.listen()}`
     await this.#run('start', a, { brokerName: 'broker-a', namesrvPort: String(a.namesrv) })
     const asSlave = { brokerRole: 'SLAVE', brokerId: '1', haMasterAddress }

@@ -70,7 +70,7 @@ export class Cluster {
   /** Starts the master, a slave, and the load. Resolves when a message has both copies. */
   async begin(cycle: number, flushDiskType: string): Promise<void> {
     const { link, master, slave } = this
-    link.leadTo(master.haPort)
+    link.leadTo(master.ports.ha)
     link.set('open')
     if (cycle > 1) await master.broker.stop()
     const masterRole = { brokerRole: 'SYNC_MASTER', inSyncReplicas: '2', slaveTimeout: '1000' }

@@ -42,11 +42,6 @@ export class Site {
     this.dir = join(this.disk?.dir ?? lab.newDir('site'), 'store')
   }
 
-  /** The port at which a master accepts slaves. */
-  get haPort(): number {
-    return this.ports.broker + 1
-  }
-
   get broker(): BrokerProcess {
     if (!this.#broker) throw new Error('the broker was never started')
     return this.#broker

@@ -52,7 +52,7 @@ export class Group {
     const seats = []
     for (const [index, machine] of machines.entries())
       seats.push({ name: `n${index}`, machine, ports: await freePorts() })
-    const dLegerPeers = seats.map(({ machine, name, ports }) => `${name}-${machine.host}:${ports.broker + 1}`)
+    const dLegerPeers = seats.map(({ machine, name, ports }) => `${name}-${machine.host}:${ports.raft}`)
     const dir = lab.newDir(brokerName)
     const members = seats.map(({ machine, name, ports }) => {
       const file = join(dir, `${name}.conf`)
