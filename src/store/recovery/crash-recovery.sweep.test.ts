@@ -21,8 +21,6 @@ import { dump } from '../test-kit/test-history.ts'
 import type { ScenarioRun } from '../test-kit/test-scenario.ts'
 import { TestStore, testHost } from '../test-kit/test-store.ts'
 
-const disks = await damagedDisks()
-
 /** Disk operations of the whole start, and of a short run after it. */
 function opsOfStart({ image, run }: DamagedDisk): readonly { readonly site: string }[] {
   const disk = imageOf(image, 'kill')
@@ -44,7 +42,7 @@ function openToDie(disk: FaultyDisk, run: ScenarioRun): void {
  * Interrupts the start at each of its crash points, with several outcomes, and examines the next
  * start.
  */
-async function reportOf(damaged: DamagedDisk): Promise<{ name: string; count: number; failures: string[] }> {
+async function reportOf(damaged: DamagedDisk): Promise<{ count: number; failures: string[] }> {
   const { image, run, scene, name } = damaged
   const whole = imageOf(image, 'kill')
   const test = openOn(whole, run)
@@ -72,19 +70,19 @@ async function reportOf(damaged: DamagedDisk): Promise<{ name: string; count: nu
       }
     }
   }
-  return { name, count, failures }
+  return { count, failures }
 }
 
-const reports: Awaited<ReturnType<typeof reportOf>>[] = []
-for (const damaged of disks) reports.push(await reportOf(damaged))
-
 describe('Recovery that dies during any operation of its disk', () => {
-  for (const { name, count, failures } of reports) {
-    it(`ends in the same state from ${name}`, (t) => {
-      t.diagnostic(`${count} images of the disk`)
-      assert.deepEqual(failures.slice(0, 3), [])
-    })
-  }
+  it('ends in the same state', async (t) => {
+    for (const damaged of await damagedDisks()) {
+      await t.test(`from ${damaged.name}`, async (t) => {
+        const { count, failures } = await reportOf(damaged)
+        t.diagnostic(`${count} images of the disk`)
+        assert.deepEqual(failures.slice(0, 3), [])
+      })
+    }
+  })
 })
 
 /**
@@ -179,6 +177,7 @@ describe('The crash points', () => {
         for (const { site } of disk.ops) cut.add(site)
       }
     }
+    const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops]
     for (const { site } of [...disks.flatMap(opsOfStart), ...more]) cut.add(site)
     // a tool that inspects a store takes its lock and changes nothing else; log-cut.test.ts has its
