@@ -11,11 +11,15 @@ const npm = (name, words) => ({ name, command: `npm run --silent ${words}` })
 const background = (step) => ({ ...step, isBackground: true })
 const long = (step) => ({ ...step, isLong: true })
 
-/** Without `npm test`, which would build dist/ again for this version while other steps use it. */
+/** Without npm, which would build dist/ again for this version while other steps use it. */
 const onNode24 = (name, words) => ({
   name,
-  command: `PATH="$CI_TOOLS/node24/bin:$PATH" "$CI_TOOLS/node24/bin/node" scripts/test.mjs ${words}`,
+  command: `PATH="$CI_TOOLS/node24/bin:$PATH" "$CI_TOOLS/node24/bin/node" ${words}`,
 })
+
+/** Node.js 24 with these flags needs a third less CPU time than 20. A seed gives the same schedule on both. */
+const SIMULATION =
+  '--no-turbofan --no-flush-bytecode --initial-old-space-size=512 --single-threaded-gc dist/test/simulation/run.js'
 
 export const stages = [
   [
@@ -39,14 +43,17 @@ export const stages = [
       npm('examples', 'examples -- --official'),
       npm('soak', 'bench -- soak --short'),
     ],
-    [background(npm('simulation', 'test:faults -- simulation --short'))],
+    [background(onNode24('simulation', `${SIMULATION} --short`))],
     [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
   ],
   [
     [
       { name: 'test', command: 'npm test' },
-      onNode24('node24-unit', '--tier unit'),
-      onNode24('node24-gateways', 'e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records'),
+      onNode24('node24-unit', 'scripts/test.mjs --tier unit'),
+      onNode24(
+        'node24-gateways',
+        'scripts/test.mjs e2e/send-and-consume e2e/grpc-port e2e/grpc-cluster e2e/kafka-records',
+      ),
       npm('sweeps', 'test:sweeps'),
     ],
     [

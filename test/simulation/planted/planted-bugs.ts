@@ -259,7 +259,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a leader acknowledges messages before their commit',
     part: 'raft',
-    seed: 1,
+    seed: 5,
     file: 'replication/raft/raft-node.js',
     find: 'if (this.#inbox.copy)\n            this.#parts.store.confirm(position);',
     replace: 'this.#parts.store.confirm(position);\n        if (this.#inbox.copy) return;',
@@ -275,7 +275,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'the messages of replaced entries stay in the log',
     part: 'raft',
-    seed: 1,
+    seed: 5,
     file: 'replication/raft/log/raft-log.js',
     find: 'store.log.cutAt(Math.max(this.last.logEnd, store.confirmedEnd));',
     replace: '',
@@ -307,7 +307,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'a topic is deleted before the group knows it',
     part: 'raft',
-    seed: 21,
+    seed: 62,
     file: 'broker/admin/deletions.js',
     find: '!replication?.committed ||',
     replace: 'true ||',
