@@ -54,11 +54,11 @@ export class GroupRequests {
   }
 
   /** End of the log of a broker, also of RocketMQ; undefined if it does not respond. */
-  async logEndAt(address: string): Promise<number | undefined> {
+  async logEndAt(address: string, timeoutMs: number = SILENT_MS_MAX): Promise<number | undefined> {
     const { client, log } = this.#parts
     try {
       const command = { code: RequestCode.GET_BROKER_RUNTIME_INFO }
-      const { body, code } = await client.invoke(address, command, SILENT_MS_MAX)
+      const { body, code } = await client.invoke(address, command, timeoutMs)
       if (code !== ResponseCode.SUCCESS) return undefined
       return Number(decodeKvTable(body).get('commitLogMaxOffset') ?? 0)
     } catch (error) {

@@ -93,6 +93,19 @@ describe('PlainCopies', () => {
     assert.equal(await isCopy(master, slave, end, end + 100), undefined)
   })
 
+  it('compares the file size of an empty slave whose statistics take 5 s', async () => {
+    const master = await logOf()
+    const note = { registered: [], addRegistered: () => undefined }
+    const copies = new PlainCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
+    const slave = slaveWith(master, 0, 12_345)
+    const invoke: typeof slave.invoke = (address, command, timeoutMs) =>
+      command.code === RequestCode.GET_BROKER_RUNTIME_INFO && timeoutMs < 5000
+        ? Promise.reject(new MqError('timeout', 'no response'))
+        : slave.invoke(address, command, timeoutMs)
+    copies.connected({ gateway: { invoke }, namesrvAddrs: [NAMESRV] })
+    assert.match((await copies.check('10.0.0.2', 0))?.reason ?? '', /mappedFileSizeCommitLog .* is 12345/)
+  })
+
   it('lets a known empty slave try again before it copies without a comparison', async () => {
     const note = { registered: [SLAVE], addRegistered: () => undefined }
     const copies = new PlainCopies({ store: (await logOf()).store, note, log: silentLog, brokerName: 'a' })
