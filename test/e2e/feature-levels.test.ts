@@ -56,7 +56,7 @@ describe('the release', () => {
   })
 })
 
-describe('the feature level of a master and its slave', { concurrency: true }, () => {
+describe('the feature level of a master and its slave', { concurrency: 2 }, () => {
   it('is the newest in a new group', async (t) => {
     const { cli, slave } = await pair(t, RELEASE, NEXT)
     const rows = await cli.json<Record<string, unknown>[]>('broker', 'replication')
@@ -183,7 +183,7 @@ describe('the feature level of a master and its slave', { concurrency: true }, (
     })
 })
 
-describe('the feature level of a Raft group', { concurrency: true }, () => {
+describe('the feature level of a Raft group', () => {
   it('is that of the oldest founder, is inherited, and rises when all members run', async (t) => {
     const group = await RaftGroup.create(t)
     const states = () => group.members.map((member) => featuresOf(member).state)

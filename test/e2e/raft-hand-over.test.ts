@@ -90,7 +90,13 @@ describe('the leader of a Raft group', () => {
     const group = await RaftGroup.startSteady(t)
     await group.topic()
     const [tool, full] = [new RaftTool(t), await group.settled()]
-    full.disk.capacityBytes = 0
+    // only when the message is there: if another write failed first, the send would go to the next leader
+    const { store } = full.system?.broker ?? assert.fail()
+    const append = store.append.bind(store)
+    store.append = (...args) => {
+      full.disk.capacityBytes = 0
+      return append(...args)
+    }
     const body = 'a'.repeat(100_000)
     await assert.rejects(tool.send(full, body))
     await until(() => group.leader !== undefined && group.leader !== full)

@@ -74,8 +74,9 @@ async function keepLevel(t: TestContext, shape: 'single' | 'raft'): Promise<void
   await kafka.check(broker)
   for (const each of [broker, await restoredCopy(t, broker, PREVIOUS), await restoredCopy(t, broker, MAIN)]) {
     if (each !== broker) await each.start()
-    await load.checkStored(each.namesrv)
-    assert.deepEqual(await releasesOf(each.namesrv, [each]), [`${RELEASE.version}/${RELEASE.level}`])
+    const { namesrv } = each === broker ? cluster : each
+    await load.checkStored(namesrv)
+    assert.deepEqual(await releasesOf(namesrv, [each]), [`${RELEASE.version}/${RELEASE.level}`])
   }
 }
 
