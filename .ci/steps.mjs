@@ -32,23 +32,16 @@ export const stages = [
   ],
   // these steps measure CPU time, so nothing runs beside them
   [[npm('gate', 'bench -- gate'), npm('commands', 'bench -- commands')]],
-  // RocketMQ and its clients have timeouts of 3 s, so only light steps and background steps run beside `interop`
+  // Clients have timeouts of 3 s, which starved processes miss. So a step that fills both cores with servers has a
+  // stage of its own, and no stage has more than two lanes. The background steps use the time that is left.
   [
     [npm('interop', 'test:interop -- --short')],
-    [
-      npm('replication', 'test:crash -- replication --cycles 1'),
-      npm('monitoring', 'test:monitoring'),
-      npm('addresses', 'test:addresses'),
-      // writes into a folder that `packed` and `deploy` pack, so it must not run beside them
-      npm('examples', 'examples -- --official'),
-      npm('soak', 'bench -- soak --short'),
-    ],
     [background(onNode24('simulation', `${SIMULATION} --short`))],
     [background(npm('engine', 'test:faults -- engine --cache "$CI_CACHE"'))],
   ],
+  [[{ name: 'test', command: 'npm test' }]],
   [
     [
-      { name: 'test', command: 'npm test' },
       onNode24('node24-unit', 'scripts/test.mjs --tier unit'),
       onNode24(
         'node24-gateways',
@@ -57,14 +50,21 @@ export const stages = [
       npm('sweeps', 'test:sweeps'),
     ],
     [
-      npm('kafka', 'test:kafka -- --short'),
-      npm('packed', 'test:packed'),
-      npm('browser', 'test:browser -- --size small'),
-    ],
-    [
+      npm('replication', 'test:crash -- replication --cycles 1'),
+      npm('monitoring', 'test:monitoring'),
+      npm('addresses', 'test:addresses'),
+      // writes into a folder that `packed` and `deploy` pack, so it must not run beside them
+      npm('examples', 'examples -- --official'),
       npm('cluster', 'test:faults -- cluster --short'),
+      npm('kafka', 'test:kafka -- --short'),
+    ],
+  ],
+  [
+    [npm('packed', 'test:packed'), npm('soak', 'bench -- soak --short')],
+    [
       npm('upgrade', 'test:upgrade'),
       npm('deploy', 'test:deploy -- --short'),
+      npm('browser', 'test:browser -- --size small'),
     ],
   ],
   // one lane, because some scenarios depend on the speed of the machine
