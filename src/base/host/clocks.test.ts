@@ -9,15 +9,18 @@ describe('RealClock', () => {
     const clock = new RealClock()
     const startMs = clock.monoMs()
     const fired: string[] = []
+    // the order must also hold if this process waits for a core between two calls
+    const late = clock.after(60_000, () => fired.push('late'))
+    clock.after(0, () => fired.push('first'))
     await new Promise<void>((resolve) => {
       clock.after(8.5, () => {
         fired.push('second')
         assert.ok(clock.monoMs() - startMs >= 8.5)
         resolve()
       })
-      clock.after(0, () => fired.push('first'))
       clock.after(1, () => fired.push('cancelled')).cancel()
     })
+    late.cancel()
     assert.deepEqual(fired, ['first', 'second'])
   })
 
