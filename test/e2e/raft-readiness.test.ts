@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { MemberStatus, ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
+import { eventually } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 
 /** Status and reason of /readyz and /readyz/in-sync, for a broker that reports this about its copies. */
@@ -33,7 +34,13 @@ describe('/readyz/in-sync', () => {
   it('succeeds only for a member that votes and has caught up', async (t) => {
     const group = await RaftGroup.start(t)
     const leader = await group.settled()
-    const follower = group.follower.status ?? assert.fail()
+    // a follower learns that it votes a little after its leader does
+    const follower = await eventually(() => {
+      const { name, status } = group.follower
+      assert.equal(status?.raft?.members.find((each) => each.name === name)?.role, 'FOLLOWER')
+      assert.ok(status?.self.isInSync)
+      return status
+    })
     for (const status of [leader.status, follower, changed(follower, { lagBytes: 4_000_000 })])
       assert.deepEqual(await answersOf(t, status), ['200', '200'])
     for (const role of ['JOINING', 'LEARNER'] as const)
