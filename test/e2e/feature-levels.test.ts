@@ -234,6 +234,7 @@ describe('the feature level of a Raft group', () => {
 
   it('does not commit a change of a table that the followers do not know', async (t) => {
     const group = await RaftGroup.start(t)
+    await group.topic()
     const leader = await group.settled()
     const { followers } = group
     let isCommitted = false

@@ -233,6 +233,8 @@ export class RaftGroup {
       status !== undefined &&
       status.voterCount <= status.members.length &&
       voters?.length === running.length &&
+      // followers learn of a new voter a little later, and may need that to elect a leader
+      running.every((member) => member.status?.raft?.voterCount === status.voterCount) &&
       running.every(({ broker, system }) => broker?.store.confirmedEnd === end && !system?.refusal)
     )
   }
