@@ -1,4 +1,4 @@
-// Measures all figures of the README, and two shards, with three runs each. Takes about 22 minutes, and needs the
+// Measures all figures of the README, and two shards, with three runs each. Takes about 40 minutes, and needs the
 // machine for itself. A bench that fails does not stop the others.
 //
 // --write    writes the reports into their pages, and the summaries
@@ -32,10 +32,10 @@ const STEPS: readonly Step[] = [
   {
     page: 'comparison',
     bench: ['run', '--scenarios', 'send-sync-64'],
-    times: ['--prewarm', '25', '--secs', '5'],
+    times: ['--prewarm', '30', '--warm', '75', '--secs', '5'],
   },
   { page: 'kafka', bench: ['kafka'], times: ['--secs', '3', '--warm', '12'] },
-  { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '60'] },
+  { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '120'] },
   { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },
 ]
 const PAGES = STEPS.map(({ page }) => page)
