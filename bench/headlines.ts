@@ -34,7 +34,7 @@ const STEPS: readonly Step[] = [
     bench: ['run', '--scenarios', 'send-sync-64'],
     times: ['--prewarm', '30', '--warm', '75', '--secs', '5'],
   },
-  { page: 'kafka', bench: ['kafka'], times: ['--secs', '3', '--warm', '12'] },
+  { page: 'kafka', bench: ['kafka'], times: ['--secs', '3', '--warm', '45'] },
   { page: 'grpc', bench: ['grpc', '--loads', 'send,receive'], times: ['--seconds', '5', '--warm', '120'] },
   { page: 'shards', bench: ['shards'], times: ['--secs', '4'] },
 ]
