@@ -75,13 +75,13 @@ describe('ForwardClock', () => {
     const clock = new ForwardClock()
     const startMs = clock.monoMs()
     const fired: string[] = []
+    clock.after(1, () => fired.push('first'))
     await new Promise<void>((resolve) => {
       clock.after(8, () => {
         fired.push('last')
         assert.ok(clock.monoMs() - startMs >= 8)
         resolve()
       })
-      clock.after(1, () => fired.push('first'))
       clock.after(2, () => fired.push('cancelled')).cancel()
     })
     assert.deepEqual(fired, ['first', 'last'])
