@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path'
 export const COMMANDS = [
   { name: 'mcp', entry: 'dist/server/mcp/mcp-code.js', serve: 'serveMcp' },
   { name: 'remote-dashboard', entry: 'dist/server/dashboard/remote-code.js', serve: 'serveDashboard' },
-  { name: 'backup', entry: 'dist/server/backup/backup-code.js', serve: 'runBackupCommand' },
+  { name: 'backup', entry: 'dist/server/cli/backup-code.js', serve: 'runBackupCommand' },
 ]
 
 /** The plugin for esbuild that replaces each entry point by a module that loads the bundle. */

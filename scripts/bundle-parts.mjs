@@ -5,9 +5,9 @@ import { dirname, join, relative, resolve } from 'node:path'
 
 /** Entry points by the names of their bundles. The server imports them only with `import()`. */
 const PARTS = {
-  alerts: 'dist/server/alerts/alert-code.js',
-  exporter: 'dist/server/http/exporter/exporter-code.js',
-  otlp: 'dist/server/otlp/otlp-code.js',
+  alerts: 'dist/alerts/alert-code.js',
+  exporter: 'dist/monitoring/exporter/exporter-code.js',
+  otlp: 'dist/server/http/otlp-code.js',
   grpc: 'dist/server/grpc/gateway-code.js',
   kafka: 'dist/server/kafka/kafka-code.js',
   dashboard: 'dist/server/dashboard/dashboard-code.js',

@@ -163,7 +163,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'GET_BROKER_MEMBER_GROUP',
     'BROKER_HEARTBEAT',
   ],
-  'src/server/security/plain-acl-file.test.ts': [
+  'src/security/plain-acl-file.test.ts': [
     'UPDATE_AND_CREATE_ACL_CONFIG',
     'DELETE_ACL_CONFIG',
     'GET_BROKER_CLUSTER_ACL_INFO',

@@ -4,7 +4,7 @@ import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { testPem } from '#ternmq/base/host/test-pem.ts'
-import type { Notice } from '#ternmq/server/alerts/notice.ts'
+import type { Notice } from '#ternmq/alerts/notice.ts'
 import { until } from '../harness/eventually.ts'
 import type { TestEnd } from '../harness/test-end.ts'
 

@@ -10,7 +10,7 @@ import { messagesIn, receiveRequest } from '#ternmq/gateways/grpc/test-kit/test-
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { ResponseCode } from '#ternmq/protocol/frame/response-code.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
-import { lagsOf } from '#ternmq/server/http/consumer-lags.ts'
+import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'

@@ -10,7 +10,7 @@ import { environmentSettings, flagName } from '#ternmq/server/config/config.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { settingNames, settingOf } from '#ternmq/server/config/settings.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
-import { metricsPage } from '#ternmq/server/http/metrics-page.ts'
+import { metricsPage } from '#ternmq/monitoring/metrics-page.ts'
 import { METHODS, ROUTES } from '#ternmq/server/http/routes.ts'
 import { System } from '#ternmq/server/system/system.ts'
 

@@ -1,8 +1,8 @@
 import { offers } from '#ternmq/admin/calls/offers.ts'
 import { openApiDocument, pathOf } from '#ternmq/dashboard/api/openapi.ts'
-import { brokerMetrics } from '#ternmq/server/http/broker-metrics.ts'
-import { exporterMetrics } from '#ternmq/server/http/exporter/exporter-metrics.ts'
-import { processMetrics } from '#ternmq/server/http/process-metrics.ts'
+import { brokerMetrics } from '#ternmq/monitoring/broker-metrics.ts'
+import { exporterMetrics } from '#ternmq/monitoring/exporter/exporter-metrics.ts'
+import { processMetrics } from '#ternmq/monitoring/process-metrics.ts'
 import type { Entry } from './entry.ts'
 import type { HttpObservation } from './product.ts'
 

@@ -7,7 +7,7 @@ import { MqError } from '../../base/errors.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
 import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
-import type { BackupCommand } from '../backup/backup-command.ts'
+import type { BackupCommand } from '../../backup/backup-command.ts'
 
 const KEEP = 7
 const COUNT: AmountBounds = { min: 1, max: 99_999_999 }
@@ -107,7 +107,7 @@ async function runCommand(
   command: BackupCommand,
   isJson: boolean,
 ): Promise<void> {
-  const { runBackupCommand } = await import('../backup/backup-code.ts')
+  const { runBackupCommand } = await import('./backup-code.ts')
   const bar = new ProgressBar(environment)
   const onProgress = (doneBytes: number, totalBytes: number, about: string): void =>
     bar.show(Math.ceil(doneBytes / MIB), Math.ceil(totalBytes / MIB), `MiB: ${about}`)

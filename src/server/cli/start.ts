@@ -10,11 +10,11 @@ import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
-import { refuseUnfinishedRestore } from '../backup/restore-mark.ts'
+import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
 import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
-import { pairsOf } from '../config/metrics-settings.ts'
+import { pairsOf } from '../../monitoring/metrics-settings.ts'
 import type { Config } from '../config/settings.ts'
 import { isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
@@ -23,7 +23,7 @@ import { type HttpServer, startHttp } from '../http/http.ts'
 import type { Serving } from '../http/routes.ts'
 import { checkServerRuntime } from '../runtime.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
-import { type MetricsExport, startMetricsExport } from '../system/metrics-export.ts'
+import { type MetricsExport, startMetricsExport } from '../http/metrics-export.ts'
 import { fileSharesOf } from '../system/open-files.ts'
 import { siblingsOf, siblingVariables } from '../system/siblings.ts'
 import type { Supervisor } from '../system/supervisor.ts'
@@ -351,7 +351,7 @@ async function planStores({ config, host, log, parts }: Starting): Promise<Layou
   if (!parts.hasBroker) return undefined
   const { checkForLogAtHome, noteOtherStore, shardsToStart } = await import('../system/stored-shards.ts')
   const { replicasToStart } = await import('../system/stored-replicas.ts')
-  const { refuseLedgerStore } = await import('../dledger/ledger-store.ts')
+  const { refuseLedgerStore } = await import('../../replication/dledger/ledger-store.ts')
   refuseLedgerStore(host.disk, config.values, config.properties().storePathDLedgerCommitLog)
   noteOtherStore(host.disk, config, homeDir(), log)
   checkForLogAtHome(host.disk, config.values, homeDir())

@@ -14,7 +14,7 @@ import {
   unquoted,
   windowsPath,
   withSlashes,
-} from './odd-text.ts'
+} from '../../base/written/odd-text.ts'
 import {
   type Config,
   isSettingName,

@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { nearestName, plainName } from '../../base/written/nearest-name.ts'
-import { unquoted } from './odd-text.ts'
+import { unquoted } from '../../base/written/odd-text.ts'
 import { securityNames, settingNames } from './settings.ts'
 
 /**

@@ -5,8 +5,8 @@ import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
-import { alertSettings } from './alert-settings.ts'
-import { metricsSettings } from './metrics-settings.ts'
+import { alertSettings } from '../../alerts/alert-settings.ts'
+import { metricsSettings } from '../../monitoring/metrics-settings.ts'
 import {
   addresses,
   dialedAddress,
@@ -19,7 +19,7 @@ import {
   secret,
   text,
   word,
-} from './setting.ts'
+} from '../../base/setting.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB

@@ -5,7 +5,7 @@ import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { dialText } from '../config/addresses.ts'
 import { openHttpPort } from '../http/http-port.ts'
-import { TlsFiles } from '../security/tls-files.ts'
+import { TlsFiles } from '../../security/tls-files.ts'
 import type { HttpConfig } from './http-config.ts'
 import type { RemoteProcess } from './remote-process.ts'
 

@@ -13,7 +13,7 @@ import { testPem, testPemPath } from '../../base/host/test-pem.ts'
 import type { Connection, Host, Net } from '../../base/host.ts'
 import { encodeGrpcProbe } from '../../protocol/bytes/grpc-probe.ts'
 import { loadConfig } from '../config/load-config.ts'
-import { TlsFiles } from '../security/tls-files.ts'
+import { TlsFiles } from '../../security/tls-files.ts'
 import { GrpcPort } from './grpc-port.ts'
 
 type Flags = Readonly<Record<string, string>>

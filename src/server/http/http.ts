@@ -3,7 +3,7 @@ import type { Endpoint } from '../../base/host.ts'
 import type { PortUse } from '../system/listening.ts'
 import { openHttpPort } from './http-port.ts'
 import { respond, type Serving } from './routes.ts'
-import { Scrapers } from './scrapers.ts'
+import { Scrapers } from '../../monitoring/scrapers.ts'
 
 export const HTTP_PORT: PortUse = { what: 'the HTTP server', setting: 'httpPort' }
 

@@ -4,9 +4,9 @@ import { pipeline } from 'node:stream/promises'
 import { messageOf } from '../../base/errors.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
 import type { ServedDashboard } from '../dashboard/dashboard-source.ts'
-import { exporterParts, METRICS_CONTENT_TYPE, type MetricsSource, metricsParts } from './metrics-page.ts'
-import type { Scrapers } from './scrapers.ts'
-import { syncProblem } from './sync-problem.ts'
+import { exporterParts, METRICS_CONTENT_TYPE, type MetricsSource, metricsParts } from '../../monitoring/metrics-page.ts'
+import type { Scrapers } from '../../monitoring/scrapers.ts'
+import { syncProblem } from '../../monitoring/sync-problem.ts'
 
 /** State of a process for the HTTP server. */
 export interface Serving extends MetricsSource {

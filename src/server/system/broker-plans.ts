@@ -5,7 +5,7 @@ import { endpointText, localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
-import { replicaFolder } from '../config/replica-folder.ts'
+import { replicaFolder } from '../../replication/replica-folder.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 import { shardFolder } from '../config/shard-folder.ts'
 

@@ -10,7 +10,7 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
 import type { KafkaPort } from '../kafka/kafka-port.ts'
-import type { Auth } from '../security/auth.ts'
+import type { Auth } from '../../security/auth.ts'
 import type { Histories } from './histories.ts'
 import { listenFor, type PortUse } from './listening.ts'
 

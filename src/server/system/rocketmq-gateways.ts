@@ -27,7 +27,7 @@ import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
 import { endpointText, haAddressOf } from '../config/addresses.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
 import { type Config, isSettingName, settingNames, settingOf } from '../config/settings.ts'
-import type { Auth } from '../security/auth.ts'
+import type { Auth } from '../../security/auth.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */

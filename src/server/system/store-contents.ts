@@ -2,7 +2,7 @@ import type { Disk } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
-import { isMemberStore, replicasIn } from '../config/replica-folder.ts'
+import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
 import type { Config } from '../config/settings.ts'
 import { withStoreOf } from './broker-plans.ts'
 

@@ -1,0 +1,59 @@
+import { MqError } from '../base/errors.ts'
+import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
+import { dynamic, integer, type Setting, secret, text, word } from '../base/setting.ts'
+
+const DAY_MS = 86_400_000
+const count = { min: 0, max: 1_000_000_000_000 }
+
+/** The settings of docs/tools/alerts.md. */
+export const alertSettings = {
+  alertWebhookUrl: webhookUrl('URL to which alerts are posted. Without it, they are only logged'),
+  alertFormat: word(
+    'auto',
+    ['auto', 'json', 'slack', 'dingtalk', 'feishu', 'wecom'],
+    'form of the requests to the webhook. auto: that of the service in its URL, otherwise json',
+  ),
+  alertAfterMs: dynamic(
+    integer(300_000, { min: 0, max: DAY_MS, unit: 'ms' }, 'how long a problem must last to cause an alert'),
+  ),
+  alertBacklogMessages: dynamic(
+    integer(100_000, count, 'lag of a group on this broker that causes an alert. 0: no limit'),
+  ),
+  alertBacklogAgeMs: dynamic(
+    integer(
+      900_000,
+      { min: 0, max: 365 * DAY_MS, unit: 'ms' },
+      'age of the oldest unread message of a group that causes an alert. 0: no limit',
+    ),
+  ),
+  alertDeadLetters: dynamic(
+    integer(1, count, 'dead letters of a group, not sent again, that cause an alert. 0: no limit'),
+  ),
+  alertDiskPercent: dynamic(
+    integer(80, { min: 0, max: 100, unit: '%' }, 'disk usage that causes an alert. 0: no limit'),
+  ),
+  alertIgnore: dynamic(ignored('kinds of alerts, or kinds with a group or replica, to leave out. *: all')),
+  alertCheckIntervalMs: dynamic(
+    integer(30_000, { min: 50, max: 600_000, unit: 'ms' }, 'pause between two checks for alerts'),
+  ),
+}
+
+function webhookUrl(about: string): Setting<string> {
+  const setting = secret(about)
+  const bounds = 'a URL that begins with https:// or http://'
+  const parse = (name: string, given: string): string => {
+    if (given === '' || (/^https?:\/\/\S+$/i.test(setting.parse(name, given)) && URL.canParse(given)))
+      return given
+    throw new MqError('badSetting', `${name} must be ${bounds}, without spaces`)
+  }
+  return { ...setting, bounds, parse }
+}
+
+function ignored(about: string): Setting<string> {
+  const setting = text('', about)
+  const parse = (name: string, given: string): string => {
+    new IgnoredAlerts(setting.parse(name, given))
+    return given
+  }
+  return { ...setting, bounds: IGNORED_FORM, parse }
+}

@@ -1,0 +1,137 @@
+import { createHash } from 'node:crypto'
+import { errnoOf } from '../base/errors.ts'
+import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import type { File } from '../base/host.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
+import { LogWalk } from '../store/commit-log/log-walk.ts'
+import type { LogBytes } from '../store/commit-log/whole-records.ts'
+import type { BackupFolder } from './backup-folder.ts'
+import type { Job } from './job.ts'
+import { damageIn } from './make-backup.ts'
+import { bytesIn, type Manifest, type Piece, type SavedFile } from './manifest.ts'
+
+/** Number of damaged places that are named for one piece. */
+const PLACES_MAX = 5
+
+export interface CheckResult {
+  /** Each backup, with whether all its files are intact. */
+  readonly backups: readonly { readonly number: number; readonly isIntact: boolean }[]
+  readonly checkedBytes: number
+  readonly problems: readonly string[]
+  /** Records that were damaged in the store already, according to the newest backup. */
+  readonly knownProblems: readonly string[]
+}
+
+/** A file of the folder, and the backups that need it. */
+interface Use {
+  readonly stored: Piece | SavedFile
+  readonly numbers: number[]
+  /** Size of the log's files, for a piece. */
+  readonly fileBytes: number
+}
+
+/**
+ * Reads all files of all backups in a folder, each once. Changes nothing.
+ * @throws MqError notFound; the disk's error
+ */
+export async function checkBackups(folder: BackupFolder, job: Job): Promise<CheckResult> {
+  const numbers = folder.requireNumbers()
+  const problems: string[] = []
+  const damaged = new Set<number>()
+  const uses = new Map<string, Use>()
+  let newest: Manifest | undefined
+  for (const number of numbers) {
+    const manifest = folder.manifestOf(number)
+    if (manifest) {
+      newest = manifest
+      addUses(uses, folder, { manifest, number })
+    } else {
+      problems.push(`${folder.manifestPathOf(number)} is damaged`)
+      damaged.add(number)
+    }
+  }
+  const checkedBytes = bytesIn([...uses.values()].map(({ stored }) => stored))
+  job.begin('checking', checkedBytes)
+  for (const use of uses.values()) {
+    const problem = await readStored({ folder, job }, use.stored, { fileBytes: use.fileBytes })
+    // a backup that runs meanwhile deletes the oldest one
+    const users = problem === undefined ? [] : use.numbers.filter((each) => folder.numbers.includes(each))
+    if (problem !== undefined && users.length > 0) problems.push(problem)
+    for (const number of users) damaged.add(number)
+  }
+  const backups = numbers.map((number) => ({ number, isIntact: !damaged.has(number) }))
+  return { backups, checkedBytes, problems, knownProblems: newest ? damageIn(newest, () => true) : [] }
+}
+
+function addUses(
+  uses: Map<string, Use>,
+  folder: BackupFolder,
+  { manifest, number }: { readonly manifest: Manifest; readonly number: number },
+): void {
+  const add = (stored: Piece | SavedFile, fileBytes: number): void => {
+    const path = folder.pathOf(stored)
+    const use = uses.get(path) ?? { stored, numbers: [], fileBytes }
+    use.numbers.push(number)
+    uses.set(path, use)
+  }
+  for (const saved of manifest.settingFiles) add(saved, 0)
+  for (const { files, log } of manifest.stores) {
+    for (const saved of files) add(saved, 0)
+    for (const piece of log?.pieces ?? []) add(piece, log?.fileBytes ?? 0)
+  }
+}
+
+/**
+ * Reads a file of a backup, and compares it with its checksum. A lost page reads as zeros.
+ * @param how `fileBytes`: size of the log's files, for a piece. `take` gets all bytes that there are
+ * @returns what is wrong, and where; undefined if it is intact
+ */
+export async function readStored(
+  { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
+  stored: Piece | SavedFile,
+  how: { readonly fileBytes?: number; readonly take?: (chunk: Buffer, position: number) => void },
+): Promise<string | undefined> {
+  const path = folder.pathOf(stored)
+  const what = `${path} (${'from' in stored ? `log offsets ${stored.from} to ${stored.end}` : stored.path})`
+  let file: File
+  try {
+    file = new WornDisk(folder.disk, SILENT_LOG).openSync(path, 'read')
+  } catch (error) {
+    if (errnoOf(error) !== 'ENOENT') throw error
+    return `${what} is missing`
+  }
+  try {
+    const hash = createHash('sha256')
+    let bytes = 0
+    for await (const chunk of job.chunksOf(file, stored.bytes)) {
+      hash.update(chunk)
+      how.take?.(chunk, bytes)
+      bytes += chunk.length
+    }
+    if (bytes < stored.bytes) return `${what} has only ${bytes} of ${stored.bytes} bytes`
+    if (hash.digest('hex') === stored.sha256) return undefined
+    const places = 'from' in stored && how.fileBytes ? damagedPlaces(file, stored, how.fileBytes) : []
+    return `${what} does not match its checksum${places.length > 0 ? `: ${places.join('; ')}` : ''}`
+  } finally {
+    file.closeSync()
+  }
+}
+
+/** Finds the records of a piece that were whole when they were copied, and are not now. */
+function damagedPlaces(file: File, piece: Piece, fileBytes: number): string[] {
+  const end = piece.from + piece.bytes
+  const bytes: LogBytes = {
+    fileBytes,
+    has: (offset) => offset < end,
+    startOf: (offset) => offset - (offset % fileBytes),
+    readSync: (target, offset) => file.readSync(target, offset - piece.from),
+  }
+  const places: string[] = []
+  const passes = ({ from, reason }: { from: number; reason: string }): boolean => {
+    if (!piece.damage.some((known) => known.from === from)) places.push(`at log offset ${from}, ${reason}`)
+    return places.length < PLACES_MAX
+  }
+  const walk = new LogWalk(bytes, piece.from, { end, knownEnd: end, passes })
+  while (walk.next());
+  return places
+}

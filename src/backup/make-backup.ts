@@ -1,0 +1,242 @@
+import { resolve } from 'node:path'
+import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
+import type { File, Host } from '../base/host.ts'
+import { pushAll } from '../base/lists.ts'
+import type { LockedDisk } from '../base/locked-disk.ts'
+import { offsetName } from '../store/files/file-sequence.ts'
+import type { Config } from '../server/config/settings.ts'
+import { BackupFolder } from './backup-folder.ts'
+import { lockFolder } from './folder-lock.ts'
+import type { Job } from './job.ts'
+import {
+  BACKUP_FORMAT,
+  bytesIn,
+  type Manifest,
+  type Piece,
+  piecesIn,
+  type SavedStore,
+  type SettingFile,
+  type Stored,
+  storedIn,
+} from './manifest.ts'
+import { refuseUnfinishedRestore } from './restore-mark.ts'
+import { saveFile } from './state-files.ts'
+import { StoreBackup } from './store-backup.ts'
+import { refuseNested, sourcesOf } from './store-layout.ts'
+
+export interface BackupOrder {
+  /** Settings of the broker. */
+  readonly config: Config
+  /** The file that they come from. */
+  readonly configFile: string | undefined
+  /** The folder of the backups. */
+  readonly dir: string
+  /** Number of backups that stay, with the new one. */
+  readonly keep: number
+}
+
+export interface BackupResult {
+  readonly number: number
+  readonly manifest: Manifest
+  /** Bytes that this run has written, and bytes of this backup that the folder had before. */
+  readonly copiedBytes: number
+  readonly keptBytes: number
+  readonly deleted: { readonly numbers: readonly number[]; readonly bytes: number }
+  /** Damage that this run has found. */
+  readonly problems: readonly string[]
+  /** Damaged records that an earlier backup has reported. */
+  readonly knownProblems: readonly string[]
+}
+
+/**
+ * Adds a backup of a store to a folder. The broker may be running.
+ * @throws MqError; the disk's error. Earlier backups are intact then
+ */
+export async function makeBackup(host: Host, job: Job, order: BackupOrder): Promise<BackupResult> {
+  const { disk } = host
+  const { config, dir } = order
+  const beganMs = host.clock.nowMs()
+  refuseUnfinishedRestore(disk, config.storePathRootDir)
+  refuseNested(disk, config, dir)
+  const hasStore = sourcesOf(disk, config).some(({ hasBroker }) => hasBroker)
+  if (!hasStore && !disk.statSync(`${config.storePathRootDir}/namesrv`))
+    throw new MqError(
+      'notFound',
+      `there is no store in ${resolve(config.storePathRootDir)}: give the settings of the broker with -c, or --store-path-root-dir`,
+    )
+  const locked = await takeFolder(host, dir)
+  try {
+    return await new BackupRun(host, job, order, new BackupFolder(locked, dir)).run(beganMs)
+  } finally {
+    locked.release()
+  }
+}
+
+/**
+ * Creates and locks the folder of the backups. Nothing may be deleted without the lock, so a lower `keep` does
+ * not help on a disk that has no room for it.
+ * @throws MqError; the disk's error
+ */
+async function takeFolder(host: Host, dir: string): Promise<LockedDisk> {
+  const folder = new BackupFolder(host.disk, dir)
+  try {
+    folder.prepare()
+    return await lockFolder(host, dir, `another backup is writing to ${dir}: wait until it has ended`)
+  } catch (cause) {
+    if (!isDiskFull(cause)) throw cause
+    const rest = folder.numbers.length > 1 ? '. With 64 KiB free, a lower --keep can delete old backups' : ''
+    throw new MqError(
+      'notWritable',
+      `the disk of ${dir} has no space even for a lock (${messageOf(cause)}). Nothing was copied or deleted. Free space on that disk${rest}`,
+      { cause },
+    )
+  }
+}
+
+/** One backup, from the lock of its folder on. */
+class BackupRun {
+  readonly #host: Host
+  readonly #job: Job
+  readonly #order: BackupOrder
+  readonly #folder: BackupFolder
+  readonly #problems: string[] = []
+  /** Paths of the files that this run has written. */
+  readonly #copied = new Set<string>()
+  readonly #unfinished: Record<string, readonly Piece[]>
+
+  constructor(host: Host, job: Job, order: BackupOrder, folder: BackupFolder) {
+    this.#host = host
+    this.#job = job
+    this.#order = order
+    this.#folder = folder
+    this.#unfinished = { ...folder.readUnfinished() }
+  }
+
+  async run(beganMs: number): Promise<BackupResult> {
+    const { config, keep } = this.#order
+    const folder = this.#folder
+    const previous = this.#previous()
+    const backups = await this.#checkedStores(previous)
+    // a lower `keep` is how an operator makes room on a full disk. A damaged backup must not count
+    const isOverfull = folder.numbers.length > keep && this.#problems.length === 0
+    const early = isOverfull ? folder.prune(keep, this.#unfinished) : { numbers: [], bytes: 0 }
+    const stores: SavedStore[] = []
+    for (const [dir, backup] of backups) {
+      const known = this.#unfinished[dir] ?? previous?.stores.find((each) => each.dir === dir)?.log?.pieces
+      stores.push(await backup.run(known ?? []))
+      pushAll(this.#problems, backup.problems)
+    }
+    const manifest: Manifest = {
+      ...{ format: BACKUP_FORMAT, beganMs, storePathCommitLog: config.storePathCommitLog },
+      ...{ storePathRootDir: resolve(config.storePathRootDir), stores },
+      settingFiles: await this.#saveSettingFiles(),
+    }
+    const number = folder.finish(manifest)
+    const late = folder.prune(keep)
+    const deleted = { numbers: [...early.numbers, ...late.numbers], bytes: early.bytes + late.bytes }
+    const all = new Map(storedIn(manifest).map((stored) => [folder.pathOf(stored), stored]))
+    const copiedBytes = bytesIn(
+      [...all].flatMap(([path, stored]) => (this.#copied.has(path) ? [stored] : [])),
+    )
+    const reported = new Set(previous ? piecesIn(previous).map(({ sha256 }) => sha256) : [])
+    return {
+      ...{ number, manifest, deleted, copiedBytes, keptBytes: bytesIn([...all.values()]) - copiedBytes },
+      problems: [...this.#problems, ...damageIn(manifest, ({ sha256 }) => !reported.has(sha256))],
+      knownProblems: damageIn(manifest, ({ sha256 }) => reported.has(sha256)),
+    }
+  }
+
+  /** The newest backup that can be read. */
+  #previous(): Manifest | undefined {
+    for (const number of this.#folder.numbers.toReversed()) {
+      const manifest = this.#folder.manifestOf(number)
+      if (manifest) return manifest
+      this.#problems.push(`${this.#folder.manifestPathOf(number)} is damaged: that backup cannot be restored`)
+    }
+    return undefined
+  }
+
+  /**
+   * Refuses another store: its backups would replace the older ones in turn. That includes the empty store
+   * with which a broker starts after it has lost its disk.
+   * @returns the stores by `SavedStore.dir`
+   */
+  async #checkedStores(previous: Manifest | undefined): Promise<Map<string, StoreBackup>> {
+    const { disk } = this.#host
+    const { config } = this.#order
+    const backups = new Map<string, StoreBackup>()
+    for (const source of sourcesOf(disk, config)) {
+      const onCopied = (stored: Stored, pieces?: readonly Piece[]): void => {
+        this.#copied.add(this.#folder.pathOf(stored))
+        if (!pieces) return
+        this.#unfinished[source.dir] = pieces
+        this.#folder.noteUnfinished(this.#unfinished)
+      }
+      const backup = new StoreBackup({ disk, folder: this.#folder, job: this.#job, onCopied }, source)
+      await backup.check()
+      backups.set(source.dir, backup)
+    }
+    for (const saved of previous?.stores.filter(({ log }) => log) ?? []) {
+      if (await backups.get(saved.dir)?.isSameAs(saved)) continue
+      const [was, is] = [previous?.storePathRootDir, config.storePathRootDir].map((root) =>
+        saved.dir === '' ? root : `${root}/${saved.dir}`,
+      )
+      throw new MqError(
+        'badSetting',
+        `${this.#folder.dir} has backups of another store: ${is} does not continue the log that ${saved.brokerName || 'a broker'} had in ${was}. ` +
+          'Give each store a folder of its own. If this broker has lost its messages, stop it and use ternmq restore',
+      )
+    }
+    return backups
+  }
+
+  /** Copies the settings file, and the files that settings name. */
+  async #saveSettingFiles(): Promise<SettingFile[]> {
+    const { disk } = this.#host
+    const { config, configFile = '' } = this.#order
+    const named = {
+      configFile,
+      plainAclFile: config.aclEnable ? config.plainAclFile : '',
+      // the NameServer creates it with its first key
+      kvConfigPath: config.kvConfigPath && disk.statSync(config.kvConfigPath) ? config.kvConfigPath : '',
+      ...Object.fromEntries(Object.entries(config).filter(([name]) => /^tls\w+Path$/.test(name))),
+    }
+    const saved: SettingFile[] = []
+    for (const [setting, path] of Object.entries(named)) {
+      const file = path === '' ? undefined : this.#open(setting, path)
+      if (!file) continue
+      try {
+        const source = { path, file, bytes: file.sizeSync() }
+        const { isNew, stored } = await saveFile({ folder: this.#folder, job: this.#job }, source)
+        if (isNew) this.#copied.add(this.#folder.pathOf(stored))
+        saved.push({ setting, path: resolve(path), ...stored })
+      } finally {
+        file.closeSync()
+      }
+    }
+    return saved
+  }
+
+  #open(setting: string, path: string): File | undefined {
+    try {
+      return this.#host.disk.openSync(path, 'read')
+    } catch (error) {
+      if (errnoOf(error) === undefined) throw error
+      this.#problems.push(`${resolve(path)} (${setting}) is not in the backup: ${messageOf(error)}`)
+      return undefined
+    }
+  }
+}
+
+/** Describes the records that were damaged in the store when they were copied. */
+export function damageIn(manifest: Manifest, isChosen: (piece: Piece) => boolean): string[] {
+  return manifest.stores.flatMap(({ dir, log }) =>
+    (log?.pieces ?? [])
+      .filter(isChosen)
+      .flatMap(({ damage }) => damage)
+      .map(({ end, from, reason }) => {
+        const file = offsetName(from - (from % (log?.fileBytes ?? 1)))
+        return `the log of ${dir || 'the store'} is damaged from offset ${from} to ${end}, in its file ${file}: ${reason}. The backup has all other messages`
+      }),
+  )
+}

@@ -1,0 +1,156 @@
+import { createHash } from 'node:crypto'
+import { MqError } from '../base/errors.ts'
+import type { StoreSettings } from '../store/store-settings.ts'
+
+/** Increases with each change of a backup's folder that an earlier version would misread. */
+export const BACKUP_FORMAT = 1
+
+/** Bytes in a file of the backup. */
+export interface Stored {
+  readonly bytes: number
+  readonly sha256: string
+}
+
+/** A file of a store besides its log. */
+export interface SavedFile extends Stored {
+  /** Below the folder of its store. */
+  readonly path: string
+}
+
+/** A file outside of the store. */
+export interface SettingFile extends Stored {
+  /** The setting that names it; `configFile` for that of `-c`. */
+  readonly setting: string
+  /** Where it was. */
+  readonly path: string
+}
+
+/** A part of a log without whole records. */
+export interface Damage {
+  readonly from: number
+  readonly end: number
+  readonly reason: string
+}
+
+/** CRC-32 of some bytes of a log, which shows whether the log still has them. */
+export interface LogMark {
+  readonly from: number
+  readonly end: number
+  readonly crc: number
+}
+
+/** Consecutive bytes of one file of a log. A piece never changes, so backups share it. */
+export interface Piece extends Stored {
+  readonly from: number
+  /** Where the next piece begins. After a blank, that is more than `from + bytes`. */
+  readonly end: number
+  readonly records: number
+  readonly damage: readonly Damage[]
+  /** Its first record. Undefined without records. */
+  readonly head?: LogMark | undefined
+  /** Its last record, and all that follows in the piece. Undefined without records. */
+  readonly tail?: LogMark | undefined
+}
+
+/** The offset of the first message that a queue has in the log, or will have. */
+export type QueueStart = readonly [topic: string, queueId: number, offset: number]
+
+/** The settings on which queues and key index depend. */
+export type QueueShape = Pick<StoreSettings, 'consumeQueueFileBytes' | 'delayLevels' | 'index'>
+
+/** A log, with what it does not show about its queues. */
+export interface SavedLog {
+  /** 0 if it has no file. */
+  readonly fileBytes: number
+  readonly files: readonly { readonly start: number; readonly modifiedMs: number }[]
+  readonly end: number
+  readonly pieces: readonly Piece[]
+  /** See `QueueInventory.deletedTopics`. */
+  readonly deletedTopics: readonly (readonly [topic: string, logEnd: number])[]
+  /** Queues that do not begin at 0. */
+  readonly queueStarts: readonly QueueStart[]
+  readonly shape: QueueShape
+}
+
+/** The store of one broker, or the folder above those of `--shards` and `--replicas`. */
+export interface SavedStore {
+  /** Below `storePathRootDir`: empty, `shard-1`, `replica-0` or `shard-1/replica-0`. */
+  readonly dir: string
+  /** Empty if the store has none. */
+  readonly brokerName: string
+  /** For a member of a Raft group, the term of its last entry. */
+  readonly raftTerm?: number | undefined
+  /** Id of that group. A group that begins from a restore has another one, and its own terms. */
+  readonly raftGroup?: string | undefined
+  readonly files: readonly SavedFile[]
+  /** Undefined without a broker. */
+  readonly log?: SavedLog | undefined
+}
+
+/** All that one backup consists of. */
+export interface Manifest {
+  readonly format: number
+  /** Wall clock time at which the backup began. */
+  readonly beganMs: number
+  /** Settings of the broker, for operators. */
+  readonly storePathRootDir: string
+  readonly storePathCommitLog: string
+  readonly stores: readonly SavedStore[]
+  readonly settingFiles: readonly SettingFile[]
+}
+
+export function sha256Of(bytes: Buffer): string {
+  return createHash('sha256').update(bytes).digest('hex')
+}
+
+/** A line of JSON, and a line with its SHA-256. */
+export function sealed(value: object): Buffer {
+  const json = Buffer.from(JSON.stringify(value))
+  return Buffer.concat([json, Buffer.from(`\n${sha256Of(json)}\n`)])
+}
+
+/** @returns the JSON of `sealed`; undefined if it does not match its checksum */
+export function unsealed(content: Buffer): string | undefined {
+  const json = content.subarray(0, Math.max(content.indexOf('\n'), 0))
+  return content.toString('latin1', json.length).trim() === sha256Of(json) ? json.toString() : undefined
+}
+
+/**
+ * @returns undefined if it is damaged, or if a restore would leave its folders
+ * @throws MqError storeTooNew
+ */
+export function decodeManifest(content: Buffer, path: string): Manifest | undefined {
+  const json = unsealed(content)
+  if (json === undefined) return undefined
+  const manifest: Manifest = JSON.parse(json)
+  if (manifest.format > BACKUP_FORMAT)
+    throw new MqError('storeTooNew', `${path} has format ${manifest.format}, which needs a newer TernMQ`)
+  const isSafe =
+    manifest.stores.every(({ dir, files }) => STORE_DIR.test(dir) && files.every(isBelow)) &&
+    manifest.settingFiles.every(({ setting }) => /^\w+$/.test(setting)) &&
+    storedIn(manifest).every(({ sha256 }) => /^[0-9a-f]{64}$/.test(sha256))
+  return isSafe ? manifest : undefined
+}
+
+const STORE_DIR = /^(shard-\d+|(shard-\d+\/)?replica-0)?$/
+
+function isBelow({ path }: SavedFile): boolean {
+  return path.split(/[\\/]/).every((name) => name !== '' && name !== '..')
+}
+
+export function piecesIn({ stores }: Manifest): Piece[] {
+  return stores.flatMap(({ log }) => log?.pieces ?? [])
+}
+
+/** Everything that a backup needs besides its manifest. */
+export function storedIn(manifest: Manifest): (Piece | SavedFile | SettingFile)[] {
+  return [...manifest.settingFiles, ...manifest.stores.flatMap(({ files }) => files), ...piecesIn(manifest)]
+}
+
+export function bytesIn(all: readonly Stored[]): number {
+  return all.reduce((sum, { bytes }) => sum + bytes, 0)
+}
+
+export function recordsIn(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, { records }) => sum + records, 0)
+}

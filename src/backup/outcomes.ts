@@ -1,0 +1,139 @@
+import { counted, isoText, localText } from '../admin/output/rows.ts'
+import type { Clock } from '../base/host.ts'
+import type { BackupOutcome } from './backup-command.ts'
+import type { BackupFolder } from './backup-folder.ts'
+import type { CheckResult } from './check-backup.ts'
+import type { BackupResult } from './make-backup.ts'
+import { bytesIn, type Manifest, piecesIn, recordsIn, storedIn } from './manifest.ts'
+import type { RestoreOrder, RestoreResult } from './restore-backup.ts'
+
+export function backupOutcome(clock: Clock, dir: string, result: BackupResult): BackupOutcome {
+  const { copiedBytes, deleted, keptBytes, knownProblems, manifest, number, problems } = result
+  const outside = manifest.settingFiles.map(({ path }) => path)
+  const lines = [
+    `Backup ${number} in ${dir} is complete: ${contentText(manifest)}.`,
+    `Copied ${sizeText(copiedBytes)}, and kept ${sizeText(keptBytes)} that the folder had already.`,
+    outside.length > 0
+      ? `It includes ${outside.join(', ')}.`
+      : 'It includes no settings file: give that with -c.',
+    ...(deleted.numbers.length > 0
+      ? [`Deleted backup ${deleted.numbers.join(', ')}, which freed ${sizeText(deleted.bytes)}.`]
+      : []),
+  ]
+  const record = {
+    ...summaryOf(clock, number, manifest),
+    ...{ copiedBytes, keptBytes, deletedBackups: deleted.numbers, deletedBytes: deleted.bytes },
+  }
+  return { lines, record, problems, knownProblems }
+}
+
+export function listOutcome(clock: Clock, folder: BackupFolder): BackupOutcome {
+  const [lines, problems, backups]: [string[], string[], object[]] = [[], [], []]
+  let newest: Manifest | undefined
+  for (const number of folder.requireNumbers()) {
+    const manifest = folder.manifestOf(number)
+    if (!manifest) problems.push(`${folder.manifestPathOf(number)} is damaged`)
+    else {
+      lines.push(
+        `${number}  ${localText(clock.localTime(manifest.beganMs))}  ${contentText(manifest)}${memberText(manifest)}`,
+      )
+      backups.push(summaryOf(clock, number, manifest))
+      newest = manifest
+    }
+  }
+  if (newest) {
+    const { storePathCommitLog, storePathRootDir } = newest
+    lines.push(
+      `The store was in ${storePathRootDir}${storePathCommitLog && `, its log in ${storePathCommitLog}`}.`,
+    )
+  }
+  return { lines, record: { backups }, problems, knownProblems: [] }
+}
+
+export function checkOutcome({ backups, checkedBytes, knownProblems, problems }: CheckResult): BackupOutcome {
+  const numbersOf = (isIntact: boolean): number[] =>
+    backups.filter((each) => each.isIntact === isIntact).map(({ number }) => number)
+  const [intact, damaged] = [numbersOf(true), numbersOf(false)]
+  const lines = [
+    `Checked ${sizeText(checkedBytes)}. Intact backups: ${intact.join(', ') || 'none'}.`,
+    ...(damaged.length > 0
+      ? [
+          `Damaged backups: ${damaged.join(', ')}. Move the damaged files out of the folder: the next backup copies again what the store still has.`,
+        ]
+      : []),
+  ]
+  return { lines, record: { checkedBytes, intact, damaged }, problems, knownProblems }
+}
+
+export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: RestoreResult): BackupOutcome {
+  const { knownProblems, manifest, number, problems, records, settingFiles, warnings } = result
+  const { storePathCommitLog, storePathRootDir } = config
+  const time = localText(clock.localTime(manifest.beganMs))
+  const lines = [
+    `Restored backup ${number} of ${time} to ${storePathRootDir}: ${counted(records, 'message')}.`,
+    ...settingFiles.map(({ path, was }) => `${was} is in ${path}. Copy it to its place, if it is not there.`),
+    ...(manifest.storePathCommitLog !== '' && storePathCommitLog === ''
+      ? [
+          `The log was in ${manifest.storePathCommitLog}, and is in the store now: remove storePathCommitLog from the settings.`,
+        ]
+      : []),
+    ...startAdvice(manifest, config.mappedFileSizeCommitLog),
+    ...warnings,
+  ]
+  const record = {
+    ...summaryOf(clock, number, manifest),
+    messages: records,
+    restoredFiles: settingFiles,
+    warnings,
+  }
+  return { lines, record, problems, knownProblems }
+}
+
+function startAdvice({ stores }: Manifest, setFileBytes: number): string[] {
+  const shards = stores.filter(({ dir }) => /^shard-\d+$/.test(dir)).length
+  const hasReplicas = stores.some(({ dir }) => dir.includes('replica'))
+  const fileBytes = stores.find(({ log }) => log?.fileBytes)?.log?.fileBytes ?? setFileBytes
+  return [
+    fileBytes === setFileBytes ? '' : `The broker needs mappedFileSizeCommitLog=${fileBytes}, as before.`,
+    shards > 0 ? `Start with --shards ${shards}.` : '',
+    hasReplicas
+      ? 'Start with --replicas as before. The first member has the messages, and the others copy them.'
+      : '',
+    !hasReplicas && stores.some(({ raftTerm }) => raftTerm !== undefined)
+      ? 'This store begins a new Raft group: start all other members with empty folders. If the old group still works, do not use this store: start the member with an empty folder. If only one member is left, its store is probably newer than this one.'
+      : '',
+  ].filter((line) => line !== '')
+}
+
+function summaryOf(clock: Clock, number: number, manifest: Manifest): object {
+  const { beganMs, settingFiles, storePathCommitLog, storePathRootDir } = manifest
+  return {
+    ...{ number, began: isoText(clock.localTime(beganMs), beganMs), beganMs },
+    ...{ messages: recordsIn(piecesIn(manifest)), bytes: bytesIn(storedIn(manifest)) },
+    ...{ storePathRootDir, storePathCommitLog, settingFiles: settingFiles.map(({ path }) => path) },
+    stores: manifest.stores.flatMap(({ brokerName, dir, log, raftGroup, raftTerm }) =>
+      log
+        ? [{ dir, brokerName, logFrom: log.files[0]?.start ?? 0, logEnd: log.end, raftGroup, raftTerm }]
+        : [],
+    ),
+  }
+}
+
+function contentText(manifest: Manifest): string {
+  const names = manifest.stores.map(({ brokerName }) => brokerName).filter((name) => name !== '')
+  const messages = counted(recordsIn(piecesIn(manifest)), 'message')
+  return `${messages}${names.length > 0 ? ` of ${names.join(', ')}` : ''}, ${sizeText(bytesIn(storedIn(manifest)))}`
+}
+
+/** What decides between the backups of the members of a Raft group. */
+function memberText({ stores }: Manifest): string {
+  const own = stores.find(({ dir }) => dir === '')
+  if (own?.raftGroup === undefined) return ''
+  return `, Raft group ${own.raftGroup}, term ${own.raftTerm}, log end ${own.log?.end ?? 0}`
+}
+
+function sizeText(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1)
+  return `${(bytes / 1024 ** power).toFixed(power === 0 ? 0 : 1)} ${units[power]}`
+}

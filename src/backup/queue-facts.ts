@@ -1,0 +1,113 @@
+import { errnoOf, messageOf } from '../base/errors.ts'
+import type { Disk } from '../base/host.ts'
+import { SystemTopic } from '../protocol/model/names.ts'
+import { LogWalk } from '../store/commit-log/log-walk.ts'
+import { firstIndex } from '../store/consume-queue/consume-queue.ts'
+import { delaySecondsOf, withDelays } from '../store/consume-queue/delay-levels.ts'
+import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../store/consume-queue/queue-entry.ts'
+import { TopicFolders } from '../store/consume-queue/topic-folders.ts'
+import { filesIn } from '../store/files/file-folders.ts'
+import type { Job } from './job.ts'
+import type { LiveLog } from './live-log.ts'
+import type { QueueStart } from './manifest.ts'
+
+/** Reads what the files of queues show, and the log does not. The broker may be running. */
+export class QueueFacts {
+  /** Queues that could not be read, with the reason. */
+  readonly unreadable: string[] = []
+  readonly #disk: Disk
+  readonly #dir: string
+
+  constructor(disk: Disk, rootDir: string) {
+    this.#disk = disk
+    this.#dir = `${rootDir}/consumequeue`
+  }
+
+  /**
+   * Finds the offsets at which queues continue after their expired messages. The files have the entries of
+   * all these: retention deletes only messages before a checkpoint.
+   * @param logFrom start of the log
+   * @param deletedTopics one that was deleted after that start has begun again at 0
+   */
+  async starts(job: Job, logFrom: number, deletedTopics: ReadonlyMap<string, number>): Promise<QueueStart[]> {
+    const starts: QueueStart[] = []
+    if (logFrom === 0) return starts
+    const folders = new TopicFolders(this.#disk, this.#dir)
+    folders.load()
+    for (const name of this.#disk.listSync(this.#dir)) {
+      const topic = folders.topicOf(name)
+      if ((deletedTopics.get(topic) ?? -1) >= logFrom) continue
+      for (const queueId of this.#idsIn(`${this.#dir}/${name}`)) {
+        const dir = `${this.#dir}/${name}/${queueId}`
+        const offset = this.#tried(dir, () => this.#lastBefore(dir, logFrom))?.end ?? 0
+        if (offset > 0) starts.push([topic, queueId, offset])
+      }
+      await job.breathe()
+    }
+    return starts
+  }
+
+  /**
+   * The delay levels with which the broker has computed due times. They count, because it may have got
+   * `messageDelayLevel` as a flag.
+   * @param set the levels of the settings
+   */
+  delayLevels(log: LiveLog, set: string): string {
+    const delays = new Map<number, number | undefined>()
+    const topicDir = `${this.#dir}/${SystemTopic.SCHEDULE}`
+    for (const queueId of this.#idsIn(topicDir)) {
+      const dir = `${topicDir}/${queueId}`
+      const entry = this.#tried(dir, () => this.#lastBefore(dir, Number.POSITIVE_INFINITY))?.entry
+      if (!entry || !log.has(entry.physicalOffset)) continue
+      const walk = new LogWalk(log, entry.physicalOffset, undefined, entry.bytes)
+      if (!walk.next() || walk.record.topic !== SystemTopic.SCHEDULE) continue
+      delays.set(walk.record.queueId, delaySecondsOf(entry.tagsCode, walk.record.storeTimestampMs))
+    }
+    return withDelays(set, delays)
+  }
+
+  #idsIn(dir: string): number[] {
+    const list = (): string[] => (this.#disk.statSync(dir)?.isDirectory ? this.#disk.listSync(dir) : [])
+    return (this.#tried(dir, list) ?? []).filter((name) => /^\d+$/.test(name)).map(Number)
+  }
+
+  /** The last entry whose record is before a log offset, and the queue offset after it. */
+  #lastBefore(dir: string, logOffset: number): { end: number; entry?: QueueEntry } {
+    const buffer = Buffer.alloc(CQ_ENTRY_BYTES)
+    let first = 0
+    for (const name of filesIn(this.#disk, dir).toReversed()) {
+      first = Number(name) / CQ_ENTRY_BYTES
+      const file = this.#disk.openSync(`${dir}/${name}`, 'read')
+      try {
+        const entryOf = (index: number): QueueEntry => {
+          file.readSync(buffer.fill(0), index * CQ_ENTRY_BYTES)
+          return entryAt(buffer, 0)
+        }
+        const count = firstIndex(0, Math.floor(file.sizeSync() / CQ_ENTRY_BYTES), (index) => {
+          const { bytes, physicalOffset } = entryOf(index)
+          return bytes <= 0 || physicalOffset >= logOffset
+        })
+        if (count > 0) return { end: first + count, entry: entryOf(count - 1) }
+      } finally {
+        file.closeSync()
+      }
+    }
+    return { end: first }
+  }
+
+  /** Reads again if retention or the deletion of a topic has taken a file. */
+  #tried<Result>(dir: string, read: () => Result): Result | undefined {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return read()
+      } catch (error) {
+        if (errnoOf(error) === undefined) throw error
+        if (errnoOf(error) === 'ENOENT' && attempt < 10) continue
+        this.unreadable.push(
+          `${dir} cannot be read (${messageOf(error)}). If all its messages have expired, the restored queue begins at 0`,
+        )
+        return undefined
+      }
+    }
+  }
+}

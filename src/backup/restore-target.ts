@@ -1,0 +1,126 @@
+import { dirname, resolve } from 'node:path'
+import { readFile, writeWhole } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import type { Disk, Host } from '../base/host.ts'
+import { deleteBelow } from '../store/files/delete-below.ts'
+import { filesIn, isInSequence } from '../store/files/file-folders.ts'
+import { syncOuterDir } from '../store/files/store-dirs.ts'
+import { allLogDirs } from '../store/store-settings.ts'
+import type { Config } from '../server/config/settings.ts'
+import { restoreMarkOf } from './restore-mark.ts'
+import { STATE_DIRS } from './state-files.ts'
+import { configAt, placeOf } from './store-layout.ts'
+
+/** Folder of the store for the files that were outside of it. */
+export const SETTINGS_DIR = 'restored-settings'
+
+/** What a restore writes into `storePathRootDir`. */
+const WRITTEN = new RegExp(
+  `^(${[...STATE_DIRS, SETTINGS_DIR, 'commitlog', 'consumequeue', 'index', 'abort', 'checkpoint'].join('|')}|(shard|replica)-\\d+)$`,
+)
+
+/** The folders into which a backup is restored. */
+export class RestoreTarget {
+  readonly #rootDir: string
+  readonly #storeDirs: readonly string[]
+  readonly #logDirs: readonly string[]
+  readonly #configFile: string | undefined
+
+  /**
+   * @param dirs see `SavedStore.dir`
+   * @param configFile it may be in the store
+   */
+  constructor(config: Config, dirs: readonly string[], configFile: string | undefined) {
+    const places = ['', ...dirs].map((dir) => placeOf(configAt(config, dir)))
+    this.#rootDir = config.storePathRootDir
+    this.#storeDirs = [...new Set(places.map(({ rootDir }) => rootDir))]
+    this.#logDirs = [...new Set(places.flatMap(allLogDirs).map((dir) => resolve(dir)))]
+    this.#configFile = configFile && resolve(configFile)
+  }
+
+  /**
+   * Accepts only empty folders, and those of a restore that was not finished.
+   * @throws MqError badSetting
+   */
+  checkEmpty(disk: Disk): void {
+    const begun = this.#begunLogDirs(disk)
+    const inLogs = this.#logDirs
+      .filter((dir) => !begun?.includes(dir))
+      .flatMap((dir) => filesIn(disk, dir).map((name) => `${dir}/${name}`))
+    const found = (begun ? undefined : this.#firstFile(disk, this.#rootDir)) ?? inLogs[0]
+    if (found === undefined) return
+    throw new MqError(
+      'badSetting',
+      `the store is not empty: there is ${found}. Restore into a new folder, or stop the broker and move its store away. Nothing was changed`,
+    )
+  }
+
+  /** Marks the store as incomplete, and removes what an unfinished restore has left. */
+  begin({ disk, log }: Pick<Host, 'disk' | 'log'>): void {
+    const begun = this.#begunLogDirs(disk)
+    for (const dir of begun ?? []) this.#emptyLog(disk, dir)
+    for (const name of begun ? disk.listSync(this.#rootDir).filter((each) => WRITTEN.test(each)) : [])
+      this.#remove(disk, `${this.#rootDir}/${name}`)
+    for (const dir of this.#storeDirs) {
+      disk.mkdirSync(dir)
+      // in place: a temporary file that a kill leaves would make the folder count as used
+      const file = disk.openSync(restoreMarkOf(dir), 'create')
+      try {
+        file.truncateSync(0)
+        writeWhole(file, Buffer.from(this.#logDirs.map((each) => `${each}\n`).join('')))
+        file.datasyncSync()
+      } finally {
+        file.closeSync()
+      }
+      disk.syncDirSync(dir)
+      // otherwise a power loss can take the mark, and leave the log in its other folders
+      syncOuterDir({ disk, log }, dirname(dir))
+    }
+  }
+
+  /** Called when all files are durable. */
+  finish(disk: Disk): void {
+    for (const dir of this.#storeDirs.toReversed()) {
+      disk.syncDirSync(dir)
+      disk.unlinkSync(restoreMarkOf(dir))
+      disk.syncDirSync(dir)
+    }
+  }
+
+  /** @returns undefined if no restore has begun here */
+  #begunLogDirs(disk: Disk): string[] | undefined {
+    return readFile(disk, restoreMarkOf(this.#rootDir))?.toString().split('\n').slice(0, -1)
+  }
+
+  /** Folders of other settings may belong to another store by now. */
+  #emptyLog(disk: Disk, dir: string): void {
+    if (!this.#logDirs.includes(dir) || !disk.statSync(dir)) return
+    for (const name of disk.listSync(dir).filter(isInSequence)) disk.unlinkSync(`${dir}/${name}`)
+    disk.syncDirSync(dir)
+  }
+
+  /** Leaves the folders of the first level, which may be mount points. */
+  #remove(disk: Disk, path: string): void {
+    if (this.#isSpared(path)) return
+    if (!disk.statSync(path)?.isDirectory) disk.unlinkSync(path)
+    else if (path.endsWith('/consumequeue')) deleteBelow(disk, path)
+    else for (const name of disk.listSync(path)) this.#remove(disk, `${path}/${name}`)
+    disk.syncDirSync(dirname(path))
+  }
+
+  #firstFile(disk: Disk, dir: string): string | undefined {
+    for (const name of disk.listSync(dir)) {
+      const path = `${dir}/${name}`
+      if (this.#isSpared(path)) continue
+      const found = disk.statSync(path)?.isDirectory ? this.#firstFile(disk, path) : path
+      if (found !== undefined) return found
+    }
+    return undefined
+  }
+
+  /** The lock of the store, and the settings. */
+  #isSpared(path: string): boolean {
+    const below = path.slice(this.#rootDir.length + 1)
+    return /^(lock|\.gitignore|ternmq\/lock-owner.*)$/.test(below) || resolve(path) === this.#configFile
+  }
+}

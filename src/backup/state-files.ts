@@ -1,0 +1,131 @@
+import { createHash } from 'node:crypto'
+import { MqError } from '../base/errors.ts'
+import type { Disk, File } from '../base/host.ts'
+import { isLineOf } from '../broker/metadata/metadata.ts'
+import { textsOf } from '../broker/metadata/metadata-journal.ts'
+import { TopicPolicies } from '../broker/retention/topic-policies.ts'
+import { JsonFields } from '../protocol/json/json-fields.ts'
+import { FORMAT_FILE } from '../store/store-format.ts'
+import type { BackupFolder } from './backup-folder.ts'
+import type { Job } from './job.ts'
+import { StoreMoved, whileThere } from './live-log.ts'
+import type { Stored } from './manifest.ts'
+
+/** The folders of a store with all that does not follow from its log. */
+export const STATE_DIRS: readonly string[] = ['config', 'auth', 'namesrv', 'tls', 'ternmq']
+
+/**
+ * What a backup leaves out of these: files that are being written, what belongs to this process, machine or
+ * member of a Raft group, and what a restore builds again. Files that later versions add are included.
+ */
+const LEFT_OUT = new RegExp(
+  `\\.(tmp|part)$|^ternmq/(lock-owner.*|(${[
+    ...['positions', 'queues', 'queue-ends', 'queue-file-size', 'log-folders', 'settled-damage'],
+    ...['unsaved', 'sync-failed', 'reserve', 'reserve-start', 'name-refused', 'raft', 'expired', 'aside'],
+    ...['restored', 'restored-marks'],
+  ].join('|')})(\\.bak)?)$`,
+)
+
+/** A file with the size that it had at one moment. */
+export interface OpenFile {
+  readonly path: string
+  readonly file: File
+  readonly bytes: number
+}
+
+/**
+ * Opens the tables, journals, users, timers and so on of a store as they are at one moment. The broker
+ * only appends to these files, or replaces and deletes them, which an open file does not notice. If no
+ * journal has begun or ended meanwhile, the journals have all changes since any version of a table that was
+ * opened. Their sizes are taken last, so none ends before such a version.
+ * @returns files that the caller must close, with paths below the store
+ * @throws StoreMoved
+ */
+export function openStateFiles(disk: Disk, rootDir: string): OpenFile[] {
+  const list = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir))
+  const paths = list()
+  const opened: Omit<OpenFile, 'bytes'>[] = []
+  try {
+    for (const path of paths)
+      opened.push({ path, file: whileThere(() => disk.openSync(`${rootDir}/${path}`, 'read')) })
+    const files = opened.map((each) => ({ ...each, bytes: each.file.sizeSync() }))
+    if (list().join() !== paths.join()) throw new StoreMoved('the tables have other files')
+    return files
+  } catch (error) {
+    for (const { file } of opened) file.closeSync()
+    throw error
+  }
+}
+
+function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
+  return disk.listSync(`${rootDir}/${dir}`).flatMap((name) => {
+    const path = `${dir}/${name}`
+    if (LEFT_OUT.test(path)) return []
+    return disk.statSync(`${rootDir}/${path}`)?.isDirectory ? pathsBelow(disk, rootDir, path) : [path]
+  })
+}
+
+/**
+ * A hash of the state that must be as new as the log. Without its settings, a compacted topic would lose its records with
+ * their files. Without the format, an older program would misread the newest records.
+ */
+export function policyMarkOf(files: readonly OpenFile[]): string {
+  const { fileName, journalKind } = new TopicPolicies().table
+  const hash = createHash('sha256')
+  for (const each of files) {
+    if (each.path === `config/${fileName}` || each.path === FORMAT_FILE) hash.update(contentOf(each))
+    else if (each.path.startsWith('ternmq/journal/'))
+      for (const text of textsOf(contentOf(each))) if (isLineOf(journalKind, text)) hash.update(text)
+  }
+  return hash.digest('hex')
+}
+
+function contentOf({ bytes, file }: OpenFile): Buffer {
+  const content = Buffer.alloc(bytes)
+  file.readSync(content, 0)
+  return content
+}
+
+/** @returns what is wrong with a table or a journal; undefined if it is intact, or another kind of file */
+export function faultOf(open: OpenFile): string | undefined {
+  const { path } = open
+  const isTable = /(^|\/)config\/[^/]+\.json$/.test(path)
+  if (!isTable && !/(^|\/)journal\/\d{20}$/.test(path)) return undefined
+  const content = contentOf(open)
+  return isTable ? faultOfTable(content) : faultOfJournal(content)
+}
+
+function faultOfTable(content: Buffer): string | undefined {
+  try {
+    JsonFields.ofFile(content, 'the table')
+    return undefined
+  } catch (error) {
+    if (!(error instanceof MqError)) throw error
+    return error.message
+  }
+}
+
+/** The last line may be incomplete, because it is being written. */
+function faultOfJournal(content: Buffer): string | undefined {
+  let end = 0
+  for (const text of textsOf(content)) end = text.byteOffset - content.byteOffset + text.length + 1
+  return content.includes('\n', end) ? `the line at byte ${end} does not match its checksum` : undefined
+}
+
+/** Copies a file, unless the backup has the same content already. */
+export async function saveFile(
+  { folder, job }: { readonly folder: BackupFolder; readonly job: Job },
+  { bytes, file }: OpenFile,
+): Promise<{ readonly stored: Stored; readonly isNew: boolean }> {
+  const hash = createHash('sha256')
+  for await (const chunk of job.chunksOf(file, bytes)) hash.update(chunk)
+  const known = { bytes, sha256: hash.digest('hex') }
+  if (folder.has(known)) return { stored: known, isNew: false }
+  const copy = folder.create()
+  try {
+    for await (const chunk of job.chunksOf(file, bytes)) copy.add(chunk)
+    return { stored: await copy.keep(folder, (stored) => stored), isNew: true }
+  } finally {
+    copy.close()
+  }
+}

@@ -1,0 +1,282 @@
+import { readFile } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import { WornDisk } from '../base/host/worn/worn-disk.ts'
+import type { Disk } from '../base/host.ts'
+import { SILENT_LOG } from '../base/silent-log.ts'
+import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
+import { offsetName } from '../store/files/file-sequence.ts'
+import { refuseForeignStore } from '../store/recovery/foreign-store.ts'
+import { findLostLog } from '../store/recovery/lost-log.ts'
+import { PositionsFile } from '../store/recovery/recovery-positions.ts'
+import { checkStoreFormat } from '../store/store-format.ts'
+import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
+import { storeSettingsOf } from '../server/config/broker-config.ts'
+import type { BackupFolder } from './backup-folder.ts'
+import type { Job } from './job.ts'
+import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
+import type { LogMark, Piece, SavedFile, SavedLog, SavedStore, Stored } from './manifest.ts'
+import { continues, PieceChain } from './piece-chain.ts'
+import { QueueFacts } from './queue-facts.ts'
+import { faultOf, type OpenFile, openStateFiles, policyMarkOf, saveFile } from './state-files.ts'
+import { raftPlaceOf, refuseIncomplete, type Source } from './store-layout.ts'
+
+/** How often a step begins again because the broker has changed its files. */
+const ATTEMPTS_MAX = 100
+
+export interface StoreBackupParts {
+  readonly disk: Disk
+  readonly folder: BackupFolder
+  readonly job: Job
+  /** Called with each file that is new in the backup. For a piece, `pieces` has all of the log so far. */
+  readonly onCopied: (stored: Stored, pieces?: readonly Piece[]) => void
+}
+
+/** A store at one moment. */
+interface Cut {
+  readonly files: readonly OpenFile[]
+  readonly log: LiveLog
+  /** The last record of the log. */
+  readonly last: LogMark | undefined
+  readonly deletedTopics: ReadonlyMap<string, number>
+  /** Offset that the log had reached at a checkpoint before. */
+  readonly notedEnd: number
+}
+
+/**
+ * Backs up one store without the help of its broker, and changes nothing in it. The result is a state that a
+ * kill could have left, because the end of the log is read after the tables (docs/operations/backup.md#the-cut).
+ */
+export class StoreBackup {
+  /** What is wrong with the store, besides damaged records. */
+  problems: string[] = []
+  readonly #parts: StoreBackupParts
+  readonly #source: Source
+  readonly #settings: StoreSettings
+  /** Reads a lost page as zeros, so that only its messages are lost. */
+  readonly #worn: WornDisk
+
+  constructor(parts: StoreBackupParts, source: Source) {
+    this.#parts = parts
+    this.#source = source
+    this.#settings = storeSettingsOf(source.config, { memoryBytes: 0, processId: 0 })
+    this.#worn = new WornDisk(parts.disk, SILENT_LOG)
+  }
+
+  get brokerName(): string {
+    return readFile(this.#parts.disk, this.#own('broker-name'))?.toString().trim() ?? ''
+  }
+
+  /**
+   * Refuses a store that cannot be copied completely.
+   * @throws MqError
+   */
+  async check(): Promise<void> {
+    const { disk } = this.#parts
+    const { rootDir } = this.#settings
+    checkStoreFormat({ disk }, rootDir)
+    if (!this.#source.hasBroker) return
+    refuseIncomplete(disk, rootDir)
+    const find = (): string | undefined =>
+      whileThere(() => {
+        const notedEnd = this.#notedEnd
+        refuseForeignStore(this.#worn, this.#settings, notedEnd !== undefined)
+        return findLostLog({ disk, worn: this.#worn }, this.#settings, notedEnd)?.sign
+      })
+    // a log that grows during the search can look incomplete once
+    const sign = await this.#repeat(async () => find() && find())
+    if (sign === undefined) return
+    throw new MqError(
+      'badSetting',
+      `the log is not completely in ${allLogDirs(this.#settings).join(', ')}: ${sign}. Give the settings of the broker with -c or --store-path-commit-log, and check that all its disks are mounted`,
+    )
+  }
+
+  /** Whether this is the store of an earlier backup, or a copy of it. */
+  async isSameAs({ brokerName, log: saved }: SavedStore): Promise<boolean> {
+    if (brokerName !== '' && brokerName !== this.brokerName) return false
+    return this.#repeat(() => this.#withLog(async (log) => continues(log, saved?.pieces ?? [])))
+  }
+
+  /**
+   * @param known pieces of this log that the folder has
+   * @throws MqError busy; the disk's error
+   */
+  async run(known: readonly Piece[]): Promise<SavedStore> {
+    const { disk, folder, job, onCopied } = this.#parts
+    const { dir, hasBroker } = this.#source
+    const chain = new PieceChain({ folder, job, onCopied: (pieces, piece) => onCopied(piece, pieces) }, known)
+    const store = { dir, brokerName: this.brokerName }
+    return this.#repeat(async () => {
+      this.problems = []
+      if (!hasBroker)
+        return { ...store, files: await this.#save(openStateFiles(this.#worn, this.#settings.rootDir)) }
+      // the bulk comes before the cut, so that retention has little time to delete what the cut needs
+      const lastAt = await this.#withLog(async (log) => {
+        chain.follow(log)
+        await chain.extend(log, log.completeEnd)
+        return log.findLastRecord()
+      })
+      // after the bulk, which can take long, and before the end of the log, which must reach this term
+      const place = raftPlaceOf(disk, this.#settings.rootDir)
+      const cut = await this.#cut(lastAt)
+      try {
+        const files = await this.#save(cut.files)
+        const log = await this.#saveLog(cut, chain)
+        refuseIncomplete(disk, this.#settings.rootDir)
+        return { ...store, ...place, files, log }
+      } finally {
+        cut.log.close()
+      }
+    })
+  }
+
+  /**
+   * @param lastAt offset of a record near the end of the log
+   * @throws StoreMoved
+   */
+  async #cut(lastAt: number): Promise<Cut> {
+    const { disk, job } = this.#parts
+    const deletions = (): ReadonlyMap<string, number> => deletedTopicsIn(disk, this.#own('queues'))
+    const notedEnd = this.#notedEnd ?? 0
+    const before = await this.#withLog(async (log) => ({
+      firstOffset: log.firstOffset,
+      lastAt: log.lastRecordFrom(lastAt)?.from ?? lastAt,
+    }))
+    const deletedTopics = deletions()
+    await job.breathe()
+    const files = openStateFiles(this.#worn, this.#settings.rootDir)
+    try {
+      await job.breathe()
+      return await this.#withLog(async (log) => {
+        const last = log.lastRecordFrom(before.lastAt)
+        if (!last && before.lastAt !== log.firstOffset) throw new StoreMoved('the log was cut')
+        // otherwise old offsets could belong to a new topic of the same name
+        if ([...deletions()].join() !== [...deletedTopics].join()) throw new StoreMoved('a topic was deleted')
+        // deletions and timers that refer to expired files are forgotten
+        if (log.firstOffset !== before.firstOffset) throw new StoreMoved('a file of the log has expired')
+        if (policyMarkOf(files) !== this.#policyMark())
+          throw new StoreMoved('topic settings or the format have changed')
+        return { files, log, last, deletedTopics, notedEnd }
+      })
+    } catch (error) {
+      for (const { file } of files) file.closeSync()
+      throw error
+    }
+  }
+
+  /** @throws StoreMoved */
+  #policyMark(): string {
+    const files = openStateFiles(this.#worn, this.#settings.rootDir)
+    try {
+      return policyMarkOf(files)
+    } finally {
+      for (const { file } of files) file.closeSync()
+    }
+  }
+
+  /** Copies the files and closes them. */
+  async #save(files: readonly OpenFile[]): Promise<SavedFile[]> {
+    const saved: SavedFile[] = []
+    try {
+      this.#parts.job.begin('copying tables', 2 * files.reduce((sum, { bytes }) => sum + bytes, 0))
+      for (const each of files) {
+        const fault = faultOf(each)
+        const { isNew, stored } = await saveFile(this.#parts, each)
+        const path = `${this.#settings.rootDir}/${each.path}`
+        if (this.#worn.hasLost(path, 0, each.bytes))
+          this.problems.push(`${path} has a page that the disk cannot read. The backup has zeros there`)
+        else if (fault) this.problems.push(`${path} is damaged: ${fault}`)
+        if (isNew) this.#parts.onCopied(stored)
+        saved.push({ path: each.path, ...stored })
+      }
+      return saved
+    } finally {
+      for (const { file } of files) file.closeSync()
+    }
+  }
+
+  /** @throws StoreMoved */
+  async #saveLog(cut: Cut, chain: PieceChain): Promise<SavedLog> {
+    const { deletedTopics, last, log } = cut
+    const { consumeQueueFileBytes, delayLevels, index, rootDir } = this.#settings
+    const end = last?.end ?? log.firstOffset
+    chain.follow(log)
+    await chain.extend(log, end)
+    const facts = new QueueFacts(this.#worn, rootDir)
+    const shape = { consumeQueueFileBytes, index, delayLevels: facts.delayLevels(log, delayLevels) }
+    log.close()
+    const queueStarts = await facts.starts(this.#parts.job, log.firstOffset, deletedTopics)
+    // also shows that retention has not gone beyond the cut, and taken entries of queues with it
+    if (last && !log.holds(last)) throw new StoreMoved('the log was cut')
+    const files = log.files.filter(({ start }, at) => at === 0 || start < end)
+    this.problems = [...this.problems, ...facts.unreadable, ...this.#lossesOf(cut, chain.pieces)]
+    const { fileBytes } = log
+    return {
+      fileBytes,
+      files,
+      end,
+      pieces: chain.pieces,
+      deletedTopics: [...deletedTopics],
+      queueStarts,
+      shape,
+    }
+  }
+
+  /** Signs of messages that the store had, and that the backup does not have. */
+  #lossesOf({ last, log, notedEnd }: Cut, pieces: readonly Piece[]): string[] {
+    const { rootDir } = this.#settings
+    const end = last?.end ?? log.firstOffset
+    const losses: string[] = []
+    for (let start = log.firstOffset; start < end; start += log.fileBytes)
+      if (!log.has(start)) {
+        const isSaved = pieces.some(({ from }) => from === start)
+        losses.push(
+          `the file ${offsetName(start)} of the log of ${rootDir} is missing. The backup has ${isSaved ? 'an earlier copy' : 'none of its messages'}`,
+        )
+      }
+    // a checkpoint can be after the blank at the end of a file
+    if (notedEnd > end && notedEnd !== log.startOf(end) + log.fileBytes)
+      losses.push(
+        `the log of ${rootDir} has no whole message from offset ${end} on, although it reached ${notedEnd}`,
+      )
+    if (['sync-failed', 'unsaved'].some((name) => this.#parts.disk.statSync(this.#own(name))))
+      losses.push(
+        `the disk of ${rootDir} has failed to sync, so the newest messages may be missing. Back up again when the broker accepts messages`,
+      )
+    return losses
+  }
+
+  get #notedEnd(): number | undefined {
+    return new PositionsFile(this.#parts.disk, this.#own('positions')).read(SILENT_LOG)?.dispatched
+  }
+
+  #own(name: string): string {
+    return `${this.#settings.rootDir}/ternmq/${name}`
+  }
+
+  async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {
+    const log = new LiveLog(this.#worn, allLogDirs(this.#settings))
+    try {
+      return await use(log)
+    } finally {
+      log.close()
+    }
+  }
+
+  async #repeat<Result>(step: () => Promise<Result>): Promise<Result> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await step()
+      } catch (cause) {
+        if (!(cause instanceof StoreMoved)) throw cause
+        if (attempt === ATTEMPTS_MAX)
+          throw new MqError(
+            'busy',
+            `${this.#settings.rootDir} changes faster than it can be copied (${cause.message}). Use a higher --rate or a faster disk`,
+            { cause },
+          )
+        await this.#parts.job.breathe()
+      }
+    }
+  }
+}

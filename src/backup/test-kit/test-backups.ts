@@ -1,0 +1,97 @@
+import assert from 'node:assert/strict'
+import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Disk, Host } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
+import {
+  BrokerFixture,
+  type StoreSettings,
+  TEST_START_MS,
+  testHost,
+} from '../../broker/test-kit/broker-fixture.ts'
+import { readConfig } from '../../server/config/config.ts'
+import type { Config } from '../../server/config/settings.ts'
+import { BackupFolder } from '../backup-folder.ts'
+import { type CheckResult, checkBackups } from '../check-backup.ts'
+import { Job } from '../job.ts'
+import { type BackupOrder, type BackupResult, makeBackup } from '../make-backup.ts'
+import { type RestoreOrder, type RestoreResult, restoreBackup } from '../restore-backup.ts'
+
+export const BACKUPS = '/backups'
+
+/** Settings that fit the small store of `testSettings`. */
+export function configOf(storePathRootDir: string, others: Partial<Config> = {}): Config {
+  const given = { paths: { file: '', 'run time': '' }, flags: {}, environment: {}, runTime: {}, file: {} }
+  const small = { mappedFileSizeConsumeQueue: 400, maxHashSlotNum: 50, maxIndexNum: 40 }
+  return { ...readConfig(given, SILENT_LOG).config, ...small, storePathRootDir, ...others }
+}
+
+/** A simulated machine with stores and a folder of backups. */
+export class TestMachine {
+  readonly clock = new VirtualClock(TEST_START_MS)
+  disk = new FaultyDisk({ clock: this.clock })
+  /** Runs wherever a backup lets other work run. */
+  meanwhile: () => Promise<void> = () => Promise.resolve()
+
+  get host(): Host & { clock: VirtualClock } {
+    return testHost(this.disk, this.clock)
+  }
+
+  get folder(): BackupFolder {
+    return new BackupFolder(this.disk, BACKUPS)
+  }
+
+  /** A broker with the topic `t`. */
+  broker(store: Partial<StoreSettings> = {}): BrokerFixture {
+    const test = this.open('/store', store)
+    test.topic('t', 2)
+    return test
+  }
+
+  open(rootDir: string, store: Partial<StoreSettings> = {}): BrokerFixture {
+    const place = { rootDir, commitLogDir: `${rootDir}/commitlog` }
+    return BrokerFixture.open({
+      host: this.host,
+      store: { ...place, ...store },
+      settings: { dedupWindowMs: 3_600_000 },
+    })
+  }
+
+  backup(order: Partial<BackupOrder> = {}, disk: Disk = this.disk): Promise<BackupResult> {
+    const job = new Job({ clock: this.clock, breathe: () => this.meanwhile() })
+    const usual = { config: configOf('/store'), configFile: undefined, dir: BACKUPS, keep: 7 }
+    return makeBackup({ ...this.host, disk }, job, { ...usual, ...order })
+  }
+
+  check(): Promise<CheckResult> {
+    return checkBackups(this.folder, this.#quietJob)
+  }
+
+  restore(rootDir: string, order: Partial<RestoreOrder> = {}): Promise<RestoreResult> {
+    const usual = { config: configOf(rootDir), configFile: undefined, dir: BACKUPS }
+    const all = { ...usual, number: undefined, acceptsDamage: false, ...order }
+    return this.clock.advanceUntilSettled(restoreBackup(this.host, this.#quietJob, all), 60_000)
+  }
+
+  /** Restores a backup, and returns the bodies of `t/0`. */
+  async restoredBodies(rootDir: string, order: Partial<RestoreOrder> = {}): Promise<string[]> {
+    await this.restore(rootDir, order)
+    const restored = this.open(rootDir)
+    const bodies = await restored.bodies('t')
+    await restored.close()
+    return bodies
+  }
+
+  get #quietJob(): Job {
+    return new Job({ clock: this.clock, breathe: () => Promise.resolve() })
+  }
+}
+
+/** Sends messages to `t/0`, eight per file of the log. @returns their bodies */
+export async function sendSome(test: BrokerFixture, stem: string, count: number): Promise<string[]> {
+  const bodies = Array.from({ length: count }, (_, index) => `${stem}-${index}`.padEnd(280, '.'))
+  for (const body of bodies) test.put({ topic: 't', body })
+  await test.clock.settle()
+  assert.equal((await test.bodies('t')).at(-1), bodies.at(-1))
+  return bodies
+}

@@ -1,0 +1,38 @@
+import type { AlertCounts } from '../broker/alerts/alerting.ts'
+import type { Broker } from '../broker/broker.ts'
+import { ALERT_KINDS } from '../protocol/body/alerts.ts'
+import { counter, gauge, type Metric, one, type Sample } from '../base/metric.ts'
+
+interface Source {
+  readonly broker: Broker
+}
+
+/** Metrics of the built-in alerts (docs/tools/alerts.md). */
+export const alertMetrics: readonly Metric<Source>[] = [
+  gauge('ternmq_alerts_open', 'Open alerts that this broker reports', ['kind'], ({ broker }) => {
+    const open = broker.alerting?.counts.open
+    return ALERT_KINDS.map((kind) => ({ labels: { kind }, value: open?.get(kind) ?? 0 }))
+  }),
+  gauge(
+    'ternmq_alert_notices_waiting',
+    'Starts and ends of alerts that the webhook has not accepted yet',
+    [],
+    figure('waiting'),
+  ),
+  counter(
+    'ternmq_alert_deliveries_failed_total',
+    'Requests that the webhook for alerts has not accepted',
+    [],
+    figure('failedDeliveries'),
+  ),
+  counter(
+    'ternmq_alerts_dropped_total',
+    'Alerts that have started and ended while the webhook was down, and were never sent',
+    [],
+    figure('dropped'),
+  ),
+]
+
+function figure(name: Exclude<keyof AlertCounts, 'open'>): (source: Source) => Sample[] {
+  return ({ broker }) => one(broker.alerting?.counts[name] ?? 0)
+}

@@ -1,0 +1,139 @@
+import { WorkSlices } from '../base/work-slices.ts'
+import type { Broker } from '../broker/broker.ts'
+import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
+import { firstUnread, groupExists, hasLag, isSubscribed } from '../broker/offsets/unread.ts'
+import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
+import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
+import { type Sample, SERIES_MAX } from '../base/metric.ts'
+
+/** How many messages a group has not consumed yet in a topic. */
+export interface Lag {
+  readonly labels: Sample['labels']
+  readonly group: string
+  /** The topic that has the messages. For retries of pops, it differs from that of the labels. */
+  readonly topic: string
+  behind: number
+  /** Sum of the offsets at which the group continues. */
+  consumed: number
+  /** Sum of the distances by which committed offsets are beyond the ends of their queues. */
+  ahead: number
+  inFlight: number
+  /** Age of the oldest message not yet consumed, in ms. */
+  latencyMs: number
+}
+
+const QUEUES_PER_SLICE = 2048
+
+/** The reading that is under way. Scrapes that come meanwhile share it. */
+const readings = new WeakMap<Broker, Promise<Lag[]>>()
+
+/** Reads the lags of all groups, in slices. */
+export function lagsOf(broker: Broker): Promise<readonly Lag[]> {
+  const reading = readings.get(broker) ?? new LagReading(broker).read().finally(() => readings.delete(broker))
+  readings.set(broker, reading)
+  return reading
+}
+
+class LagReading {
+  readonly #broker: Broker
+  readonly #slices: WorkSlices
+  readonly #lags = new Map<string, Lag>()
+
+  constructor(broker: Broker) {
+    this.#broker = broker
+    this.#slices = new WorkSlices(broker.host.clock, QUEUES_PER_SLICE)
+  }
+
+  async read(): Promise<Lag[]> {
+    for (const offsets of this.#broker.offsets.all()) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const lag = this.#isRead(offsets) ? this.#lagOf(offsets) : undefined
+      if (lag) await this.#addQueues(lag, offsets)
+    }
+    return [...this.#lags.values()]
+  }
+
+  /** A group keeps its offsets in a topic that its consumers no longer subscribe to, but has no lag there. */
+  #isRead({ group, offsets, topic }: GroupTopicState): boolean {
+    if (offsets.length === 0 || !this.#broker.topics.get(topic) || !groupExists(this.#broker, group))
+      return false
+    // consumers that pop do not subscribe to their retry topics
+    return isRetryTopic(topic) || isSubscribed(this.#broker, group, topic)
+  }
+
+  /** @returns undefined if the page has no room for it */
+  #lagOf(offsets: GroupTopicState): Lag | undefined {
+    const labels = retryLabels(this.#broker, offsets)
+    // a group can have two retry topics for a topic, with names of both versions
+    const key = `${labels.topic} ${labels.consumer_group} ${labels.is_retry}`
+    const { group, topic } = offsets
+    if (!this.#lags.has(key) && this.#lags.size < SERIES_MAX)
+      this.#lags.set(key, {
+        labels,
+        group,
+        topic,
+        behind: 0,
+        consumed: 0,
+        ahead: 0,
+        inFlight: 0,
+        latencyMs: 0,
+      })
+    return this.#lags.get(key)
+  }
+
+  async #addQueues(lag: Lag, offsets: GroupTopicState): Promise<void> {
+    const { store, topics } = this.#broker
+    const queueCount = topics.get(offsets.topic)?.readQueueNums ?? 0
+    const existing = store.queues.finderOf(offsets.topic)
+    // store times never decrease along the log, so only the first record is read
+    let oldestAt = Number.POSITIVE_INFINITY
+    for (let queueId = 0; queueId < queueCount; queueId++) {
+      if (this.#slices.isDue()) await this.#slices.pause()
+      const queue = hasLag(this.#broker, offsets, queueId) ? existing(queueId) : undefined
+      const next = queue && addQueue(this.#broker, lag, offsets, queue)
+      if (!queue || next === undefined) continue
+      const recordAt = this.#knownAt(queue, next) ?? (await store.search.entry(queue, next))?.physicalOffset
+      oldestAt = Math.min(oldestAt, recordAt ?? oldestAt)
+    }
+    const storedMs = Number.isFinite(oldestAt) ? await store.search.storedMs(oldestAt) : undefined
+    if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
+  }
+
+  /** Log offset of a message, if that needs no reading. A kept record is older than all that the log has. */
+  #knownAt(queue: ConsumeQueue, offset: number): number | undefined {
+    if (offset < queue.minOffset) return this.#broker.store.log.minOffset
+    return offset >= queue.tail.from ? queue.tail.recordAt(offset) : undefined
+  }
+}
+
+/** @returns the offset of the first message that is not consumed; undefined if there is none */
+function addQueue(
+  broker: Broker,
+  lag: Lag,
+  offsets: GroupTopicState,
+  queue: ConsumeQueue,
+): number | undefined {
+  const { maxOffset, queueId } = queue
+  const next = firstUnread(broker, offsets, queue)
+  const ahead = Math.max(0, (offsets.get(queueId) ?? 0) - maxOffset)
+  lag.behind += maxOffset - next
+  lag.consumed += next + ahead
+  lag.ahead += ahead
+  lag.inFlight += Math.max(0, Math.min(offsets.pulled(queueId), maxOffset) - next)
+  return next < maxOffset ? next : undefined
+}
+
+/** Messages that pops deliver again are shown under their original topic. */
+export function retryLabels(broker: Broker, { group, topic }: GroupTopicState): Record<string, string> {
+  const labels = groupLabels(broker, { group, topic: poppedTopicOf(group, topic) })
+  labels.is_retry = String(isRetryTopic(topic))
+  return labels
+}
+
+export function groupLabels(
+  { topics }: Broker,
+  { group, topic }: Pick<GroupTopicState, 'group' | 'topic'>,
+): Record<string, string> {
+  const isSystem = topics.isSystem(topic) || hasSystemPrefix(group)
+  return { topic, consumer_group: group, is_system: String(isSystem) }
+}

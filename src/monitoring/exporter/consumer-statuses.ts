@@ -1,0 +1,115 @@
+import { messageOf } from '../../base/errors.ts'
+import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Client } from '../../broker/clients/consumer-group.ts'
+import {
+  type ConsumerRunningInfo,
+  type ConsumeStatus,
+  decodeConsumerRunningInfo,
+} from '../../protocol/body/consumer-running-info.ts'
+
+/** Pause between two rounds of questions. */
+export const ROUND_PAUSE_MS = 30_000
+/** Older answers are not shown. */
+const AGE_MS_MAX = 300_000
+const TIMEOUT_MS = 3000
+export const OPEN_QUESTIONS_MAX = 16
+/** An answer is decoded at once. This is room for about 1,000 queues. */
+const ANSWER_BYTES_MAX = 512 * 1024
+
+interface Member {
+  readonly group: string
+  readonly client: Client
+}
+
+/** What a consumer has reported about itself. */
+export interface MemberStatus extends Member {
+  readonly byTopic: ReadonlyMap<string, ConsumeStatus>
+}
+
+type Answer = Pick<MemberStatus, 'byTopic'> & { readonly monoMs: number }
+
+/**
+ * The figures that consumers count themselves. A reading never waits for a client: it returns the last
+ * answers, and lets the broker ask again if they are old.
+ */
+export class ConsumerStatuses {
+  static readonly #byBroker = new WeakMap<Broker, ConsumerStatuses>()
+  readonly #broker: Broker
+  #answers = new Map<string, Answer>()
+  /** Infinite during a round. */
+  #nextRoundMs = Number.NEGATIVE_INFINITY
+
+  static of(broker: Broker): ConsumerStatuses {
+    const statuses = ConsumerStatuses.#byBroker.get(broker) ?? new ConsumerStatuses(broker)
+    ConsumerStatuses.#byBroker.set(broker, statuses)
+    return statuses
+  }
+
+  private constructor(broker: Broker) {
+    this.#broker = broker
+  }
+
+  /** Returns each connected consumer. `byTopic` is empty if it has not answered. */
+  *read(): Generator<MemberStatus> {
+    const monoMs = this.#broker.host.clock.monoMs()
+    if (monoMs >= this.#nextRoundMs) void this.#askAll()
+    for (const member of this.#members()) {
+      const answer = this.#answers.get(keyOf(member))
+      yield { ...member, byTopic: answer && monoMs - answer.monoMs < AGE_MS_MAX ? answer.byTopic : new Map() }
+    }
+  }
+
+  *#members(): Generator<Member> {
+    for (const { clients, name } of this.#broker.clients.consumerGroups)
+      for (const client of clients) yield { group: name, client }
+  }
+
+  /** Never rejects. */
+  async #askAll(): Promise<void> {
+    const { clock } = this.#broker.host
+    this.#nextRoundMs = Number.POSITIVE_INFINITY
+    const [members, slices] = [this.#members(), new WorkSlices(clock)]
+    const answers = new Map<string, Answer>()
+    const askNext = async (): Promise<void> => {
+      for (const member of members) {
+        const answer = await this.#ask(member, slices)
+        if (!answer) continue
+        answers.set(keyOf(member), answer)
+        this.#answers.set(keyOf(member), answer)
+      }
+    }
+    await Promise.all(Array.from({ length: OPEN_QUESTIONS_MAX }, askNext))
+    this.#answers = answers
+    this.#nextRoundMs = clock.monoMs() + ROUND_PAUSE_MS
+  }
+
+  async #ask({ client, group }: Member, slices: WorkSlices): Promise<Answer | undefined> {
+    const { host, settings } = this.#broker
+    const { channel, clientId } = client
+    try {
+      const body = await channel.runningInfo?.(group, clientId, TIMEOUT_MS)
+      if (slices.isDue(STEPS_PER_READING)) await slices.pause()
+      if (!body || body.length > ANSWER_BYTES_MAX) return undefined
+      const byTopic = statusesFor(settings.brokerName, decodeConsumerRunningInfo(body))
+      return { byTopic, monoMs: host.clock.monoMs() }
+    } catch (error) {
+      host.log.debug({ group, clientId, error: messageOf(error) }, 'could not get the metrics of a consumer')
+      return undefined
+    }
+  }
+}
+
+function keyOf({ client, group }: Member): string {
+  return `${client.connectionId} ${group}`
+}
+
+/**
+ * A consumer gives each of its brokers the same figures. So that sums count them once, only the broker with
+ * the first name among those of its queues shows them.
+ */
+function statusesFor(brokerName: string, info: ConsumerRunningInfo): ReadonlyMap<string, ConsumeStatus> {
+  const names = [...info.mqTable.keys(), ...info.mqPopTable.keys()].map((queue) => queue.brokerName)
+  const isFirst = names.includes(brokerName) && names.every((name) => name >= brokerName)
+  return isFirst ? info.statusTable : new Map()
+}

@@ -1,0 +1,22 @@
+import type { Broker } from '../../broker/broker.ts'
+import type { LoopFigures } from '../../base/host/real/loop-watch.ts'
+import { boundTo, type Metric } from '../../base/metric.ts'
+import { clientMetrics } from './client-metrics.ts'
+import { ExporterScrape } from './exporter-scrape.ts'
+import { offsetMetrics } from './offset-metrics.ts'
+import { rateMetrics } from './rate-metrics.ts'
+import { runtimeMetrics } from './runtime-metrics.ts'
+
+/** Names, labels and units are those of rocketmq-exporter (RMQMetricsCollector), which has only gauges. */
+export const exporterMetrics: readonly Metric<ExporterScrape>[] = [
+  ...rateMetrics,
+  ...offsetMetrics,
+  ...clientMetrics,
+  ...runtimeMetrics,
+]
+
+/** One reading. The exporter asks only masters, so other brokers have no series, and sums count each message once. */
+export function metricsOfExporter(broker: Broker, loop: LoopFigures): Metric<undefined>[] {
+  const scrape = new ExporterScrape(broker, loop)
+  return scrape.isMaster ? boundTo(exporterMetrics, scrape) : []
+}

@@ -1,0 +1,28 @@
+import { runtimeInfo } from '../../broker/admin/runtime-info.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { Scrape } from '../broker-metrics.ts'
+import type { LoopFigures } from '../../base/host/real/loop-watch.ts'
+
+/** One reading of the metrics of rocketmq-exporter. */
+export class ExporterScrape extends Scrape {
+  readonly loop: LoopFigures
+  /** The labels `cluster` and `broker`. */
+  readonly names: { readonly cluster: string; readonly broker: string }
+  /** The label `brokerIP`, which includes the port. */
+  readonly address: string
+  #runtime: ReadonlyMap<string, string> | undefined
+
+  constructor(broker: Broker, loop: LoopFigures) {
+    super(broker)
+    const { advertised, brokerClusterName, brokerName } = broker.settings
+    this.loop = loop
+    this.names = { cluster: brokerClusterName, broker: brokerName }
+    this.address = `${advertised.host}:${advertised.port}`
+  }
+
+  /** Returns an entry of GET_BROKER_RUNTIME_INFO, from which the exporter takes its figures too. */
+  runtime(key: string): string {
+    this.#runtime ??= runtimeInfo(this.broker)
+    return this.#runtime.get(key) ?? ''
+  }
+}

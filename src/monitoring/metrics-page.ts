@@ -1,0 +1,86 @@
+import { RealClock } from '../base/host/real/real-clock.ts'
+import { WorkSlices } from '../base/work-slices.ts'
+import type { Broker } from '../broker/broker.ts'
+import type { MemoryBudget } from '../transport/memory-budget.ts'
+import { brokerMetrics, Scrape } from './broker-metrics.ts'
+import { type LoopFigures, LoopWatch } from '../base/host/real/loop-watch.ts'
+import { boundTo, type Metric, type Sample } from '../base/metric.ts'
+import { MetricsText } from './metrics-text.ts'
+import { processMetrics } from './process-metrics.ts'
+
+export const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+
+/** Series are cheap, so the time of the turn usually ends a slice before this number. */
+export const SERIES_PER_SLICE = 2048
+
+/** The parts of a process that have metrics. */
+export interface MetricsSource {
+  /** Undefined in a process without a broker. */
+  readonly broker: Broker | undefined
+  /** Number of lines that the output of the log did not take. */
+  lostLogLines(): number
+  /** The memory of the connections of broker and NameServer. */
+  readonly memory?: MemoryBudget
+  /** The setting metricsLabel. */
+  readonly labels?: Sample['labels']
+}
+
+/** Created at the first reading: nothing is measured before. */
+let loopWatch: LoopWatch | undefined
+
+function loopFigures(): LoopFigures {
+  loopWatch ??= new LoopWatch()
+  return loopWatch.read()
+}
+
+/** One reading of the metrics of the process. */
+export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
+  return boundTo(processMetrics, {
+    ...loopFigures(),
+    lostLogLines: source.lostLogLines(),
+    memory: source.memory,
+  })
+}
+
+/** One reading of the metrics of a broker. */
+export function metricsOfBroker(broker: Broker): Metric<undefined>[] {
+  return boundTo(brokerMetrics, new Scrape(broker))
+}
+
+/** The labels of all series with RocketMQ 5's names. */
+export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['labels'] {
+  if (!broker) return {}
+  const { brokerClusterName, brokerName } = broker.settings
+  return { cluster: brokerClusterName, node_type: 'broker', node_id: brokerName, ...labels }
+}
+
+/** Creates the page that Prometheus reads, part by part as the caller takes them. */
+export async function* metricsParts(source: MetricsSource): AsyncGenerator<string> {
+  const { broker } = source
+  const text = textFor(broker, sharedLabelsOf(source))
+  yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
+  yield text.takeRest()
+}
+
+/** Like `metricsParts`, with the names of rocketmq-exporter. */
+export async function* exporterParts({ broker, labels = {} }: MetricsSource): AsyncGenerator<string> {
+  if (!broker) return
+  const { metricsOfExporter } = await import('./exporter/exporter-code.ts')
+  const text = textFor(broker, labels)
+  yield* text.add(metricsOfExporter(broker, loopFigures()), undefined)
+  yield text.takeRest()
+}
+
+function textFor(broker: Broker | undefined, labels: Sample['labels']): MetricsText {
+  return new MetricsText(new WorkSlices(broker?.host.clock ?? new RealClock(), SERIES_PER_SLICE), labels)
+}
+
+/** Returns the whole page at once, for tests. */
+export async function metricsPage(
+  broker: Broker | undefined,
+  partsOf = metricsParts,
+): Promise<{ contentType: string; text: string }> {
+  let text = ''
+  for await (const part of partsOf({ broker, lostLogLines: () => 0 })) text += part
+  return { contentType: METRICS_CONTENT_TYPE, text }
+}

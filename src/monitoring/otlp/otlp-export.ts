@@ -1,0 +1,124 @@
+import { resourceFromAttributes } from '@opentelemetry/resources'
+import type { ResourceMetrics } from '@opentelemetry/sdk-metrics'
+import { messageOf } from '../../base/errors.ts'
+import type { Host, Timer } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { pairsOf, targetUrlOf } from '../metrics-settings.ts'
+import type { Config } from '../../server/config/settings.ts'
+import type { MetricsSource } from '../metrics-page.ts'
+import { type Collector, grpcCollector, httpCollector, logCollector } from './collectors.ts'
+import { OtlpReader } from './otlp-reader.ts'
+
+/** RocketMQ's name. */
+const SCOPE = { name: 'broker-meter' }
+
+interface ExportParts {
+  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly config: Pick<Config, Extract<keyof Config, `metric${string}`>>
+  readonly source: MetricsSource
+}
+
+/** Exports the metrics of a broker at intervals, until it is closed. */
+export function startOtlpExport(parts: ExportParts): { close(): void } {
+  return new OtlpExport(parts)
+}
+
+/** One request is under way at most, and nothing is queued, so a slow collector costs no memory. */
+class OtlpExport {
+  readonly #parts: ExportParts
+  readonly #reader: OtlpReader
+  #timer: Timer
+  #request: AbortController | undefined
+  #isClosed = false
+  /** Why the last export has failed. */
+  #failure: string | undefined
+
+  constructor(parts: ExportParts) {
+    this.#parts = parts
+    this.#reader = new OtlpReader(parts.source, parts.host.clock, parts.config.metricsInDelta)
+    this.#timer = this.#scheduled()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timer.cancel()
+    this.#request?.abort()
+  }
+
+  #scheduled(): Timer {
+    const { config, host } = this.#parts
+    const isLog = config.metricsExporterType === 'LOG'
+    const pauseMs = isLog
+      ? config.metricLoggingExporterIntervalInMills
+      : config.metricGrpcExporterIntervalInMills
+    return host.clock.after(pauseMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
+    const { broker } = this.#parts.source
+    const failure = broker ? await this.#export(broker).then(() => undefined, reasonOf) : this.#failure
+    if (this.#isClosed) return
+    if (failure !== this.#failure) this.#report(failure)
+    this.#failure = failure
+    this.#timer = this.#scheduled()
+  }
+
+  #report(error: string | undefined): void {
+    const { config, host } = this.#parts
+    const target = targetUrlOf(config.metricsGrpcExporterTarget)
+    if (error === undefined) host.log.info({ target }, 'the export of metrics works again')
+    else host.log.warn({ target, error }, 'could not export metrics; retrying')
+  }
+
+  async #export(broker: Broker): Promise<void> {
+    const { advertised, brokerName } = broker.settings
+    // masters and slaves have the same labels
+    const resource = resourceFromAttributes({
+      'service.name': 'ternmq',
+      'service.instance.id': `${brokerName}@${advertised.host}:${advertised.port}`,
+    })
+    const collector = this.#collector()
+    try {
+      for await (const metrics of this.#reader.read(broker)) {
+        if (this.#isClosed) return
+        await this.#send(collector, { resource, scopeMetrics: [{ scope: SCOPE, metrics }] })
+      }
+    } finally {
+      collector.close?.()
+    }
+  }
+
+  #collector(): Collector {
+    const { config, host } = this.#parts
+    if (config.metricsExporterType === 'LOG') return logCollector(host.log)
+    const url = new URL(targetUrlOf(config.metricsGrpcExporterTarget))
+    const pairs = pairsOf(config.metricsGrpcExporterHeader)
+    const headers = Object.fromEntries(pairs.map(([name, value]) => [name.toLowerCase(), value]))
+    return config.metricsExporterType === 'OTLP_GRPC'
+      ? grpcCollector(url, headers)
+      : httpCollector(url, headers)
+  }
+
+  async #send(collector: Collector, metrics: ResourceMetrics): Promise<void> {
+    const { config, host } = this.#parts
+    const timeoutMs = config.metricGrpcExporterTimeOutInMills
+    const request = new AbortController()
+    this.#request = request
+    const timer = host.clock.after(timeoutMs, () =>
+      request.abort(new Error(`no response within ${timeoutMs} ms`)),
+    )
+    try {
+      await collector.send(metrics, request.signal)
+    } finally {
+      timer.cancel()
+    }
+  }
+}
+
+/** `fetch` and HTTP/2 wrap the errors of the network. */
+function reasonOf(error: unknown): string {
+  const reason = messageOf(error instanceof Error && error.cause !== undefined ? error.cause : error)
+  return /wrong version number|packet length too long/.test(reason)
+    ? 'the collector does not use TLS: begin metricsGrpcExporterTarget with http://'
+    : reason
+}

@@ -1,0 +1,78 @@
+import {
+  isMemberUp,
+  type MemberStatus,
+  type RaftStatus,
+  type ReplicationStatus,
+} from '../protocol/body/replication-status.ts'
+import type { Metric, Sample } from '../base/metric.ts'
+
+interface Source {
+  readonly replication: ReplicationStatus | undefined
+}
+
+/**
+ * Metrics of a Raft group. Each member reports its own view, so that a missing majority is visible.
+ * Only the leader knows what the others lack.
+ */
+export const raftMetrics: readonly Metric<Source>[] = [
+  ofGroup('ternmq_raft_has_leader', '1 if this member knows a leader', ({ leader }) => Number(leader !== '')),
+  ofGroup('ternmq_raft_is_leader', '1 if this member is the leader', (raft) => Number(isLeader(raft))),
+  ofGroup('ternmq_raft_term', 'Term of this member, which increases with each election', ({ term }) => term),
+  ofGroup('ternmq_raft_voters', 'Members that vote, and count for the majority', (raft) => raft.voterCount),
+  ofGroup(
+    'ternmq_raft_voters_reachable',
+    'Voters that are connected to this member, including itself',
+    (raft) => raft.reachableCount,
+  ),
+  {
+    ...ofGroup(
+      'ternmq_raft_elections_total',
+      'Changes of the leader that this member has seen',
+      (raft) => raft.electionCount,
+    ),
+    kind: 'counter',
+  },
+  ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
+    Number(isMemberUp(peer)),
+  ),
+  ofOthers('ternmq_raft_peer_in_sync', '1 if another member keeps up with the leader', ({ isInSync }) =>
+    Number(isInSync),
+  ),
+  ofOthers('ternmq_raft_peer_lag_bytes', 'Bytes of the log that a connected member does not have', (peer) =>
+    isMemberUp(peer) ? peer.lagBytes : undefined,
+  ),
+  ofOthers(
+    'ternmq_raft_peer_lag_seconds',
+    'Age of the oldest message that a connected member does not have',
+    (peer) => (isMemberUp(peer) ? peer.lagMs / 1000 : undefined),
+  ),
+]
+
+function isLeader({ leader, name }: RaftStatus): boolean {
+  return leader === name
+}
+
+function ofGroup(name: string, help: string, value: (raft: RaftStatus) => number): Metric<Source> {
+  const samples = ({ replication }: Source): Sample[] => {
+    const raft = replication?.raft
+    return raft ? [{ labels: { member: raft.name }, value: value(raft) }] : []
+  }
+  return { name, help, kind: 'gauge', labels: ['member'], samples }
+}
+
+/** @param value undefined if the member has no value now */
+function ofOthers(
+  name: string,
+  help: string,
+  value: (peer: MemberStatus) => number | undefined,
+): Metric<Source> {
+  const samples = ({ replication }: Source): Sample[] => {
+    const raft = replication?.raft
+    if (!raft || !isLeader(raft)) return []
+    return raft.members.flatMap((peer) => {
+      const present = peer.name === raft.name ? undefined : value(peer)
+      return present === undefined ? [] : [{ labels: { peer: peer.name }, value: present }]
+    })
+  }
+  return { name, help, kind: 'gauge', labels: ['peer'], samples }
+}

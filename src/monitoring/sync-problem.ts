@@ -1,0 +1,20 @@
+import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
+
+/**
+ * A member knows how many bytes it lacks, but not their age. This is more than the largest message, which can be
+ * on its way to a member that is in sync.
+ */
+const LAG_BYTES_MAX = 16 * 1024 * 1024
+
+/**
+ * Why the group of a broker could not do without one of the others. Undefined for a broker that accepts messages
+ * itself, and for a copy that is in sync.
+ */
+export function syncProblem(status: ReplicationStatus | undefined): string | undefined {
+  if (status?.role !== 'SLAVE') return undefined
+  const { raft, self } = status
+  if (!raft) return self.isInSync ? undefined : self.problem || 'this slave does not copy a master'
+  if (!raft.members.some(({ name, role }) => name === raft.name && role === 'FOLLOWER'))
+    return 'this member copies the log, and does not vote yet'
+  return self.isInSync && self.lagBytes <= LAG_BYTES_MAX ? undefined : 'this member is behind its leader'
+}

@@ -1,0 +1,186 @@
+import { AclTable } from '../auth/acl-table.ts'
+import { Authorities, type Authority, type Principal, UserAuthority } from '../auth/authority.ts'
+import { SecretBox } from '../auth/secret-box.ts'
+import { UserCopies } from '../auth/user-copies.ts'
+import { UserTable } from '../auth/user-table.ts'
+import { MqError, messageOf } from '../base/errors.ts'
+import type { Host, Random } from '../base/host.ts'
+import { runToEnd } from '../base/steps.ts'
+import type { Turn } from '../base/turn.ts'
+import { Metadata } from '../broker/metadata/metadata.ts'
+import { authAdminHandlers, withoutAuthHandlers } from '../gateways/rocketmq/admin/auth-admin.ts'
+import { SecretReads } from '../gateways/rocketmq/admin/secret-reads.ts'
+import { originKeyOf } from '../protocol/frame/origin.ts'
+import type { HandlerFamily } from '../protocol/frame/request.ts'
+import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
+import { JsonFields } from '../protocol/json/json-fields.ts'
+import type { Config } from '../server/config/settings.ts'
+import { warnOfForeignAccounts } from './foreign-accounts.ts'
+import { PlainAclFile } from './plain-acl-file.ts'
+
+/** Authentication of requests to this process, and signatures for its own requests. */
+export class Auth {
+  /** Undefined if requests need no signature. */
+  readonly authority: Authority | undefined
+  /** The users who can log in: `authority` without the inner credentials. */
+  readonly users: Authority | undefined
+  /** Signs the requests of the broker to NameServers and other brokers. */
+  readonly signer: RequestSigner | undefined
+  /** With it, the dashboard proves the addresses of its users. Undefined if requests need no signature. */
+  readonly originKey: string | undefined
+  /** Handlers for requests that manage users and policies. */
+  readonly handlers: HandlerFamily
+  /** ACL 1.0 accounts, if they are enabled. */
+  readonly plainAcl: PlainAclFile | undefined
+  /** Users and policies for slaves. Undefined without users, or without a secret to encrypt them. */
+  readonly copies: UserCopies | undefined
+  readonly #metadata: Metadata | undefined
+
+  /**
+   * Opens users, policies and accounts, as far as they are enabled.
+   * @param dir folder of users and policies
+   * @throws MqError badSetting, storeUnreadable, badBody
+   */
+  static async open(host: Host, turn: Turn, config: Config, dir: string): Promise<Auth> {
+    if (config.authorizationEnabled && !config.authenticationEnabled) {
+      throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
+    }
+    const plainAcl = config.aclEnable ? await PlainAclFile.open(host, config.plainAclFile) : undefined
+    await warnOfForeignAccounts(host, config, plainAcl)
+    return new Auth({ host, turn, config, dir, plainAcl })
+  }
+
+  private constructor(parts: {
+    host: Host
+    turn: Turn
+    config: Config
+    dir: string
+    plainAcl: PlainAclFile | undefined
+  }) {
+    const { host, turn, config, dir, plainAcl } = parts
+    this.plainAcl = plainAcl
+    plainAcl?.watch()
+    const given = innerCredentials(config)
+    if (!config.authenticationEnabled && !plainAcl) {
+      // other processes can require signatures even if this one does not
+      this.signer = given && new RequestSigner(given)
+      this.handlers = withoutAuthHandlers()
+      return
+    }
+    const inner = given ?? temporaryCredentials(host.random)
+    this.signer = new RequestSigner(inner)
+    this.originKey = originKeyOf(inner.secretKey)
+    const authorities: Authority[] = plainAcl ? [plainAcl] : []
+    this.users = new Authorities(authorities)
+    this.authority = new Authorities([new InnerAuthority(inner), this.users])
+    if (!config.authenticationEnabled) {
+      this.handlers = withoutAuthHandlers()
+      return
+    }
+    host.disk.mkdirSync(dir)
+    const users = new UserTable(SecretBox.open(host.disk, `${dir}/secret.key`, host.random))
+    const acls = new AclTable()
+    const store = { rootDir: dir, flushDiskType: config.flushDiskType }
+    this.#metadata = new Metadata({ host, turn, store, tables: [users, acls] })
+    runToEnd(this.#metadata.opening())
+    const { clock, random } = host
+    const copies =
+      config.haSecret === ''
+        ? undefined
+        : new UserCopies({ users, acls, secret: config.haSecret, clock, random })
+    this.copies = copies
+    this.#metadata.onLine = () => copies?.changed()
+    const initialUser = addSuperUser(users, config)
+    if (users.list('').length === 0 && !plainAcl)
+      host.log.warn(
+        {},
+        'authenticationEnabled is on, but there are no users, so all clients are refused: set initAuthenticationUser to create the first one',
+      )
+    authorities.push(new UserAuthority(users, acls, config.authorizationEnabled))
+    if (config.superUsersReadSecrets)
+      host.log.warn({}, 'superUsersReadSecrets is on: super users can read the secrets of all users')
+    this.handlers = authAdminHandlers({
+      secretReads: new SecretReads(host, config.superUsersReadSecrets),
+      ...{ users, acls, initialUser, authority: this.authority },
+      isCopy: () => copies?.isCopy === true,
+    })
+  }
+
+  /** Stops after everything is on disk. */
+  async close(): Promise<void> {
+    this.plainAcl?.stop()
+    await this.#metadata?.close()
+  }
+}
+
+/** Accepts the requests of this process itself. */
+class InnerAuthority implements Authority {
+  readonly #principal: Principal
+
+  constructor({ accessKey, secretKey }: Credentials) {
+    this.#principal = {
+      name: accessKey,
+      secret: secretKey,
+      isSuper: true,
+      isInner: true,
+      mayDo: () => true,
+      verdict: () => ({ isAllowed: true, reason: `${accessKey} is the user of the brokers themselves` }),
+      refusal: () => undefined,
+    }
+  }
+
+  principal(accessKey: string): Principal | undefined {
+    return accessKey === this.#principal.name ? this.#principal : undefined
+  }
+}
+
+/** Credentials for the NameServer in this process, if none are set. */
+function temporaryCredentials(random: Random): Credentials {
+  return {
+    accessKey: `inner-${random.bytes(12).toString('hex')}`,
+    secretKey: random.bytes(24).toString('base64'),
+  }
+}
+
+function innerCredentials({ innerClientAuthenticationCredentials: text }: Config): Credentials | undefined {
+  if (text === '') return undefined
+  const fields = fieldsOf('innerClientAuthenticationCredentials', text)
+  return {
+    accessKey: required('innerClientAuthenticationCredentials', fields, 'accessKey'),
+    secretKey: required('innerClientAuthenticationCredentials', fields, 'secretKey'),
+  }
+}
+
+/**
+ * Creates the super user of the settings. An existing user keeps its password.
+ * @returns its name
+ */
+function addSuperUser(users: UserTable, config: Config): string | undefined {
+  const { initAuthenticationUser } = config
+  if (initAuthenticationUser === '') return undefined
+  const fields = fieldsOf('initAuthenticationUser', initAuthenticationUser)
+  const username = required('initAuthenticationUser', fields, 'username')
+  const password = required('initAuthenticationUser', fields, 'password')
+  if (!users.get(username)) users.create(username, { password, userType: 'Super' })
+  return username
+}
+
+/** @throws MqError badSetting without the text, which is secret */
+function fieldsOf(setting: string, text: string): JsonFields {
+  try {
+    return JsonFields.ofBody(Buffer.from(text), setting)
+  } catch (error) {
+    const example = `{"${setting === 'initAuthenticationUser' ? 'username":"root","password' : 'accessKey":"inner","secretKey'}":"..."}`
+    throw new MqError(
+      'badSetting',
+      `${setting} must be a JSON object such as ${example}: ${messageOf(error).slice(0, 60)}`,
+      { cause: error },
+    )
+  }
+}
+
+function required(setting: string, fields: JsonFields, name: string): string {
+  const text = fields.optionalText(name)
+  if (text) return text
+  throw new MqError('badSetting', `${setting} must have ${name}`)
+}

@@ -1,0 +1,98 @@
+import { dirname } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { PlainAccount } from '../auth/plain-accounts.ts'
+import { readFile, replaceFileSync } from '../base/atomic-file.ts'
+import { MqError } from '../base/errors.ts'
+import type { Disk, Host } from '../base/host.ts'
+import type { Config } from '../server/config/settings.ts'
+import { PlainAclFile } from './plain-acl-file.ts'
+
+/**
+ * Warns of accounts and users that RocketMQ would read and TernMQ does not, until they are copied.
+ * Their files should stay: RocketMQ needs them after a return.
+ * @param plainAcl the accounts that TernMQ has
+ */
+export async function warnOfForeignAccounts(
+  host: Host,
+  config: Config,
+  plainAcl: PlainAclFile | undefined,
+): Promise<void> {
+  const { disk, log } = host
+  const { authenticationEnabled, plainAclFile, storePathRootDir } = config
+  const aclDir = `${dirname(plainAclFile)}/acl`
+  const files: string[] = []
+  for (const name of plainAcl ? accountFilesIn(disk, aclDir) : [])
+    if (!(await isCopied(host, `${aclDir}/${name}`, plainAcl?.accounts ?? []))) files.push(name)
+  if (files.length > 0)
+    log.warn(
+      {},
+      `the accounts in ${aclDir} (${files.join(', ')}) are not read. Copy them: ternmq acl copy-accounts ${aclDir} ${plainAclFile}`,
+    )
+  const usersDir = `${storePathRootDir}/config/users`
+  // one is that of initAuthenticationUser
+  if (
+    authenticationEnabled &&
+    namesIn(disk, usersDir).length > 0 &&
+    storedUserCount(disk, storePathRootDir) <= 1
+  )
+    log.warn(
+      {},
+      `the RocketMQ users in ${usersDir} are not read. Copy them from a running RocketMQ broker: ` +
+        'ternmq mqadmin copyUser -f <that broker> -t <this broker>, and the same with copyAcl (docs/migration/from-rocketmq.md)',
+    )
+}
+
+/** Number of TernMQ's ACL 2.0 users in a store, at its last stop or later. */
+export function storedUserCount(disk: Disk, rootDir: string): number {
+  const text = readFile(disk, `${rootDir}/auth/config/users.json`)?.toString() ?? ''
+  return text.match(/"sealedPassword"\s*:/g)?.length ?? 0
+}
+
+/** False for an invalid file too: the command that copies it names the mistake. */
+async function isCopied(host: Host, path: string, known: readonly PlainAccount[]): Promise<boolean> {
+  try {
+    const { accounts } = await PlainAclFile.open(host, path)
+    const keys = new Set(known.map(({ accessKey }) => accessKey))
+    return accounts.every(({ accessKey }) => keys.has(accessKey))
+  } catch (error) {
+    if (error instanceof MqError) return false
+    throw error
+  }
+}
+
+/**
+ * Adds the accounts of the files in a folder to plain_acl.yml, which is created if it is missing.
+ * @returns the access keys of those that it did not have
+ * @throws MqError before any change, if a file is invalid or two accounts with one key differ
+ */
+export async function copyAccounts(host: Host, dir: string, path: string): Promise<string[]> {
+  const { disk } = host
+  const sources = accountFilesIn(disk, dir).map((name) => `${dir}/${name}`)
+  if (sources.length === 0)
+    throw new MqError('notFound', `${dir} has no .yml files: name RocketMQ's folder conf/acl`)
+  const isThere = disk.statSync(path) !== undefined
+  const found = new Map<string, { readonly account: PlainAccount; readonly source: string }>()
+  for (const source of isThere ? [path, ...sources] : sources)
+    for (const account of (await PlainAclFile.open(host, source)).accounts) {
+      const first = found.get(account.accessKey) ?? { account, source }
+      if (!isDeepStrictEqual(first.account, account))
+        throw new MqError(
+          'badSetting',
+          `account ${account.accessKey} differs in ${first.source} and ${source}: remove it from one of them`,
+        )
+      found.set(account.accessKey, first)
+    }
+  if (!isThere) replaceFileSync(disk, path, Buffer.from('accounts:\n'))
+  const target = await PlainAclFile.open(host, path)
+  const added = [...found.values()].filter(({ source }) => source !== path).map(({ account }) => account)
+  for (const account of added) target.put(account.accessKey, account)
+  return added.map(({ accessKey }) => accessKey)
+}
+
+function accountFilesIn(disk: Disk, dir: string): string[] {
+  return namesIn(disk, dir).filter((name) => /\.ya?ml$/.test(name))
+}
+
+function namesIn(disk: Disk, dir: string): string[] {
+  return disk.statSync(dir)?.isDirectory ? disk.listSync(dir) : []
+}

@@ -1,0 +1,57 @@
+import { isDeepStrictEqual } from 'node:util'
+import type { Document } from 'yaml'
+import { readYaml, type YamlValue } from '../admin/yaml/yaml-value.ts'
+import type { PlainAccount, PlainAccounts } from '../auth/plain-accounts.ts'
+import { MqError } from '../base/errors.ts'
+import { textOf } from './plain-acl-edit.ts'
+import { type PlainAcl, readPlainAcl } from './plain-acl-format.ts'
+
+/** A change of one account. */
+export interface AclChange {
+  /** Place of the account in the list; the length of the list for a new one. */
+  readonly index: number
+  /** Undefined: it is deleted. */
+  readonly account: PlainAccount | undefined
+  /** Changes a document that has the account at `index`. */
+  edit(document: Document, index: number): void
+}
+
+/** What was read from plain_acl.yml. It never changes. */
+export interface AclContent extends PlainAcl {
+  /** @throws MqError badSetting if the next start would refuse the result */
+  changed(change: AclChange): { readonly content: AclContent; readonly bytes: Buffer }
+}
+
+export function parseAcl(path: string, content: Buffer): YamlValue {
+  return readYaml({ path, content, kind: 'badSetting' })
+}
+
+/** A file that the YAML parser reads as a whole, in one turn of the event loop. */
+export class WholeAcl implements AclContent {
+  readonly accounts: PlainAccounts
+  readonly hasGlobalAddresses: boolean
+  readonly #path: string
+  readonly #bytes: Buffer
+
+  /** @throws MqError badSetting */
+  constructor(path: string, bytes: Buffer) {
+    const { accounts, hasGlobalAddresses } = readPlainAcl(parseAcl(path, bytes))
+    this.accounts = accounts
+    this.hasGlobalAddresses = hasGlobalAddresses
+    this.#path = path
+    this.#bytes = bytes
+  }
+
+  changed({ account, edit, index }: AclChange): { content: WholeAcl; bytes: Buffer } {
+    const expected = this.accounts.spliced(index, account)
+    const { document } = parseAcl(this.#path, this.#bytes)
+    edit(document, index)
+    const bytes = Buffer.from(textOf(document))
+    const content = new WholeAcl(this.#path, bytes)
+    if (isDeepStrictEqual(content.accounts.accounts, expected.accounts)) return { content, bytes }
+    throw new MqError(
+      'badSetting',
+      `${this.#path} cannot be changed by a request, because its accounts are an alias: edit the file`,
+    )
+  }
+}

@@ -1,0 +1,68 @@
+import type { PlainAccount } from '../auth/plain-accounts.ts'
+import { EMPTY_ACCOUNT } from './plain-acl-format.ts'
+
+/** Values that mean what they show: no spaces without quotes, no escapes, only ASCII. */
+const VALUE = String.raw`(?:(\w[\w|=.*%+/@,;{}-]*)|'([ -&(-~]*)'|"([ !#-[\]-~]*)")`
+const END = '(?: +#.*| *)$'
+const FIELD = new RegExp(String.raw`^( *(?:- +)?)(\w+):(?: +(?:${VALUE}|(\[\])))?${END}`)
+const ITEM = new RegExp(`^( *)- +${VALUE}${END}`)
+const EMPTY_LINE = /^ *(#.*)?$/
+const NOTHING = /^(null|Null|NULL)$/
+
+type Account = { -readonly [Key in keyof PlainAccount]: PlainAccount[Key] }
+
+/**
+ * Reads one item of the list `accounts` in its usual form, many times faster than the YAML parser.
+ * @returns undefined for any other form, valid or not: the YAML parser decides then
+ */
+export function readUsualAccount(text: string): PlainAccount | undefined {
+  const reader = new EntryReader()
+  return text.split('\n').every((line) => reader.read(line)) ? reader.account : undefined
+}
+
+class EntryReader {
+  readonly account: Account = { ...EMPTY_ACCOUNT }
+  readonly #keys = new Set<string>()
+  #keyColumn = -1
+  /** The list that may get items, and the column of their dashes. */
+  #list: string[] | undefined
+  #itemColumn = -1
+
+  read(line: string): boolean {
+    const field = FIELD.exec(line)
+    if (field) return this.#field(field)
+    const item = ITEM.exec(line)
+    return item ? this.#item(item) : EMPTY_LINE.test(line)
+  }
+
+  #field([, start = '', key = '', plain, single, double, brackets]: RegExpExecArray): boolean {
+    const isFirst = this.#keyColumn < 0
+    if (isFirst) this.#keyColumn = start.length
+    if (start.includes('-') !== isFirst || start.length !== this.#keyColumn) return false
+    if (this.#keys.has(key) || !Object.hasOwn(EMPTY_ACCOUNT, key) || NOTHING.test(plain ?? '')) return false
+    this.#keys.add(key)
+    this.#list = undefined
+    return this.#set(key as keyof Account, plain ?? single ?? double, brackets !== undefined)
+  }
+
+  #set(key: keyof Account, value: string | undefined, isEmptyList: boolean): boolean {
+    if (key === 'topicPerms' || key === 'groupPerms') {
+      const list: string[] = []
+      this.account[key] = list
+      if (!isEmptyList) this.#list = list
+      this.#itemColumn = -1
+      return value === undefined
+    }
+    if (value === undefined) return !isEmptyList
+    if (key === 'admin') this.account.admin = value === 'true'
+    else this.account[key] = value
+    return key !== 'admin' || value === 'true' || value === 'false'
+  }
+
+  #item([, start = '', plain, single, double]: RegExpExecArray): boolean {
+    if (this.#itemColumn < 0) this.#itemColumn = start.length
+    if (!this.#list || start.length !== this.#itemColumn || start.length < this.#keyColumn) return false
+    this.#list.push(plain ?? single ?? double ?? '')
+    return !NOTHING.test(plain ?? '')
+  }
+}

@@ -1,0 +1,62 @@
+import type { YamlValue } from '../admin/yaml/yaml-value.ts'
+import { type PlainAccount, PlainAccounts } from '../auth/plain-accounts.ts'
+
+/** What plain_acl.yml has. */
+export interface PlainAcl {
+  readonly accounts: PlainAccounts
+  readonly hasGlobalAddresses: boolean
+}
+
+/** An account with the values of missing keys. */
+export const EMPTY_ACCOUNT: PlainAccount = {
+  accessKey: '',
+  secretKey: '',
+  whiteRemoteAddress: '',
+  admin: false,
+  defaultTopicPerm: 'DENY',
+  defaultGroupPerm: 'DENY',
+  topicPerms: [],
+  groupPerms: [],
+}
+
+/**
+ * Refuses unknown keys: a misspelt one could hide a DENY.
+ * @throws MqError
+ */
+export function readPlainAcl(content: YamlValue): PlainAcl {
+  // RocketMQ adds dataVersion when it changes the file
+  const fields = content.fields(['accounts', 'globalWhiteRemoteAddresses', 'dataVersion'])
+  const accounts = fields.accounts.list().map(readAccount)
+  return {
+    accounts: fields.accounts.check(() => new PlainAccounts(accounts)),
+    hasGlobalAddresses: linesOf(fields.globalWhiteRemoteAddresses).length > 0,
+  }
+}
+
+function readAccount(entry: YamlValue): PlainAccount {
+  const fields = entry.fields(Object.keys(EMPTY_ACCOUNT) as (keyof PlainAccount)[])
+  const account = {
+    accessKey: fields.accessKey.text(),
+    secretKey: fields.secretKey.text(),
+    whiteRemoteAddress: fields.whiteRemoteAddress.given?.text() ?? EMPTY_ACCOUNT.whiteRemoteAddress,
+    admin: fields.admin.given?.flag() ?? EMPTY_ACCOUNT.admin,
+    defaultTopicPerm: fields.defaultTopicPerm.given?.text() ?? EMPTY_ACCOUNT.defaultTopicPerm,
+    defaultGroupPerm: fields.defaultGroupPerm.given?.text() ?? EMPTY_ACCOUNT.defaultGroupPerm,
+    topicPerms: linesOf(fields.topicPerms),
+    groupPerms: linesOf(fields.groupPerms),
+  }
+  const { accessKey, secretKey } = account
+  // one value at a time, so that an error has its line
+  const check = (value: YamlValue, part: Partial<PlainAccount>): unknown =>
+    value.check(() => new PlainAccounts([{ ...EMPTY_ACCOUNT, accessKey, secretKey, ...part }]))
+  check(entry, {})
+  for (const key of ['whiteRemoteAddress', 'defaultTopicPerm', 'defaultGroupPerm'] as const)
+    check(fields[key], { [key]: account[key] })
+  for (const key of ['topicPerms', 'groupPerms'] as const)
+    for (const line of fields[key].list()) if (line.given) check(line, { [key]: [line.text()] })
+  return account
+}
+
+function linesOf(list: YamlValue): string[] {
+  return list.list().flatMap((line) => line.given?.text() ?? [])
+}

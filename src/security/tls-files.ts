@@ -1,0 +1,280 @@
+import { statSync } from 'node:fs'
+import { MqError, messageOf } from '../base/errors.ts'
+import { secureContextOf } from '../base/host/real/tls-credentials.ts'
+import type { Clock, Logger, NetSecurity, Siblings, Timer, TlsCredentials } from '../base/host.ts'
+import { unquoted } from '../base/written/odd-text.ts'
+import type { Config } from '../server/config/settings.ts'
+import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
+import { readPem } from './pem-file.ts'
+
+const CHECK_INTERVAL_MS = 10_000
+
+/** Paths of the parts of credentials; '' for missing parts. */
+interface CredentialPaths {
+  /** First part of the names of their settings, for errors. */
+  readonly prefix: 'tlsServer' | 'tlsClient'
+  readonly certificate: string
+  readonly privateKey: string
+  readonly passphrase: string
+  readonly trusted: string
+}
+
+/**
+ * The certificates and keys of the settings. Changed files are read again, and used for new
+ * connections. Invalid and expired files are logged, and the previous ones stay in use.
+ */
+export class TlsFiles {
+  readonly #config: Config
+  readonly #clock: Clock
+  readonly #log: Logger
+  readonly #platform: string
+  readonly #siblings: Siblings | undefined
+  readonly #server: CredentialFiles | undefined
+  readonly #client: CredentialFiles | undefined
+  #timer: Timer | undefined
+
+  /**
+   * @param platform the operating system, as in `process.platform`
+   * @throws MqError badSetting when a file is missing or invalid, or settings contradict each other
+   */
+  constructor(
+    config: Config,
+    parts: { readonly clock: Clock; readonly log: Logger; readonly siblings?: Siblings | undefined },
+    platform: string = process.platform,
+  ) {
+    this.#platform = platform
+    this.#config = config
+    this.#clock = parts.clock
+    this.#log = parts.log
+    this.#siblings = parts.siblings
+    const { tlsServerMode, tlsServerCertPath, tlsServerKeyPath, tlsServerTrustCertPath } = config
+    if (tlsServerMode === 'enforcing' && (tlsServerCertPath === '' || tlsServerKeyPath === '')) {
+      throw new MqError(
+        'badSetting',
+        'tlsServerMode enforcing requires tlsServerCertPath and tlsServerKeyPath: set both',
+      )
+    }
+    if (config.tlsServerNeedClientAuth !== 'none' && tlsServerTrustCertPath === '') {
+      throw new MqError(
+        'badSetting',
+        `tlsServerNeedClientAuth ${config.tlsServerNeedClientAuth} requires tlsServerTrustCertPath, the authorities for client certificates`,
+      )
+    }
+    if (tlsServerMode !== 'disabled' && tlsServerCertPath !== '') {
+      this.#server = new CredentialFiles({
+        prefix: 'tlsServer',
+        certificate: tlsServerCertPath,
+        privateKey: tlsServerKeyPath,
+        passphrase: config.tlsServerKeyPassword,
+        trusted: tlsServerTrustCertPath,
+      })
+      this.#warnOfOpenKey(tlsServerKeyPath)
+      this.#warnOfDates(this.#server)
+    }
+    if (config.tlsEnable) {
+      this.#client = new CredentialFiles({
+        prefix: 'tlsClient',
+        certificate: config.tlsClientCertPath,
+        privateKey: config.tlsClientKeyPath,
+        passphrase: config.tlsClientKeyPassword,
+        trusted: config.tlsClientTrustCertPath,
+      })
+      this.#warnOfOpenKey(config.tlsClientKeyPath)
+      this.#warnOfDates(this.#client)
+    }
+  }
+
+  /** TLS settings for the network. Undefined if TLS is off. */
+  get security(): NetSecurity | undefined {
+    const { tlsServerMode, tlsServerNeedClientAuth, tlsClientAuthServer } = this.#config
+    const [server, client] = [this.#server, this.#client]
+    if (!server && !client) return undefined
+    return {
+      server: server && {
+        mode: tlsServerMode === 'enforcing' ? 'enforcing' : 'permissive',
+        clientAuth: tlsServerNeedClientAuth,
+        siblings: tlsServerMode === 'enforcing' ? this.#siblings : undefined,
+        get credentials() {
+          return server.credentials
+        },
+      },
+      client: client && {
+        verifiesServer: tlsClientAuthServer,
+        get ownCertificate() {
+          return server?.credentials.certificate
+        },
+        get credentials() {
+          return client.credentials
+        },
+      },
+    }
+  }
+
+  /** Starts to check the files for changes. */
+  watch(): void {
+    if (!this.hasFiles) return
+    this.#timer = this.#clock.after(CHECK_INTERVAL_MS, () => {
+      this.reload()
+      this.watch()
+    })
+  }
+
+  get hasFiles(): boolean {
+    return this.#server !== undefined || this.#client !== undefined
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  /** Reads the files that have changed. */
+  reload(): void {
+    for (const files of [this.#server, this.#client]) {
+      try {
+        if (files?.reload(this.#clock.nowMs()))
+          this.#log.info({ certificate: files.paths.certificate }, 'certificate read again')
+      } catch (error) {
+        this.#log.error(
+          { error: messageOf(error) },
+          'changed certificate or key is invalid; keeping the previous one',
+        )
+      }
+    }
+  }
+
+  /**
+   * A start with an expired certificate is allowed: plain clients, and those that do not verify it,
+   * can still connect.
+   */
+  #warnOfDates(files: CredentialFiles): void {
+    const problem = files.dateProblem(files.credentials, this.#clock.nowMs())
+    if (problem)
+      this.#log.warn({}, `${problem.reason}. TLS connections that verify it fail: replace the file`)
+  }
+
+  #warnOfOpenKey(path: string): void {
+    // Windows has access lists instead of modes
+    if (path === '' || this.#platform === 'win32') return
+    const { mode } = statSync(path)
+    if ((mode & 0o077) !== 0)
+      this.#log.warn({ path, mode: (mode & 0o777).toString(8) }, 'other users can read the private key')
+  }
+}
+
+/** Credentials from files, as they were last read. */
+class CredentialFiles {
+  readonly paths: CredentialPaths
+  credentials: TlsCredentials
+  #stamp: string
+  /** Time at which changed files become valid. */
+  #validFromMs = Number.POSITIVE_INFINITY
+
+  /** @throws MqError badSetting */
+  constructor(paths: CredentialPaths) {
+    this.paths = paths
+    this.#stamp = this.#readStamp()
+    this.credentials = this.#read()
+  }
+
+  /**
+   * @returns whether changed files are used from now on
+   * @throws MqError badSetting, once for each change
+   */
+  reload(nowMs: number): boolean {
+    const stamp = this.#readStamp()
+    if (stamp === this.#stamp && nowMs < this.#validFromMs) return false
+    this.#stamp = stamp
+    this.#validFromMs = Number.POSITIVE_INFINITY
+    const credentials = this.#read()
+    // a new certificate is used even if the authorities, which are the same as before, have expired
+    const { certificate, trusted } = this.credentials
+    const changed = {
+      certificate: credentials.certificate === certificate ? undefined : credentials.certificate,
+      trusted: credentials.trusted === trusted ? undefined : credentials.trusted,
+    }
+    const problem = this.dateProblem(changed, nowMs)
+    if (problem) {
+      this.#validFromMs = problem.fromMs
+      throw new MqError('badSetting', problem.reason)
+    }
+    this.credentials = credentials
+    return true
+  }
+
+  /** Why the own certificate, or all authorities, are not valid at this time. */
+  dateProblem({ certificate = '', trusted = '' }: TlsCredentials, nowMs: number): DateProblem | undefined {
+    const { paths } = this
+    const own = dateProblemOf(certificatesIn(certificate).slice(0, 1), nowMs)
+    if (own) return { ...own, reason: `${paths.prefix}CertPath ${paths.certificate} ${own.reason}` }
+    const authorities = dateProblemOf(certificatesIn(trusted), nowMs)
+    return (
+      authorities && {
+        ...authorities,
+        reason: `${paths.prefix}TrustCertPath ${paths.trusted} ${authorities.reason}`,
+      }
+    )
+  }
+
+  #read(): TlsCredentials {
+    const { certificate, passphrase, prefix, privateKey, trusted } = this.paths
+    const read = (name: string, path: string, wanted: 'CERTIFICATE' | 'PRIVATE KEY'): string | undefined =>
+      path === '' ? undefined : readPem(`${prefix}${name}`, path, wanted)
+    const credentials = {
+      certificate: read('CertPath', certificate, 'CERTIFICATE'),
+      privateKey: read('KeyPath', privateKey, 'PRIVATE KEY'),
+      passphrase: passphrase || undefined,
+      trusted: read('TrustCertPath', trusted, 'CERTIFICATE'),
+    }
+    try {
+      return withPassphrase(credentials)
+    } catch (error) {
+      throw new MqError('badSetting', this.#problemOf(credentials, messageOf(error)), { cause: error })
+    }
+  }
+
+  /** @param reason the message of OpenSSL */
+  #problemOf({ passphrase, privateKey = '' }: TlsCredentials, reason: string): string {
+    const { paths } = this
+    const [certificate, key] = [
+      `${paths.prefix}CertPath ${paths.certificate}`,
+      `${paths.prefix}KeyPath ${paths.privateKey}`,
+    ]
+    if (/mismatch/.test(reason)) return `${key} is not the key of the first certificate in ${certificate}`
+    if (privateKey.includes('ENCRYPTED'))
+      return `${key} is encrypted: ${passphrase ? 'correct' : 'set'} ${paths.prefix}KeyPassword (${reason})`
+    return `${certificate} or ${key} is damaged: ${reason}`
+  }
+
+  /** A text that changes when a file does. */
+  #readStamp(): string {
+    const { certificate, privateKey, trusted } = this.paths
+    return [certificate, privateKey, trusted].map(stampOf).join(' ')
+  }
+}
+
+/**
+ * Removes quotes around the password of the key, unless they belong to it.
+ * @throws MqError badSetting when the credentials are invalid
+ */
+function withPassphrase(credentials: TlsCredentials): TlsCredentials {
+  const { passphrase = '' } = credentials
+  const plain = unquoted(passphrase)
+  try {
+    secureContextOf(credentials)
+    return credentials
+  } catch (error) {
+    if (plain === passphrase) throw error
+    return withPassphrase({ ...credentials, passphrase: plain })
+  }
+}
+
+function stampOf(path: string): string {
+  if (path === '') return ''
+  try {
+    const { mtimeMs, size, ino } = statSync(path)
+    return `${mtimeMs}:${size}:${ino}`
+  } catch (error) {
+    // the next read of the file throws the error
+    return messageOf(error)
+  }
+}
