@@ -26,7 +26,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
   mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
   nestjs: ['base', 'client'],
+  security: ['base', 'protocol', 'auth', 'broker', 'gateways/rocketmq', 'admin'],
+  backup: ['base', 'protocol', 'store', 'replication', 'broker', 'admin'],
+  alerts: ['base', 'protocol', 'broker', 'admin'],
+  monitoring: ['base', 'protocol', 'transport', 'store', 'broker'],
   server: [
+    ...['security', 'backup', 'alerts', 'monitoring'],
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
     ...['gateways/rocketmq', 'gateways/grpc', 'gateways/kafka', 'admin', 'dashboard', 'mcp', 'replication'],
   ],
@@ -58,6 +63,8 @@ const withoutPackages = [
   'gateways/grpc',
   'gateways/kafka',
   'dashboard',
+  'backup',
+  'alerts',
 ]
 
 /** Modules of Node.js that all layers may import, as they depend only on their input. */

@@ -1,4 +1,3 @@
 // What the first check needs. scripts/bundle.mjs puts it into a bundle of its own, so that a server starts
 // without it. Import it only with `import()`.
 export { AlertWatch } from './alert-watch.ts'
-export { httpPost } from '../base/host/real/http-post.ts'

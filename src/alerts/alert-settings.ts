@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
-import { dynamic, integer, type Setting, secret, text, word } from '../base/setting.ts'
+import { dynamic, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
 
 const DAY_MS = 86_400_000
 const count = { min: 0, max: 1_000_000_000_000 }
@@ -37,6 +37,8 @@ export const alertSettings = {
     integer(30_000, { min: 50, max: 600_000, unit: 'ms' }, 'pause between two checks for alerts'),
   ),
 }
+
+export type AlertSettings = ValuesOf<typeof alertSettings>
 
 function webhookUrl(about: string): Setting<string> {
   const setting = secret(about)

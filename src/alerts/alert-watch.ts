@@ -1,3 +1,5 @@
+import { type AlertSettings } from './alert-settings.ts'
+import { endpointText } from '../base/written/address.ts'
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { summariesSeenBy } from '../admin/reports/broker-summaries.ts'
 import { MqError } from '../base/errors.ts'
@@ -9,14 +11,12 @@ import type { AlertCounts } from '../broker/alerts/alerting.ts'
 import type { Broker } from '../broker/broker.ts'
 import { GroupReports } from '../broker/reports/group-reports.ts'
 import type { AlertList } from '../protocol/body/alerts.ts'
-import { endpointText } from '../server/config/addresses.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
-import type { Config } from '../server/config/settings.ts'
 import { AlertBook, type AlertRules } from './alert-book.ts'
 import { logNotices } from './alert-log.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { GROUP_KINDS, groupReadings } from './group-readings.ts'
-import type { Post } from '../base/host/real/http-post.ts'
+import type { Post } from '../base/http-client.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
 import { Webhook } from './webhook.ts'
@@ -25,8 +25,9 @@ import { formatOf } from './webhook-formats.ts'
 export interface WatchParts {
   readonly clock: Clock
   readonly log: Logger
+  readonly post: Post
   /** Changes at run time are visible in it. */
-  readonly config: Config
+  readonly config: AlertSettings & { readonly brokerClusterName: string; readonly brokerName: string }
   /** Undefined while the broker starts, or starts again. */
   readonly broker: () => Broker | undefined
 }
@@ -49,8 +50,8 @@ export class AlertWatch {
   #isTesting = false
   #isStopped = false
 
-  constructor(parts: WatchParts, post: Post) {
-    const { clock, config, log } = parts
+  constructor(parts: WatchParts) {
+    const { clock, config, log, post } = parts
     this.#parts = parts
     this.#origin = { cluster: config.brokerClusterName, broker: config.brokerName }
     if (config.alertWebhookUrl === '') return

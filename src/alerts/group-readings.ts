@@ -1,10 +1,10 @@
+import { type AlertSettings } from './alert-settings.ts'
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { ternmq } from '../admin/output/shell-words.ts'
 import { letterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
 import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.ts'
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
-import type { Config } from '../server/config/settings.ts'
 import type { Reading } from './alert-book.ts'
 
 export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
@@ -12,7 +12,7 @@ export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadL
 /** A figure is fine again below this part of its limit. */
 const FINE_RATIO = 0.8
 
-type Limits = Pick<Config, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
+type Limits = Pick<AlertSettings, 'alertBacklogMessages' | 'alertBacklogAgeMs' | 'alertDeadLetters'>
 
 /** The readings of a group, from the report that `cluster problems` would get from this broker. */
 export function groupReadings(broker: BrokerAddress, report: GroupReport, limits: Limits): Reading[] {

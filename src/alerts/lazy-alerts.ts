@@ -46,8 +46,8 @@ export class LazyAlerts implements Alerting {
   }
 
   async #loaded(): Promise<AlertWatch> {
-    const { AlertWatch, httpPost } = await import('./alert-code.ts')
-    this.#watch ??= new AlertWatch(this.#parts, httpPost)
+    const { AlertWatch } = await import('./alert-code.ts')
+    this.#watch ??= new AlertWatch(this.#parts)
     if (this.#isStopped) await this.#watch.stop()
     return this.#watch
   }

@@ -1,3 +1,4 @@
+import { utcText } from '../base/host/utc-text.ts'
 import type { Alert, AlertEnd } from '../protocol/body/alerts.ts'
 
 /** The broker that has an alert. Its replicas have the same names. */
@@ -19,7 +20,7 @@ export interface Notice extends Origin, Omit<Alert, 'slaveId' | 'sinceMs' | 'isS
 export function startOf(alert: Alert, { broker, cluster }: Origin): Notice {
   const { command, finding, kind, limit, severity, sinceMs, subject, unit, value } = alert
   const id = [cluster, broker, kind, subject].join('/')
-  const since = new Date(sinceMs).toISOString()
+  const since = utcText(sinceMs)
   return {
     ...{ id, status: 'firing', kind, severity, cluster, broker, subject },
     ...{ value, limit, unit, since, finding, command },
@@ -33,7 +34,7 @@ export function endOf(alert: Alert, origin: Origin): Notice | undefined {
     reason && {
       ...startOf(alert, origin),
       status: 'resolved',
-      ended: new Date(endedMs).toISOString(),
+      ended: utcText(endedMs),
       reason,
     }
   )

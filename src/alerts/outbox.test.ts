@@ -1,12 +1,12 @@
+import { type AlertSettings } from './alert-settings.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import type { Logger } from '../base/host.ts'
 import { AlertTable } from '../broker/alerts/alert-table.ts'
 import type { Alert } from '../protocol/body/alerts.ts'
-import type { Config } from '../server/config/settings.ts'
 import { logNotices } from './alert-log.ts'
-import type { Post, Posted } from '../base/host/real/http-post.ts'
+import type { Post, Posted } from '../base/http-client.ts'
 import { type Notice, startOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
 import { Webhook } from './webhook.ts'
@@ -39,7 +39,7 @@ class Delivery {
   readonly webhook: Webhook
   readonly outbox: Outbox
 
-  constructor(format: Config['alertFormat'] = 'json') {
+  constructor(format: AlertSettings['alertFormat'] = 'json') {
     const { clock } = this
     this.webhook = new Webhook({ clock, url, format: formatOf(format, url), post: this.#post })
     this.outbox = new Outbox({

@@ -1,3 +1,5 @@
+import { NO_MASTER } from '../protocol/body/replication-status.ts'
+import { NO_REPLICA } from '../protocol/body/replication-status.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { summariesSeenBy } from '../admin/reports/broker-summaries.ts'
@@ -8,7 +10,6 @@ import type {
   ReplicationStatus,
 } from '../protocol/body/replication-status.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
-import { NO_MASTER, NO_REPLICA } from '../server/replication/replication-parts.ts'
 import type { Reading } from './alert-book.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'
 import { groupReadings } from './group-readings.ts'

@@ -1,5 +1,5 @@
+import { type AlertSettings } from './alert-settings.ts'
 import { terminalText } from '../base/written/terminal-text.ts'
-import type { Config } from '../server/config/settings.ts'
 import { byKindAndStatus, type Notice, sentenceOf } from './notice.ts'
 
 /** What a kind of receiver expects. */
@@ -11,7 +11,7 @@ export interface WebhookFormat {
   readonly errorField?: string
 }
 
-type FormatName = Exclude<Config['alertFormat'], 'auto'>
+type FormatName = Exclude<AlertSettings['alertFormat'], 'auto'>
 
 /** Chats limit the messages per minute, so a storm becomes one message that counts most of it. */
 const CHAT_BATCH_MAX = 1000
@@ -46,7 +46,7 @@ const FORMAT_BY_HOST: ReadonlyMap<string, FormatName> = new Map([
   ['open.larksuite.com', 'feishu'],
 ])
 
-export function formatOf(name: Config['alertFormat'], { hostname }: URL): WebhookFormat {
+export function formatOf(name: AlertSettings['alertFormat'], { hostname }: URL): WebhookFormat {
   return formats[name === 'auto' ? (FORMAT_BY_HOST.get(hostname) ?? 'json') : name]
 }
 

@@ -1,5 +1,5 @@
 import type { Clock } from '../base/host.ts'
-import type { Post, Posted } from '../base/host/real/http-post.ts'
+import type { Post, Posted } from '../base/http-client.ts'
 import type { Notice } from './notice.ts'
 import type { WebhookFormat } from './webhook-formats.ts'
 

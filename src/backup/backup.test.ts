@@ -189,7 +189,7 @@ describe('a backup', () => {
     assert.deepEqual((await machine.restore('/roomy')).warnings, [])
     const { freeBytes, totalBytes } = machine.disk.space('/')
     machine.disk.capacityBytes = 10 * (totalBytes - freeBytes)
-    const config = configOf('/tight', { diskSpaceCleanForciblyRatio: 10 })
+    const config = configOf('/tight', { cleanForciblyRatio: 0.1 })
     const { warnings } = await machine.restore('/tight', { config })
     assert.match(
       warnings.join(),
@@ -335,9 +335,7 @@ describe('a restore', () => {
     const { disk } = machine
     for (const name of ['broker.conf', 'acl.yml']) replaceFileSync(disk, `/${name}`, Buffer.from(name))
     const config = configOf('/store', {
-      aclEnable: true,
-      plainAclFile: '/acl.yml',
-      tlsServerKeyPath: '/gone.key',
+      namedFiles: { plainAclFile: '/acl.yml', tlsServerKeyPath: '/gone.key' },
     })
     const { problems } = await machine.backup({ config, configFile: '/broker.conf' })
     assert.match(problems.join(), /\/gone\.key \(tlsServerKeyPath\) is not in the backup/)

@@ -1,10 +1,10 @@
+import { type BackupSettings } from './backup-settings.ts'
 import { resolve } from 'node:path'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
 import { pushAll } from '../base/lists.ts'
 import type { LockedDisk } from '../base/locked-disk.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
-import type { Config } from '../server/config/settings.ts'
 import { BackupFolder } from './backup-folder.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
@@ -26,7 +26,7 @@ import { refuseNested, sourcesOf } from './store-layout.ts'
 
 export interface BackupOrder {
   /** Settings of the broker. */
-  readonly config: Config
+  readonly config: BackupSettings
   /** The file that they come from. */
   readonly configFile: string | undefined
   /** The folder of the backups. */
@@ -192,17 +192,9 @@ class BackupRun {
 
   /** Copies the settings file, and the files that settings name. */
   async #saveSettingFiles(): Promise<SettingFile[]> {
-    const { disk } = this.#host
     const { config, configFile = '' } = this.#order
-    const named = {
-      configFile,
-      plainAclFile: config.aclEnable ? config.plainAclFile : '',
-      // the NameServer creates it with its first key
-      kvConfigPath: config.kvConfigPath && disk.statSync(config.kvConfigPath) ? config.kvConfigPath : '',
-      ...Object.fromEntries(Object.entries(config).filter(([name]) => /^tls\w+Path$/.test(name))),
-    }
     const saved: SettingFile[] = []
-    for (const [setting, path] of Object.entries(named)) {
+    for (const [setting, path] of Object.entries({ configFile, ...config.namedFiles })) {
       const file = path === '' ? undefined : this.#open(setting, path)
       if (!file) continue
       try {

@@ -77,7 +77,7 @@ export function restoreOutcome(clock: Clock, { config }: RestoreOrder, result: R
           `The log was in ${manifest.storePathCommitLog}, and is in the store now: remove storePathCommitLog from the settings.`,
         ]
       : []),
-    ...startAdvice(manifest, config.mappedFileSizeCommitLog),
+    ...startAdvice(manifest, config.storeAt('').commitLogFileBytes),
     ...warnings,
   ]
   const record = {

@@ -1,3 +1,4 @@
+import { type BackupSettings } from './backup-settings.ts'
 import { basename, dirname, resolve } from 'node:path'
 import { backupOf, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
@@ -11,8 +12,6 @@ import { offsetName, writeAll } from '../store/files/file-sequence.ts'
 import { MessageStore } from '../store/message-store.ts'
 import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
-import { storeSettingsOf } from '../server/config/broker-config.ts'
-import type { Config } from '../server/config/settings.ts'
 import { BackupFolder } from './backup-folder.ts'
 import { readStored } from './check-backup.ts'
 import { lockFolder } from './folder-lock.ts'
@@ -28,7 +27,7 @@ import {
   storedIn,
 } from './manifest.ts'
 import { RestoreTarget, SETTINGS_DIR } from './restore-target.ts'
-import { configAt, placeOf, refuseNested } from './store-layout.ts'
+import { refuseNested } from './store-layout.ts'
 
 /** Files that the rebuild of the queues reads. It would change some of the others. */
 const FOR_REBUILD = /^ternmq\/(holes|cut\/|format\.json)/
@@ -38,7 +37,7 @@ const STEPS_PER_BREATH = 256
 
 export interface RestoreOrder {
   /** Says where the store goes. */
-  readonly config: Config
+  readonly config: BackupSettings
   readonly configFile: string | undefined
   /** The folder of the backups. */
   readonly dir: string
@@ -93,10 +92,10 @@ export async function restoreBackup(host: Host, job: Job, order: RestoreOrder): 
 }
 
 /** A broker deletes its oldest messages within seconds of its start if their disk is too full. */
-function spaceWarnings({ disk, memoryBytes }: Host, config: Config, { stores }: Manifest): string[] {
+function spaceWarnings({ disk }: Host, config: BackupSettings, { stores }: Manifest): string[] {
   const percent = (ratio: number): string => `${Math.round(ratio * 100)} %`
   for (const { dir } of stores.filter(({ log }) => log && log.files.length > 0)) {
-    const settings = storeSettingsOf(configAt(config, dir), { memoryBytes, processId: 0 })
+    const settings = config.storeAt(dir)
     const { cleanForciblyRatio, isCleanForciblyEnabled } = settings.retention
     const space = logSpaceOf(disk, settings)
     if (isCleanForciblyEnabled && usedRatioOf(space) > cleanForciblyRatio)
@@ -170,8 +169,7 @@ class RestoreRun {
 
   /** @returns the number of records */
   async #writeStore(disk: Disk, { dir, files, log }: SavedStore): Promise<number> {
-    const config = configAt(this.#order.config, dir)
-    const settings = storeSettingsOf(config, { memoryBytes: this.#host.memoryBytes, processId: 0 })
+    const settings = this.#order.config.storeAt(dir)
     const paths = new Set(files.map(({ path }) => path))
     // a start falls back to the previous version of a file, but might not notice damage of the newest
     const usable = files.filter(
@@ -298,7 +296,7 @@ class RestoreRun {
   #makeDir(disk: Disk, dir: string): void {
     const { config } = this.#order
     disk.mkdirSync(dir)
-    const tops = [config.storePathRootDir, ...allLogDirs(placeOf(config))]
+    const tops = [config.storePathRootDir, ...allLogDirs(config.storeAt(''))]
     for (
       let each = dir;
       tops.some((top) => each.startsWith(top)) && !this.#dirs.has(each);

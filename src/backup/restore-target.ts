@@ -1,3 +1,4 @@
+import { type BackupSettings } from './backup-settings.ts'
 import { dirname, resolve } from 'node:path'
 import { readFile, writeWhole } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
@@ -6,10 +7,8 @@ import { deleteBelow } from '../store/files/delete-below.ts'
 import { filesIn, isInSequence } from '../store/files/file-folders.ts'
 import { syncOuterDir } from '../store/files/store-dirs.ts'
 import { allLogDirs } from '../store/store-settings.ts'
-import type { Config } from '../server/config/settings.ts'
 import { restoreMarkOf } from './restore-mark.ts'
 import { STATE_DIRS } from './state-files.ts'
-import { configAt, placeOf } from './store-layout.ts'
 
 /** Folder of the store for the files that were outside of it. */
 export const SETTINGS_DIR = 'restored-settings'
@@ -30,8 +29,8 @@ export class RestoreTarget {
    * @param dirs see `SavedStore.dir`
    * @param configFile it may be in the store
    */
-  constructor(config: Config, dirs: readonly string[], configFile: string | undefined) {
-    const places = ['', ...dirs].map((dir) => placeOf(configAt(config, dir)))
+  constructor(config: BackupSettings, dirs: readonly string[], configFile: string | undefined) {
+    const places = ['', ...dirs].map((dir) => config.storeAt(dir))
     this.#rootDir = config.storePathRootDir
     this.#storeDirs = [...new Set(places.map(({ rootDir }) => rootDir))]
     this.#logDirs = [...new Set(places.flatMap(allLogDirs).map((dir) => resolve(dir)))]

@@ -10,7 +10,6 @@ import { findLostLog } from '../store/recovery/lost-log.ts'
 import { PositionsFile } from '../store/recovery/recovery-positions.ts'
 import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
-import { storeSettingsOf } from '../server/config/broker-config.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
 import { LiveLog, StoreMoved, whileThere } from './live-log.ts'
@@ -58,7 +57,7 @@ export class StoreBackup {
   constructor(parts: StoreBackupParts, source: Source) {
     this.#parts = parts
     this.#source = source
-    this.#settings = storeSettingsOf(source.config, { memoryBytes: 0, processId: 0 })
+    this.#settings = source.settings
     this.#worn = new WornDisk(parts.disk, SILENT_LOG)
   }
 

@@ -1,15 +1,13 @@
+import { type BackupSettings } from './backup-settings.ts'
+import { hasLogOrQueues } from '../store/files/store-dirs.ts'
 import { resolve } from 'node:path'
 import { errnoOf, MqError } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { hasMetadata } from '../broker/metadata/metadata.ts'
 import { type Found, RaftFolder } from '../replication/raft/log/raft-folder.ts'
-import { allLogDirs, type StorePlace } from '../store/store-settings.ts'
-import { logPlaceOf } from '../server/config/broker-config.ts'
+import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
 import { isMemberStore, replicasIn } from '../replication/replica-folder.ts'
-import type { Config } from '../server/config/settings.ts'
-import { withStoreOf } from '../server/system/broker-plans.ts'
-import { holdsMessages } from '../server/system/store-contents.ts'
 import type { SavedStore } from './manifest.ts'
 
 const READS_MAX = 5
@@ -18,45 +16,34 @@ const READS_MAX = 5
 export interface Source {
   /** See `SavedStore.dir`. */
   readonly dir: string
-  readonly config: Config
+  readonly settings: StoreSettings
   readonly hasBroker: boolean
-}
-
-export function placeOf(config: Config): StorePlace {
-  return { rootDir: config.storePathRootDir, ...logPlaceOf(config) }
-}
-
-/** The settings with the store in a `SavedStore.dir`. */
-export function configAt(config: Config, dir: string): Config {
-  return [...dir.matchAll(/(shard|replica)-(\d+)/g)].reduce(
-    (outer, [, kind, index]) => withStoreOf(outer, kind === 'shard' ? 'shard' : 'replica', Number(index)),
-    config,
-  )
 }
 
 /**
  * The stores below `storePathRootDir`: its own, those of its shards, and one of each group of `--replicas`.
  * That one is restored as the first member, which begins the group again.
  */
-export function sourcesOf(disk: Disk, config: Config): Source[] {
+export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
   const shards = disk.listSync(config.storePathRootDir).filter((name) => /^shard-\d{1,3}$/.test(name))
   return ['', ...shards].flatMap((dir) => {
-    const group = configAt(config, dir)
-    const own = { dir, config: group, hasBroker: hasBroker(disk, group) }
-    const members = replicasIn(disk, group.storePathRootDir)
-      .map((index) => withStoreOf(group, 'replica', index))
+    const group = config.storeAt(dir)
+    const memberDir = (index: number): string => `${dir && `${dir}/`}replica-${index}`
+    const own = { dir, settings: group, hasBroker: hasBroker(disk, group) }
+    const members = replicasIn(disk, group.rootDir)
+      .map((index) => config.storeAt(memberDir(index)))
       .filter((member) => hasBroker(disk, member))
-      .map((member) => ({ member, rank: rankOf(disk, member.storePathRootDir) }))
+      .map((member) => ({ member, rank: rankOf(disk, member.rootDir) }))
       .sort((one, other) => compareRanks(other.rank, one.rank))
     const best = members[0]?.member
-    return best ? [own, { dir: `${dir && `${dir}/`}replica-0`, config: best, hasBroker: true }] : [own]
+    return best ? [own, { dir: memberDir(0), settings: best, hasBroker: true }] : [own]
   })
 }
 
-function hasBroker(disk: Disk, config: Config): boolean {
-  const { storePathRootDir: rootDir } = config
+function hasBroker(disk: Disk, place: StorePlace): boolean {
+  const { rootDir } = place
   const signs = ['ternmq/positions', 'ternmq/journal', 'config/topics.json']
-  return holdsMessages(disk, config) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
+  return hasLogOrQueues(disk, place) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
 }
 
 /**
@@ -115,10 +102,10 @@ export function refuseIncomplete(disk: Disk, rootDir: string): void {
  * Refuses a folder of backups that is in a folder of the store, or contains one.
  * @throws MqError invalidParameter
  */
-export function refuseNested(disk: Disk, config: Config, backupDir: string): void {
+export function refuseNested(disk: Disk, config: BackupSettings, backupDir: string): void {
   const real = (path: string): string => `${(disk.realPathSync?.(resolve(path)) ?? path).replace(/\/$/, '')}/`
   const backups = real(backupDir)
-  const dirs = [config.storePathRootDir, ...allLogDirs(logPlaceOf(config))]
+  const dirs = [config.storePathRootDir, ...allLogDirs(config.storeAt(''))]
   const dir = dirs.find((each) => backups.startsWith(real(each)) || real(each).startsWith(backups))
   if (dir === undefined) return
   throw new MqError(

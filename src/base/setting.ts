@@ -1,4 +1,4 @@
-import { isIPv6 } from 'node:net'
+import { isIP } from './host/ip-version.ts'
 import { MqError } from './errors.ts'
 import { addressesOf, endpointOf, isWildcard } from './written/address.ts'
 import { type AmountBounds, amountForm, amountOf } from './written/amounts.ts'
@@ -30,6 +30,11 @@ export interface Setting<Value> {
   readonly parse: (name: string, text: string) => Value
   /** Formats the value for a properties file. */
   readonly print: (value: Value) => string
+}
+
+/** A value for each setting of a table. */
+export type ValuesOf<Table extends Record<string, { readonly fallback: unknown }>> = {
+  readonly [Name in keyof Table]: Table[Name]['fallback']
 }
 
 function bad(name: string, expected: string, text: string): MqError {
@@ -146,7 +151,7 @@ export function dialedAddress(about: string, example: string): Setting<string> {
       const address = setting.parse(name, given)
       if (address === '') return address
       const { host, port } = endpointOf(address)
-      const isHost = /^[\w.-]+$/.test(host) || (isIPv6(host) && address.startsWith('['))
+      const isHost = /^[\w.-]+$/.test(host) || (isIP(host) === 6 && address.startsWith('['))
       if (isHost && port > 0 && !isWildcard(host)) return address
     } catch (cause) {
       refusal.cause = cause

@@ -1,9 +1,9 @@
-import { RealClock } from '../base/host/real/real-clock.ts'
+import { type Clock } from '../base/host.ts'
+import { type ProcessUsage } from '../base/process-usage.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { MemoryBudget } from '../transport/memory-budget.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
-import { type LoopFigures, LoopWatch } from '../base/host/real/loop-watch.ts'
 import { boundTo, type Metric, type Sample } from '../base/metric.ts'
 import { MetricsText } from './metrics-text.ts'
 import { processMetrics } from './process-metrics.ts'
@@ -15,6 +15,8 @@ export const SERIES_PER_SLICE = 2048
 
 /** The parts of a process that have metrics. */
 export interface MetricsSource {
+  readonly clock: Clock
+  readonly usage: ProcessUsage
   /** Undefined in a process without a broker. */
   readonly broker: Broker | undefined
   /** Number of lines that the output of the log did not take. */
@@ -25,18 +27,11 @@ export interface MetricsSource {
   readonly labels?: Sample['labels']
 }
 
-/** Created at the first reading: nothing is measured before. */
-let loopWatch: LoopWatch | undefined
-
-function loopFigures(): LoopFigures {
-  loopWatch ??= new LoopWatch()
-  return loopWatch.read()
-}
-
 /** One reading of the metrics of the process. */
 export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
   return boundTo(processMetrics, {
-    ...loopFigures(),
+    ...source.usage.loop(),
+    usage: source.usage,
     lostLogLines: source.lostLogLines(),
     memory: source.memory,
   })
@@ -57,30 +52,21 @@ export function sharedLabelsOf({ broker, labels }: MetricsSource): Sample['label
 /** Creates the page that Prometheus reads, part by part as the caller takes them. */
 export async function* metricsParts(source: MetricsSource): AsyncGenerator<string> {
   const { broker } = source
-  const text = textFor(broker, sharedLabelsOf(source))
+  const text = textFor(source, sharedLabelsOf(source))
   yield* text.add([...metricsOfProcess(source), ...(broker ? metricsOfBroker(broker) : [])], undefined)
   yield text.takeRest()
 }
 
 /** Like `metricsParts`, with the names of rocketmq-exporter. */
-export async function* exporterParts({ broker, labels = {} }: MetricsSource): AsyncGenerator<string> {
+export async function* exporterParts(source: MetricsSource): AsyncGenerator<string> {
+  const { broker, labels = {}, usage } = source
   if (!broker) return
   const { metricsOfExporter } = await import('./exporter/exporter-code.ts')
-  const text = textFor(broker, labels)
-  yield* text.add(metricsOfExporter(broker, loopFigures()), undefined)
+  const text = textFor(source, labels)
+  yield* text.add(metricsOfExporter(broker, usage.loop()), undefined)
   yield text.takeRest()
 }
 
-function textFor(broker: Broker | undefined, labels: Sample['labels']): MetricsText {
-  return new MetricsText(new WorkSlices(broker?.host.clock ?? new RealClock(), SERIES_PER_SLICE), labels)
-}
-
-/** Returns the whole page at once, for tests. */
-export async function metricsPage(
-  broker: Broker | undefined,
-  partsOf = metricsParts,
-): Promise<{ contentType: string; text: string }> {
-  let text = ''
-  for await (const part of partsOf({ broker, lostLogLines: () => 0 })) text += part
-  return { contentType: METRICS_CONTENT_TYPE, text }
+function textFor({ clock }: MetricsSource, labels: Sample['labels']): MetricsText {
+  return new MetricsText(new WorkSlices(clock, SERIES_PER_SLICE), labels)
 }

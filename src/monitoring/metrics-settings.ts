@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
 import { HOST } from '../base/written/address.ts'
-import { flag, integer, type Setting, secret, text, word } from '../base/setting.ts'
+import { flag, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
 
 const DAY_MS = 86_400_000
 
@@ -55,6 +55,8 @@ export const metricsSettings = {
     expected: 'one IP address or host name, without a port',
   }),
 }
+
+export type MetricsSettings = ValuesOf<typeof metricsSettings>
 
 /** Reads `name:value,name:value`. A value may contain colons, and is empty if it is missing. */
 export function pairsOf(given: string): [string, string][] {

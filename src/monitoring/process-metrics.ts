@@ -1,9 +1,9 @@
-import { isOutOfFiles } from '../base/errors.ts'
+import { type LoopFigures, type ProcessUsage } from '../base/process-usage.ts'
 import type { MemoryBudget } from '../transport/memory-budget.ts'
-import type { LoopWatch } from '../base/host/real/loop-watch.ts'
 import { counter, distinct, gauge, type Metric, one } from '../base/metric.ts'
 
-type Reading = ReturnType<LoopWatch['read']> & {
+type Reading = LoopFigures & {
+  readonly usage: ProcessUsage
   readonly lostLogLines: number
   readonly memory: MemoryBudget | undefined
 }
@@ -12,20 +12,12 @@ type Reading = ReturnType<LoopWatch['read']> & {
 export const processMetrics: readonly Metric<Reading>[] = [
   // `distinct`, as a sum of no samples would be 0
   distinct(
-    gauge('process_resident_memory_bytes', 'Resident memory of the process', [], () => {
-      try {
-        return one(process.memoryUsage.rss())
-      } catch (error) {
-        // Linux has this figure in a file
-        if (isOutOfFiles(error)) return []
-        throw error
-      }
+    gauge('process_resident_memory_bytes', 'Resident memory of the process', [], ({ usage }) => {
+      const bytes = usage.residentBytes()
+      return bytes === undefined ? [] : one(bytes)
     }),
   ),
-  counter('process_cpu_seconds_total', 'CPU time of the process', [], () => {
-    const { system, user } = process.cpuUsage()
-    return one((system + user) / 1_000_000)
-  }),
+  counter('process_cpu_seconds_total', 'CPU time of the process', [], ({ usage }) => one(usage.cpuSeconds())),
   gauge(
     'ternmq_event_loop_lag_seconds',
     'Delay of the event loop: the highest value of any 10 s in the last minute',

@@ -1,3 +1,4 @@
+import { type SecuritySettings } from './security-settings.ts'
 import { AclTable } from '../auth/acl-table.ts'
 import { Authorities, type Authority, type Principal, UserAuthority } from '../auth/authority.ts'
 import { SecretBox } from '../auth/secret-box.ts'
@@ -14,9 +15,15 @@ import { originKeyOf } from '../protocol/frame/origin.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
-import type { Config } from '../server/config/settings.ts'
 import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
+
+interface AuthSettings extends SecuritySettings {
+  readonly storePathRootDir: string
+  readonly flushDiskType: 'ASYNC_FLUSH' | 'SYNC_FLUSH'
+  /** Encrypts the users that replicas copy. */
+  readonly haSecret: string
+}
 
 /** Authentication of requests to this process, and signatures for its own requests. */
 export class Auth {
@@ -41,7 +48,7 @@ export class Auth {
    * @param dir folder of users and policies
    * @throws MqError badSetting, storeUnreadable, badBody
    */
-  static async open(host: Host, turn: Turn, config: Config, dir: string): Promise<Auth> {
+  static async open(host: Host, turn: Turn, config: AuthSettings, dir: string): Promise<Auth> {
     if (config.authorizationEnabled && !config.authenticationEnabled) {
       throw new MqError('badSetting', 'authorizationEnabled requires authenticationEnabled: set both')
     }
@@ -53,7 +60,7 @@ export class Auth {
   private constructor(parts: {
     host: Host
     turn: Turn
-    config: Config
+    config: AuthSettings
     dir: string
     plainAcl: PlainAclFile | undefined
   }) {
@@ -142,7 +149,7 @@ function temporaryCredentials(random: Random): Credentials {
   }
 }
 
-function innerCredentials({ innerClientAuthenticationCredentials: text }: Config): Credentials | undefined {
+function innerCredentials({ innerClientAuthenticationCredentials: text }: AuthSettings): Credentials | undefined {
   if (text === '') return undefined
   const fields = fieldsOf('innerClientAuthenticationCredentials', text)
   return {
@@ -155,7 +162,7 @@ function innerCredentials({ innerClientAuthenticationCredentials: text }: Config
  * Creates the super user of the settings. An existing user keeps its password.
  * @returns its name
  */
-function addSuperUser(users: UserTable, config: Config): string | undefined {
+function addSuperUser(users: UserTable, config: AuthSettings): string | undefined {
   const { initAuthenticationUser } = config
   if (initAuthenticationUser === '') return undefined
   const fields = fieldsOf('initAuthenticationUser', initAuthenticationUser)

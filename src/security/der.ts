@@ -1,3 +1,5 @@
+import { utcText } from '../base/host/utc-text.ts'
+
 // Values in the Distinguished Encoding Rules of ASN.1 (ITU-T X.690), as far as a certificate needs them.
 
 /** The first byte of a value. */
@@ -38,7 +40,7 @@ export function objectId(text: string): Buffer {
 
 /** Years before 2050 have two digits (RFC 5280, 4.1.2.5). */
 export function time(epochMs: number): Buffer {
-  const text = new Date(epochMs).toISOString().replace(/[-:T]|\.\d+/g, '')
+  const text = utcText(epochMs).replace(/[-:T]|\.\d+/g, '')
   return text < '2050'
     ? der(Tag.UTC_TIME, Buffer.from(text.slice(2)))
     : der(Tag.GENERALIZED_TIME, Buffer.from(text))

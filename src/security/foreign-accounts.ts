@@ -1,10 +1,10 @@
+import { type SecuritySettings } from './security-settings.ts'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { PlainAccount } from '../auth/plain-accounts.ts'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
-import type { Config } from '../server/config/settings.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
 
 /**
@@ -14,7 +14,7 @@ import { PlainAclFile } from './plain-acl-file.ts'
  */
 export async function warnOfForeignAccounts(
   host: Host,
-  config: Config,
+  config: SecuritySettings & { readonly storePathRootDir: string },
   plainAcl: PlainAclFile | undefined,
 ): Promise<void> {
   const { disk, log } = host

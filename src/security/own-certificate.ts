@@ -1,5 +1,5 @@
+import { isIP } from '../base/host/ip-version.ts'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { isIP } from 'node:net'
 import { dirname } from 'node:path'
 import { readFile, replaceFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'

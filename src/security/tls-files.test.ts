@@ -1,3 +1,5 @@
+import { type SecuritySettings, securitySettings } from './security-settings.ts'
+import { keyFiles } from '../base/host/real/real-key-files.ts'
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -7,8 +9,6 @@ import { describe, it, type TestContext } from 'node:test'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { testPem, testPemPath } from '../base/host/test-pem.ts'
 import { savedForms } from '../base/written/test-forms.ts'
-import { readConfig } from '../server/config/config.ts'
-import { settings } from '../server/config/settings.ts'
 import { TlsFiles } from './tls-files.ts'
 
 /** Settings for TLS with copies of certificate and key that the test can change. */
@@ -31,14 +31,17 @@ class Setup {
   files(given: Record<string, string> = {}, platform = 'linux'): TlsFiles {
     const note = (_: object, text: string): number => this.logged.push(text)
     const log = { debug() {}, info: note, warn: note, error: note }
-    const file = {
+    const file: Record<string, string> = {
       tlsServerCertPath: join(this.dir, 'server.pem'),
       tlsServerKeyPath: join(this.dir, 'server.key'),
       ...given,
     }
-    const paths = { file: 'broker.conf', 'run time': 'dynamic.json' }
-    const { config } = readConfig({ flags: {}, environment: {}, runTime: {}, file, paths }, log)
-    return new TlsFiles(config, { clock: this.clock, log }, platform)
+    const values = Object.entries(securitySettings).map(([name, { fallback, parse }]) => {
+      const text = file[name]
+      return [name, text === undefined ? fallback : parse(name, text)]
+    })
+    const config: SecuritySettings = Object.fromEntries(values)
+    return new TlsFiles(config, { clock: this.clock, log }, keyFiles(platform))
   }
 }
 
@@ -212,26 +215,5 @@ describe('TlsFiles', () => {
     const setup = new Setup(t)
     setup.files()
     assert.deepEqual(setup.logged, ['other users can read the private key'])
-  })
-})
-
-describe('secret settings', () => {
-  it('are those whose names say so', () => {
-    const secrets = Object.entries(settings).filter(([, { isSecret }]) => isSecret)
-    const named = Object.keys(settings).filter((name) =>
-      /password|secret(?!s)|credential|webhook|exporterHeader|authenticationUser/i.test(name),
-    )
-    assert.deepEqual(secrets.map(([name]) => name).sort(), named.sort())
-    assert.ok(named.length > 0)
-  })
-
-  it('are not shown in errors', () => {
-    assert.throws(
-      () => settings.tlsServerKeyPassword.parse('tlsServerKeyPassword', 'pass\u0000word'),
-      (error) => {
-        assert.ok(!String(error).includes('pass\u0000word'))
-        return true
-      },
-    )
   })
 })

@@ -1,9 +1,8 @@
-import { statSync } from 'node:fs'
+import { type KeyFiles } from '../base/key-files.ts'
+import { type SecuritySettings } from './security-settings.ts'
 import { MqError, messageOf } from '../base/errors.ts'
-import { secureContextOf } from '../base/host/real/tls-credentials.ts'
 import type { Clock, Logger, NetSecurity, Siblings, Timer, TlsCredentials } from '../base/host.ts'
 import { unquoted } from '../base/written/odd-text.ts'
-import type { Config } from '../server/config/settings.ts'
 import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
 
@@ -24,25 +23,22 @@ interface CredentialPaths {
  * connections. Invalid and expired files are logged, and the previous ones stay in use.
  */
 export class TlsFiles {
-  readonly #config: Config
+  readonly #config: SecuritySettings
   readonly #clock: Clock
   readonly #log: Logger
-  readonly #platform: string
+  readonly #files: KeyFiles
   readonly #siblings: Siblings | undefined
   readonly #server: CredentialFiles | undefined
   readonly #client: CredentialFiles | undefined
   #timer: Timer | undefined
 
-  /**
-   * @param platform the operating system, as in `process.platform`
-   * @throws MqError badSetting when a file is missing or invalid, or settings contradict each other
-   */
+  /** @throws MqError badSetting when a file is missing or invalid, or settings contradict each other */
   constructor(
-    config: Config,
+    config: SecuritySettings,
     parts: { readonly clock: Clock; readonly log: Logger; readonly siblings?: Siblings | undefined },
-    platform: string = process.platform,
+    files: KeyFiles,
   ) {
-    this.#platform = platform
+    this.#files = files
     this.#config = config
     this.#clock = parts.clock
     this.#log = parts.log
@@ -61,7 +57,7 @@ export class TlsFiles {
       )
     }
     if (tlsServerMode !== 'disabled' && tlsServerCertPath !== '') {
-      this.#server = new CredentialFiles({
+      this.#server = new CredentialFiles(files, {
         prefix: 'tlsServer',
         certificate: tlsServerCertPath,
         privateKey: tlsServerKeyPath,
@@ -72,7 +68,7 @@ export class TlsFiles {
       this.#warnOfDates(this.#server)
     }
     if (config.tlsEnable) {
-      this.#client = new CredentialFiles({
+      this.#client = new CredentialFiles(files, {
         prefix: 'tlsClient',
         certificate: config.tlsClientCertPath,
         privateKey: config.tlsClientKeyPath,
@@ -153,11 +149,10 @@ export class TlsFiles {
   }
 
   #warnOfOpenKey(path: string): void {
-    // Windows has access lists instead of modes
-    if (path === '' || this.#platform === 'win32') return
-    const { mode } = statSync(path)
+    if (path === '') return
+    const mode = this.#files.modeOf(path) ?? 0
     if ((mode & 0o077) !== 0)
-      this.#log.warn({ path, mode: (mode & 0o777).toString(8) }, 'other users can read the private key')
+      this.#log.warn({ path, mode: mode.toString(8) }, 'other users can read the private key')
   }
 }
 
@@ -165,12 +160,14 @@ export class TlsFiles {
 class CredentialFiles {
   readonly paths: CredentialPaths
   credentials: TlsCredentials
+  readonly #files: KeyFiles
   #stamp: string
   /** Time at which changed files become valid. */
   #validFromMs = Number.POSITIVE_INFINITY
 
   /** @throws MqError badSetting */
-  constructor(paths: CredentialPaths) {
+  constructor(files: KeyFiles, paths: CredentialPaths) {
+    this.#files = files
     this.paths = paths
     this.#stamp = this.#readStamp()
     this.credentials = this.#read()
@@ -218,7 +215,7 @@ class CredentialFiles {
   #read(): TlsCredentials {
     const { certificate, passphrase, prefix, privateKey, trusted } = this.paths
     const read = (name: string, path: string, wanted: 'CERTIFICATE' | 'PRIVATE KEY'): string | undefined =>
-      path === '' ? undefined : readPem(`${prefix}${name}`, path, wanted)
+      path === '' ? undefined : readPem(this.#files, `${prefix}${name}`, path, wanted)
     const credentials = {
       certificate: read('CertPath', certificate, 'CERTIFICATE'),
       privateKey: read('KeyPath', privateKey, 'PRIVATE KEY'),
@@ -226,7 +223,7 @@ class CredentialFiles {
       trusted: read('TrustCertPath', trusted, 'CERTIFICATE'),
     }
     try {
-      return withPassphrase(credentials)
+      return withPassphrase(this.#files, credentials)
     } catch (error) {
       throw new MqError('badSetting', this.#problemOf(credentials, messageOf(error)), { cause: error })
     }
@@ -248,7 +245,7 @@ class CredentialFiles {
   /** A text that changes when a file does. */
   #readStamp(): string {
     const { certificate, privateKey, trusted } = this.paths
-    return [certificate, privateKey, trusted].map(stampOf).join(' ')
+    return [certificate, privateKey, trusted].map((path) => this.#files.stampOf(path)).join(' ')
   }
 }
 
@@ -256,25 +253,14 @@ class CredentialFiles {
  * Removes quotes around the password of the key, unless they belong to it.
  * @throws MqError badSetting when the credentials are invalid
  */
-function withPassphrase(credentials: TlsCredentials): TlsCredentials {
+function withPassphrase(files: KeyFiles, credentials: TlsCredentials): TlsCredentials {
   const { passphrase = '' } = credentials
   const plain = unquoted(passphrase)
   try {
-    secureContextOf(credentials)
+    files.check(credentials)
     return credentials
   } catch (error) {
     if (plain === passphrase) throw error
-    return withPassphrase({ ...credentials, passphrase: plain })
-  }
-}
-
-function stampOf(path: string): string {
-  if (path === '') return ''
-  try {
-    const { mtimeMs, size, ino } = statSync(path)
-    return `${mtimeMs}:${size}:${ino}`
-  } catch (error) {
-    // the next read of the file throws the error
-    return messageOf(error)
+    return withPassphrase(files, { ...credentials, passphrase: plain })
   }
 }

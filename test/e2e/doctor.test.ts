@@ -1,7 +1,7 @@
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
-import { metricsPage } from '#ternmq/monitoring/metrics-page.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'
 import { FREE_PORTS, ServerProcess } from '../harness/server-process.ts'

@@ -1,3 +1,4 @@
+import { sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
@@ -13,7 +14,7 @@ async function answersOf(
   problem?: string,
 ): Promise<string[]> {
   const broker = { replication: status && { status: () => status } } as Broker
-  const serving = { broker, problem: async () => problem, lostLogLines: () => 0 }
+  const serving = { ...sourceOf(broker), problem: async () => problem }
   const http = await startHttp(serving, { host: '127.0.0.1', port: 0 }, 8)
   t.after(() => http.close())
   const ask = async (path: string): Promise<string> => {

@@ -1,4 +1,6 @@
 // Access to the product. No other file of this directory imports from src/.
+import { sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { Command } from 'commander'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
@@ -10,7 +12,6 @@ import { environmentSettings, flagName } from '#ternmq/server/config/config.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { settingNames, settingOf } from '#ternmq/server/config/settings.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
-import { metricsPage } from '#ternmq/monitoring/metrics-page.ts'
 import { METHODS, ROUTES } from '#ternmq/server/http/routes.ts'
 import { System } from '#ternmq/server/system/system.ts'
 
@@ -67,7 +68,7 @@ export async function observeHttp(): Promise<HttpObservation> {
   const system = new System({ host, config, processId: 1, hasNamesrv: true, hasBroker: true })
   await system.start()
   try {
-    return await askAll({ broker: system.broker, problem: async () => undefined, lostLogLines: () => 0 })
+    return await askAll({ ...sourceOf(system.broker), problem: async () => undefined })
   } finally {
     await system.close()
   }

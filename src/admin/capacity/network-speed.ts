@@ -1,29 +1,7 @@
-import type { MachineFacts } from './machine.ts'
-import { readProc } from '../../base/host/real/process-table.ts'
-import type { Disk, Host } from '../../base/host.ts'
+import type { Host } from '../../base/host.ts'
 
-const INTERFACES = '/sys/class/net'
 const CHUNK_BYTES = 256 * 1024
 const CONNECT_MS = 5000
-
-/** The interface with the highest speed that Linux states. Bridges and tunnels do not count. */
-export function fastestLink(disk: Disk): MachineFacts['link'] {
-  const names = disk.listSync(INTERFACES)
-  const devices = names.filter(
-    (name) => disk.statSync(`${INTERFACES}/${name}`)?.isDirectory && isDevice(disk, name),
-  )
-  const links = devices.map((name) => ({ name, mbit: speedOf(name) })).filter(({ mbit }) => mbit > 0)
-  return links.sort((one, other) => other.mbit - one.mbit)[0]
-}
-
-function isDevice(disk: Disk, name: string): boolean {
-  return disk.statSync(`${INTERFACES}/${name}/device`) !== undefined
-}
-
-/** In Mbit/s. 0 or less if the interface is down, or has no speed. */
-function speedOf(name: string): number {
-  return Number(readProc(`${INTERFACES}/${name}/speed`))
-}
 
 /** Bytes per second through a TCP connection whose two ends are in this process. */
 export async function measureLoopback(

@@ -5,9 +5,6 @@ import type { Host } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { connectAs } from '../../client/connect.ts'
 import type { Client } from '../../client/index.ts'
-import { freePort } from '../../server/system/free-ports.ts'
-import { TrialFolder } from '../../base/host/real/trial-folder.ts'
-import { type Settings, TrialProcess } from '../../server/cli/trial-process.ts'
 
 const LOOPBACK = '127.0.0.1'
 
@@ -27,28 +24,44 @@ const COMMON: Settings = {
   maxMessageSize: '5MiB',
 }
 
+export type Settings = Readonly<Record<string, string | number | boolean>>
+
+/** The process of a NameServer or broker. */
+export interface TrialServer {
+  readonly started: Promise<unknown>
+  /** `problem` is empty if clients can use the broker. */
+  ask(): Promise<{ readonly problem: string; readonly isLeader: boolean; readonly usage?: Usage }>
+}
+
+/** A temporary folder in which servers run. */
+export interface TrialSite {
+  start(command: 'namesrv' | 'broker', settings: Settings): TrialServer
+  freePort(address: string, planned: ReadonlySet<number>): Promise<number>
+  /** Ends the servers, and deletes the folder. */
+  remove(): Promise<void>
+}
+
 interface Trial {
-  readonly dir: string
+  readonly site: TrialSite
   readonly shape: TrialShape
   readonly signal: AbortSignal
 }
 
 /** Starts a NameServer and the brokers of a shape, each in a process. */
-export async function startTrialBrokers(host: Host, { dir, shape, signal }: Trial): Promise<TrialBrokers> {
-  const folder = new TrialFolder(dir)
+export async function startTrialBrokers(host: Host, { shape, signal, site }: Trial): Promise<TrialBrokers> {
   const clients: Client[] = []
   const stop = async (): Promise<void> => {
     await Promise.allSettled(clients.map((client) => client.close()))
-    await folder.remove()
+    await site.remove()
   }
   try {
-    const [namesrvPort = 0, ...peerPorts] = await freePorts(host, 1 + shape.replicas)
+    const [namesrvPort = 0, ...peerPorts] = await freePorts(site, 1 + shape.replicas)
     const namesrv = `${LOOPBACK}:${namesrvPort}`
-    await new TrialProcess(folder, 'namesrv', { namesrvPort, storePathRootDir: 'namesrv' }).started
+    await site.start('namesrv', { namesrvPort, storePathRootDir: 'namesrv' }).started
     const brokers = settingsOf(shape, peerPorts).map((own, index) => {
       const { flushDiskType } = shape
       const place = { namesrvAddr: namesrv, storePathRootDir: `broker-${index}`, brokerName: 'trial' }
-      return new TrialProcess(folder, 'broker', { ...COMMON, ...place, flushDiskType, ...own })
+      return site.start('broker', { ...COMMON, ...place, flushDiskType, ...own })
     })
     await Promise.all(brokers.map(({ started }) => started))
     const connect = async (): Promise<Client> => {
@@ -81,8 +94,8 @@ function settingsOf({ replicas }: TrialShape, ports: readonly number[]): Setting
 /** Waits until all brokers are ready and registered, and returns their master or leader. */
 async function whenUsable(
   { clock }: Host,
-  { brokers, cluster, signal }: { brokers: readonly TrialProcess[]; cluster: Cluster; signal: AbortSignal },
-): Promise<TrialProcess> {
+  { brokers, cluster, signal }: { brokers: readonly TrialServer[]; cluster: Cluster; signal: AbortSignal },
+): Promise<TrialServer> {
   const untilMs = clock.monoMs() + READY_MS_MAX
   for (;;) {
     signal.throwIfAborted()
@@ -101,7 +114,7 @@ async function whenUsable(
   }
 }
 
-async function usageOf(leader: TrialProcess): Promise<Usage> {
+async function usageOf(leader: TrialServer): Promise<Usage> {
   const { isLeader, usage } = await leader.ask()
   if (isLeader && usage) return usage
   throw new MqError(
@@ -110,8 +123,8 @@ async function usageOf(leader: TrialProcess): Promise<Usage> {
   )
 }
 
-async function freePorts(host: Host, count: number): Promise<number[]> {
+async function freePorts(site: TrialSite, count: number): Promise<number[]> {
   const ports = new Set<number>()
-  while (ports.size < count) ports.add(await freePort(host, LOOPBACK, ports))
+  while (ports.size < count) ports.add(await site.freePort(LOOPBACK, ports))
   return [...ports]
 }

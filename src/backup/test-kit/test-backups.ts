@@ -1,16 +1,15 @@
+import { type BackupSettings } from '../backup-settings.ts'
+import { testSettings } from '../../store/test-kit/test-store.ts'
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk, Host } from '../../base/host.ts'
-import { SILENT_LOG } from '../../base/silent-log.ts'
 import {
   BrokerFixture,
   type StoreSettings,
   TEST_START_MS,
   testHost,
 } from '../../broker/test-kit/broker-fixture.ts'
-import { readConfig } from '../../server/config/config.ts'
-import type { Config } from '../../server/config/settings.ts'
 import { BackupFolder } from '../backup-folder.ts'
 import { type CheckResult, checkBackups } from '../check-backup.ts'
 import { Job } from '../job.ts'
@@ -19,11 +18,22 @@ import { type RestoreOrder, type RestoreResult, restoreBackup } from '../restore
 
 export const BACKUPS = '/backups'
 
-/** Settings that fit the small store of `testSettings`. */
-export function configOf(storePathRootDir: string, others: Partial<Config> = {}): Config {
-  const given = { paths: { file: '', 'run time': '' }, flags: {}, environment: {}, runTime: {}, file: {} }
-  const small = { mappedFileSizeConsumeQueue: 400, maxHashSlotNum: 50, maxIndexNum: 40 }
-  return { ...readConfig(given, SILENT_LOG).config, ...small, storePathRootDir, ...others }
+interface Others extends Partial<BackupSettings> {
+  readonly cleanForciblyRatio?: number
+}
+
+/** Settings that fit the small store of `testSettings`, except for the size of log files: a backup must find that. */
+export function configOf(rootDir: string, others: Others = {}): BackupSettings {
+  const { cleanForciblyRatio = 0.85, storePathCommitLog = '' } = others
+  const writable = (storePathCommitLog || `${rootDir}/commitlog`).split(',')
+  const store = testSettings({
+    rootDir,
+    commitLogDir: writable[0] ?? '',
+    ...(writable.length > 1 && { commitLogDirs: { writable, readOnly: [] } }),
+    commitLogFileBytes: 1024 ** 3,
+    retention: { ...testSettings().retention, cleanForciblyRatio },
+  })
+  return { storePathRootDir: rootDir, storePathCommitLog, namedFiles: {}, storeAt: () => store, ...others }
 }
 
 /** A simulated machine with stores and a folder of backups. */

@@ -41,3 +41,8 @@ export function addressesOf(given: string | readonly string[]): string[] {
   for (const address of addresses) endpointOf(address)
   return addresses
 }
+
+/** Formats `host:port`. An IPv6 address gets brackets. */
+export function endpointText({ host, port }: Endpoint): string {
+  return `${host.includes(':') && !host.startsWith('[') ? `[${host}]` : host}:${port}`
+}

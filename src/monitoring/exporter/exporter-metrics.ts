@@ -1,5 +1,5 @@
 import type { Broker } from '../../broker/broker.ts'
-import type { LoopFigures } from '../../base/host/real/loop-watch.ts'
+import type { LoopFigures } from '../../base/process-usage.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
 import { clientMetrics } from './client-metrics.ts'
 import { ExporterScrape } from './exporter-scrape.ts'

@@ -1,4 +1,4 @@
-import { type ClientHttp2Session, connect, type IncomingHttpHeaders } from 'node:http2'
+import { type RequestHeaders, type ResponseHeaders, type Uploads } from '../../base/http-client.ts'
 import { JsonMetricsSerializer, ProtobufMetricsSerializer } from '@opentelemetry/otlp-transformer'
 import type { ResourceMetrics } from '@opentelemetry/sdk-metrics'
 import type { Logger } from '../../base/host.ts'
@@ -13,51 +13,38 @@ export interface Collector {
   close?(): void
 }
 
-type Headers = Readonly<Record<string, string>>
-
 /** OTLP over gRPC, on a connection of its own. */
-export function grpcCollector(url: URL, headers: Headers): Collector {
-  let session: ClientHttp2Session | undefined
+export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeaders): Collector {
+  const session = uploads.http2(url.origin)
   const send = (metrics: ResourceMetrics, signal: AbortSignal): Promise<void> =>
     new Promise((resolve, reject) => {
-      session ??= connect(url.origin).on('error', reject)
       const own = {
         ':method': 'POST',
         ':path': GRPC_METHOD,
         'content-type': 'application/grpc',
         te: 'trailers',
       }
-      const stream = session.request({ ...headers, ...own })
-      const check = ({ 'grpc-status': status }: IncomingHttpHeaders): void => {
+      const check = ({ 'grpc-status': status }: ResponseHeaders): void => {
         if (status === '0') resolve()
         else if (status !== undefined)
           reject(new Error(`the collector responds with gRPC status ${Number(status)}`))
       }
       signal.addEventListener('abort', () => reject(signal.reason))
-      stream.on('response', check).on('trailers', check).on('error', reject)
-      stream.on('close', () => reject(new Error('the collector has not responded with gRPC')))
       const body = protobufOf(metrics)
       const prefix = Buffer.alloc(GRPC_PREFIX_BYTES)
       prefix.writeUInt32BE(body.length, 1)
-      stream.resume().end(Buffer.concat([prefix, body]))
+      session.request({ ...headers, ...own }, Buffer.concat([prefix, body]), check).then(() => reject(new Error('the collector has not responded with gRPC')), reject)
     })
-  return { send, close: () => session?.destroy() }
+  return { send, close: () => session.close() }
 }
 
 /** OTLP over HTTP. A URL without a path gets the standard one. */
-export function httpCollector(url: URL, headers: Headers): Collector {
+export function httpCollector(uploads: Uploads, url: URL, headers: RequestHeaders): Collector {
   const target = url.pathname === '/' ? new URL('/v1/metrics', url) : url
   const send = async (metrics: ResourceMetrics, signal: AbortSignal): Promise<void> => {
-    const response = await fetch(target, {
-      method: 'POST',
-      headers: { ...headers, 'content-type': 'application/x-protobuf' },
-      body: protobufOf(metrics),
-      // another server must not get the headers
-      redirect: 'manual',
-      signal,
-    })
-    await response.body?.cancel()
-    if (!response.ok) throw new Error(`the collector responds with HTTP status ${response.status}`)
+    const all = { ...headers, 'content-type': 'application/x-protobuf' }
+    const status = await uploads.post(target, all, protobufOf(metrics), signal)
+    if (status < 200 || status >= 300) throw new Error(`the collector responds with HTTP status ${status}`)
   }
   return { send }
 }

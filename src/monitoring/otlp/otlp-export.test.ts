@@ -1,3 +1,5 @@
+import { realUploads } from '../../base/host/real/real-uploads.ts'
+import { sourceOf } from '../test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { createServer } from 'node:http'
@@ -20,8 +22,8 @@ function opened(t: TestContext): BrokerFixture {
   return test
 }
 
-function readerOf({ broker, clock }: BrokerFixture, isDelta: boolean): OtlpReader {
-  return new OtlpReader({ broker, lostLogLines: () => 0, labels: { env: 'test' } }, clock, isDelta)
+function readerOf({ broker }: BrokerFixture, isDelta: boolean): OtlpReader {
+  return new OtlpReader({ ...sourceOf(broker), labels: { env: 'test' } }, isDelta)
 }
 
 /** Lets the virtual clock run the slices of some work. */
@@ -75,7 +77,7 @@ async function exportTo(
     ...{ metricsInDelta: false, metricsLabel: '', metricsPromExporterHost: '', metricsPromExporterPort: 0 },
   }
   const host = { clock, log: { debug: write, info: write, warn: write, error: write } }
-  const running = startOtlpExport({ host, config, source: { broker, lostLogLines: () => 0 } })
+  const running = startOtlpExport({ host, config, source: sourceOf(broker), uploads: realUploads })
   t.after(() => {
     running.close()
     server.close()

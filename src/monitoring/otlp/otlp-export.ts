@@ -1,10 +1,11 @@
+import { type Uploads } from '../../base/http-client.ts'
+import { type MetricsSettings } from '../metrics-settings.ts'
 import { resourceFromAttributes } from '@opentelemetry/resources'
 import type { ResourceMetrics } from '@opentelemetry/sdk-metrics'
 import { messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { pairsOf, targetUrlOf } from '../metrics-settings.ts'
-import type { Config } from '../../server/config/settings.ts'
 import type { MetricsSource } from '../metrics-page.ts'
 import { type Collector, grpcCollector, httpCollector, logCollector } from './collectors.ts'
 import { OtlpReader } from './otlp-reader.ts'
@@ -14,7 +15,8 @@ const SCOPE = { name: 'broker-meter' }
 
 interface ExportParts {
   readonly host: Pick<Host, 'clock' | 'log'>
-  readonly config: Pick<Config, Extract<keyof Config, `metric${string}`>>
+  readonly config: MetricsSettings
+  readonly uploads: Uploads
   readonly source: MetricsSource
 }
 
@@ -35,7 +37,7 @@ class OtlpExport {
 
   constructor(parts: ExportParts) {
     this.#parts = parts
-    this.#reader = new OtlpReader(parts.source, parts.host.clock, parts.config.metricsInDelta)
+    this.#reader = new OtlpReader(parts.source, parts.config.metricsInDelta)
     this.#timer = this.#scheduled()
   }
 
@@ -89,14 +91,14 @@ class OtlpExport {
   }
 
   #collector(): Collector {
-    const { config, host } = this.#parts
+    const { config, host, uploads } = this.#parts
     if (config.metricsExporterType === 'LOG') return logCollector(host.log)
     const url = new URL(targetUrlOf(config.metricsGrpcExporterTarget))
     const pairs = pairsOf(config.metricsGrpcExporterHeader)
     const headers = Object.fromEntries(pairs.map(([name, value]) => [name.toLowerCase(), value]))
     return config.metricsExporterType === 'OTLP_GRPC'
-      ? grpcCollector(url, headers)
-      : httpCollector(url, headers)
+      ? grpcCollector(uploads, url, headers)
+      : httpCollector(uploads, url, headers)
   }
 
   async #send(collector: Collector, metrics: ResourceMetrics): Promise<void> {

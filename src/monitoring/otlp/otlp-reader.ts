@@ -50,11 +50,12 @@ export class OtlpReader {
   /** A broker that changes its role is replaced, and counts from zero. */
   readonly #ofBrokers = new WeakMap<Broker, Counters>()
 
-  constructor(source: MetricsSource, clock: Clock, isDelta: boolean) {
+  constructor(source: MetricsSource, isDelta: boolean) {
+    const { clock, usage } = source
     this.#source = source
     this.#clock = clock
     this.#isDelta = isDelta
-    this.#ofProcess = new Counters(clock.nowMs() - Math.round(process.uptime() * 1000))
+    this.#ofProcess = new Counters(clock.nowMs() - usage.uptimeMs())
   }
 
   /**

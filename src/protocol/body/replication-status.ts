@@ -196,3 +196,25 @@ function readReplica(fields: JsonFields): ReplicaStatus {
     ...(fields.has('features') && { features: featuresIn(fields) }),
   }
 }
+
+/** The fields of a broker that is not copying. */
+export const NO_REPLICA: ReplicaStatus = {
+  address: '',
+  brokerId: -1,
+  processId: 0,
+  logEnd: 0,
+  lagBytes: 0,
+  lagMs: 0,
+  isInSync: false,
+  bytesPerSecond: 0,
+  problem: '',
+  isDiverged: false,
+}
+
+/** What a broker reports that copies no master. */
+export const NO_MASTER = {
+  masterAddress: '',
+  masterHaAddress: '',
+  masterReadMs: 0,
+  masterWriteMs: 0,
+} as const

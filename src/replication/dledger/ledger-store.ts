@@ -2,7 +2,12 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
 import { isMemberStore } from '../replica-folder.ts'
-import type { Config } from '../../server/config/settings.ts'
+
+interface StartSettings {
+  readonly storePathRootDir: string
+  readonly storePathCommitLog: string
+  readonly acceptLostLog: boolean
+}
 
 /** The folders `dledger-<dLegerSelfId>` of a store. Each has its log in `data`, unless a setting moves it. */
 export function ledgerFolders(disk: Disk, rootDir: string): string[] {
@@ -19,7 +24,7 @@ export function ledgerFolders(disk: Disk, rootDir: string): string[] {
  * @param ledgerLog RocketMQ's setting storePathDLedgerCommitLog
  * @throws MqError badSetting
  */
-export function refuseLedgerStore(disk: Disk, config: Config, ledgerLog: string | undefined): void {
+export function refuseLedgerStore(disk: Disk, config: StartSettings, ledgerLog: string | undefined): void {
   const { acceptLostLog, storePathCommitLog, storePathRootDir: rootDir } = config
   // next to TernMQ files, those of DLedger are outdated
   if (acceptLostLog || disk.statSync(`${rootDir}/ternmq/journal`) || isMemberStore(disk, rootDir)) return

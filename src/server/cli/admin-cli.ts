@@ -75,7 +75,7 @@ function processEnvironment(): CliEnvironment {
     askSecret,
     listenForQuit: () => listenForQuit(() => interrupt.abort()),
     reach: reachWith(host, interrupt.signal),
-    machine: async () => (await import('../../base/host/real/machine-facts.ts')).thisMachine(host, interrupt.signal),
+    machine: async () => (await import('./this-machine.ts')).thisMachine(host, interrupt.signal),
     readParts: (path) => readParts(path, interrupt.signal),
     readFile: (path) => readWrittenFile(path),
     readFileIfThere: (path) => {

@@ -1,4 +1,5 @@
 // The entry of the bundle for `ternmq backup` and `ternmq restore` (scripts/bundle-commands.mjs).
+import { backupSettingsOf } from './backup-settings.ts'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import type { Host } from '../../base/host.ts'
@@ -63,7 +64,7 @@ async function run(host: Host, job: Job, command: BackupCommand): Promise<Backup
   }
   // nothing listens, so no address is insecure
   const line = { flags, file, isInsecureOpen: true, environment: process.env, hasBroker: false }
-  const { values: config } = await loadConfig(host, line)
+  const config = backupSettingsOf(host, (await loadConfig(host, line)).values)
   const { storePathCommitLog, storePathRootDir } = config
   if (command.kind === 'backup') {
     refuseRoot(dir, storePathRootDir)

@@ -1,3 +1,5 @@
+import { realUsage } from '../../base/host/real/real-usage.ts'
+import { endpointText } from '../../base/written/address.ts'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { pino } from 'pino'
@@ -11,7 +13,6 @@ import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
 import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
-import { endpointText } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
 import { pairsOf } from '../../monitoring/metrics-settings.ts'
@@ -235,7 +236,7 @@ function serveHttp(
 }
 
 function servingOf(
-  { config, running, streams }: Starting,
+  { config, host, running, streams }: Starting,
   system: System,
   hasOtherBrokers: boolean,
   dashboard?: Serving['dashboard'],
@@ -245,6 +246,8 @@ function servingOf(
     get broker() {
       return system.broker
     },
+    clock: host.clock,
+    usage: realUsage,
     lostLogLines: () => streams.log.lostCount,
     memory: system.connectionMemory,
     labels: Object.fromEntries(pairsOf(config.values.metricsLabel)),

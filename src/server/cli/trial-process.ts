@@ -1,3 +1,4 @@
+import { type Settings, type TrialServer } from '../../admin/capacity/trial-brokers.ts'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { MqError } from '../../base/errors.ts'
@@ -6,13 +7,11 @@ import type { SettingName } from '../config/settings.ts'
 import { BROKER_QUESTION, type BrokerStarted, type BrokerState } from '../system/supervisor-messages.ts'
 import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
 
-export type Settings = Readonly<Partial<Record<SettingName, string | number | boolean>>>
-
 /** How much of the end of its standard error explains why a process has ended. */
 const ERROR_CHARS = 1000
 
 /** A server that a measurement has started. Like the broker of a supervisor, it stops when this process ends. */
-export class TrialProcess {
+export class TrialProcess implements TrialServer {
   readonly started: Promise<unknown>
   readonly #child: ChildProcess
   readonly #waiting = new Set<(error: Error) => void>()
@@ -39,7 +38,7 @@ export class TrialProcess {
     this.#child.on('close', (code, signal) =>
       this.#fail(new MqError('refused', `a trial ${command} has ended (${errors.trim() || signal || code})`)),
     )
-    this.started = this.#next((message) => 'grpcAddress' in message)
+    this.started = this.#next((message) => !('problem' in message))
   }
 
   ask(): Promise<BrokerState> {

@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
@@ -94,11 +95,6 @@ export function checkPorts(config: Config, isSet: (name: PortName) => boolean): 
       throw new MqError('badSetting', `${other} and ${name} are both ${port}: choose another port for one`)
     names.set(port, name)
   }
-}
-
-/** `127.0.0.1:9876`, `[::1]:9876` */
-export function endpointText({ host, port }: Endpoint): string {
-  return `${isIP(host) === 6 ? `[${host}]` : host}:${port}`
 }
 
 /**

@@ -1,5 +1,4 @@
-import { isAddressRange } from '../../auth/address-range.ts'
-import { MqError } from '../../base/errors.ts'
+import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { HOST } from '../../base/written/address.ts'
 import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
@@ -7,19 +6,7 @@ import { messageRequestModes } from '../../protocol/body/message-request-mode.ts
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 import { alertSettings } from '../../alerts/alert-settings.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
-import {
-  addresses,
-  dialedAddress,
-  dynamic,
-  flag,
-  integer,
-  keyPassword,
-  path,
-  type Setting,
-  secret,
-  text,
-  word,
-} from '../../base/setting.ts'
+import { addresses, dialedAddress, dynamic, flag, integer, path, type Setting, secret, text, word } from '../../base/setting.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -510,47 +497,7 @@ export const settings = {
     ),
   ),
   // authentication and authorization
-  authenticationEnabled: flag(false, 'require requests to be signed by a user'),
-  authorizationEnabled: flag(false, 'apply the permissions of users. Off: each user may do everything'),
-  aclEnable: flag(false, 'require signed requests, and accept the accounts of plainAclFile (ACL 1.0) too'),
-  plainAclFile: path('conf/plain_acl.yml', 'YAML file with the ACL 1.0 accounts'),
-  initAuthenticationUser: secret(
-    'super user to create if it does not exist, {"username":"…","password":"…"}',
-  ),
-  innerClientAuthenticationCredentials: secret(
-    'super user with which the broker signs its requests to NameServers and other brokers, such as its master, {"accessKey":"…","secretKey":"…"}',
-  ),
-  superUsersReadSecrets: flag(
-    false,
-    "let super users read the secret of a user, as copyUser, the login of RocketMQ's dashboard and RocketMQ's proxy require. Each read is logged",
-  ),
-  proxyProtocolAddresses: addressRanges(
-    'load balancers that may send the address of a client with the PROXY protocol. Empty: none',
-  ),
-  // TLS; files may also use RocketMQ's own names, such as tls.server.certPath
-  tlsServerMode: word(
-    'permissive',
-    ['disabled', 'permissive', 'enforcing'],
-    'TLS for clients. permissive: clients may use it, enforcing: they must. Without a certificate, only the port for gRPC has TLS',
-  ),
-  tlsServerCertPath: path('', 'certificate of broker and NameServer with its chain, PEM'),
-  tlsServerKeyPath: path('', 'private key of tlsServerCertPath, PEM'),
-  tlsServerKeyPassword: keyPassword('password of the private key of tlsServerKeyPath'),
-  tlsServerNeedClientAuth: word(
-    'none',
-    ['none', 'optional', 'require'],
-    'whether clients may or must send a certificate. It is always verified',
-  ),
-  tlsServerTrustCertPath: path('', 'certificate authorities for certificates of clients, PEM'),
-  tlsEnable: flag(false, 'use TLS for connections of the broker to NameServers and to its master'),
-  tlsClientAuthServer: flag(true, 'verify the certificates of NameServers and of the master'),
-  tlsClientCertPath: path('', 'certificate that the broker sends to NameServers and to its master, PEM'),
-  tlsClientKeyPath: path('', 'private key of tlsClientCertPath, PEM'),
-  tlsClientKeyPassword: keyPassword('password of the private key of tlsClientKeyPath'),
-  tlsClientTrustCertPath: path(
-    '',
-    'certificate authorities for NameServers and the master, PEM. Empty: those of Node.js',
-  ),
+  ...securitySettings,
   // dashboard
   dashboardMode: word(
     'enabled',
@@ -732,17 +679,6 @@ function delayLevels(about: string): Setting<string> {
     return given
   }
   return { ...setting, bounds: 'delays such as 1s 5m 2h, separated by spaces', parse }
-}
-
-function addressRanges(about: string): Setting<string> {
-  const bounds = 'IP addresses or ranges such as 10.0.0.0/24, joined by "," or ";"'
-  const parse = (settingName: string, given: string): string => {
-    const ranges = given.split(/[\s,;]+/).filter((range) => range !== '')
-    const wrong = ranges.find((range) => !isAddressRange(range))
-    if (wrong === undefined) return ranges.join(',')
-    throw new MqError('badSetting', `${settingName} must be ${bounds}, got "${wrong.slice(0, 100)}"`)
-  }
-  return { ...text('', about), bounds, parse }
 }
 
 function rules(check: (given: string) => unknown, bounds: string, about: string): Setting<string> {

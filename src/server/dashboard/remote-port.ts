@@ -1,3 +1,4 @@
+import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import { once } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
@@ -30,7 +31,7 @@ export async function serveUntilStopped(
   { config, port }: HttpConfig,
   { isBusy, lineOf, respond, what }: Served,
 ): Promise<void> {
-  const files = new TlsFiles(config, host)
+  const files = new TlsFiles(config, host, keyFiles())
   const tls = files.security?.server
   const { server, endpoint } = await openHttpPort((request, response) => void respond(request, response), {
     use: { what, setting: 'port' },

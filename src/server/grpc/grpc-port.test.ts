@@ -1,3 +1,4 @@
+import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -45,7 +46,7 @@ async function opened(t: TestContext, given: Flags, net?: Net) {
   })
   const grpc = new GrpcPort()
   t.after(() => grpc.close())
-  await grpc.open(host, values, new TlsFiles(values, host).security?.server)
+  await grpc.open(host, values, new TlsFiles(values, host, keyFiles()).security?.server)
   const accepted: Connection[] = []
   grpc.onConnection = (connection) => {
     accepted.push(connection)

@@ -32,8 +32,8 @@ export async function startMetricsExport(
 ): Promise<MetricsExport | undefined> {
   if (config.metricsExporterType === 'DISABLE') return undefined
   if (config.metricsExporterType !== 'PROM') {
-    const { startOtlpExport } = await import('./otlp-code.ts')
-    return startOtlpExport({ host, config, source: serving })
+    const { realUploads, startOtlpExport } = await import('./otlp-code.ts')
+    return startOtlpExport({ host, config, source: serving, uploads: realUploads })
   }
   const at = {
     host: config.metricsPromExporterHost || config.bindAddress,

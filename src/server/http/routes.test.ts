@@ -1,9 +1,10 @@
+import { sourceOf } from '../../monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { startHttp } from './http.ts'
 
 async function served(t: TestContext): Promise<string> {
-  const serving = { broker: undefined, problem: async () => undefined, lostLogLines: () => 0 }
+  const serving = { ...sourceOf(undefined), problem: async () => undefined }
   const http = await startHttp(serving, { host: '127.0.0.1', port: 0 }, 8)
   t.after(() => http.close())
   return `http://127.0.0.1:${http.endpoint.port}`

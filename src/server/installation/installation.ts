@@ -1,3 +1,4 @@
+import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import { dirname, join } from 'node:path'
 import type { Report } from '../../admin/doctor/report.ts'
 import type { Host } from '../../base/host.ts'
@@ -37,7 +38,7 @@ export async function examineInstallation(
   }
   checkReach(examination, config, isNamesrv)
   await checkPorts(examination, config.values, isNamesrv)
-  if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each)))
+  if (await examination.attempt('TLS', (each) => new TlsFiles(config.values, each, keyFiles())))
     reportTls(report, config.values)
   report('logs', 'go to standard output, not to ~/logs/rocketmqlogs')
   const namesrv = config.values.namesrvAddr === '' ? ' -n HOST:9876' : ''

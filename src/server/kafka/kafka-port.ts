@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
 import { endpointOf } from '../../base/written/address.ts'
@@ -12,7 +13,7 @@ import type { RaftStatus, ReplicationStatus } from '../../protocol/body/replicat
 import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-call.ts'
 import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../protocol/model/kafka-nodes.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
-import { advertisedHost, endpointText } from '../config/addresses.ts'
+import { advertisedHost } from '../config/addresses.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Auth } from '../../security/auth.ts'

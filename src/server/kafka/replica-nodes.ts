@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import { crc32 } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
@@ -7,7 +8,6 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../protocol/model/kafka-nodes.ts'
-import { endpointText } from '../config/addresses.ts'
 import { LISTED_MS } from './member-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 

@@ -1,3 +1,5 @@
+import { NO_MASTER } from '../../protocol/body/replication-status.ts'
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { RELEASE, type Release } from '../../base/release.ts'
@@ -11,7 +13,6 @@ import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import { followerIdOf, raftPeersOf } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import { LagReader } from '../replication/lag-reader.ts'
-import { NO_MASTER, NO_REPLICA } from '../replication/replication-parts.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
 

@@ -1,3 +1,5 @@
+import { NO_MASTER } from '../../protocol/body/replication-status.ts'
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
@@ -13,14 +15,7 @@ import { LagReader } from './lag-reader.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { PlainCopies } from './plain-copies.ts'
-import {
-  epochStatus,
-  NO_MASTER,
-  NO_REPLICA,
-  ownStatus,
-  type ReplicationParts,
-  sharedParts,
-} from './replication-parts.ts'
+import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
 import type { Rival } from './rival.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 

@@ -1,6 +1,6 @@
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
 import type { Member } from '../../replication/stream/handshake.ts'
-import { NO_REPLICA } from './replication-parts.ts'
 
 type Slave = Pick<Member, 'address' | 'brokerId'>
 

@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import type { UserCopies } from '../../auth/user-copies.ts'
 import type { Connection, Host, Net } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
@@ -8,7 +9,6 @@ import type { ReplicaTables } from '../../replication/replica-tables.ts'
 import type { ReplicationSettings } from '../../replication/replication-settings.ts'
 import type { Member } from '../../replication/stream/handshake.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { endpointText } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 import type { GroupNote } from './group-note.ts'
 import { GroupTables } from './group-tables.ts'
@@ -89,28 +89,6 @@ function namesOfPeers({ brokerRole, haMasterAddress, haRocketmqPeers, haSecret }
   const isMasterNamed = brokerRole === 'SLAVE' && haSecret === '' && haMasterAddress !== ''
   return [...haRocketmqPeers.split(/[,;\s]+/), ...(isMasterNamed ? [endpointOf(haMasterAddress).host] : [])]
 }
-
-/** The fields of a broker that is not copying. */
-export const NO_REPLICA: ReplicaStatus = {
-  address: '',
-  brokerId: -1,
-  processId: 0,
-  logEnd: 0,
-  lagBytes: 0,
-  lagMs: 0,
-  isInSync: false,
-  bytesPerSecond: 0,
-  problem: '',
-  isDiverged: false,
-}
-
-/** What a broker reports that copies no master. */
-export const NO_MASTER = {
-  masterAddress: '',
-  masterHaAddress: '',
-  masterReadMs: 0,
-  masterWriteMs: 0,
-} as const
 
 /** Maximum number of epochs in a report. */
 const EPOCHS_REPORTED = 100

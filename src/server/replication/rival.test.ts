@@ -1,3 +1,4 @@
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
@@ -8,7 +9,6 @@ import { decodeCommand, encodeCommand, type RemotingCommand } from '../../protoc
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
-import { NO_REPLICA } from './replication-parts.ts'
 import { leaveMaster, slaveAhead } from './rival.ts'
 
 /** A broker of RocketMQ whose log ends at 1200; undefined for one that does not respond. */

@@ -1,3 +1,5 @@
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
+import { endpointText } from '../../base/written/address.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
@@ -12,16 +14,9 @@ import type { Epochs } from '../../replication/epochs.ts'
 import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
 import { TableRequests } from '../../replication/slave/table-requests.ts'
 import type { Refusal } from '../../replication/stream/handshake.ts'
-import { endpointText } from '../config/addresses.ts'
 import { CommitForwarder } from './commit-forwarder.ts'
 import { OtherSlaves } from './other-slaves.ts'
-import {
-  epochStatus,
-  NO_REPLICA,
-  ownStatus,
-  type ReplicationParts,
-  sharedParts,
-} from './replication-parts.ts'
+import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
 
 const REQUEST_MS = 3000
 

@@ -1,11 +1,12 @@
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { Timer } from '../../base/host.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import type { GroupRequests } from '../../gateways/rocketmq/group-requests.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { endpointText } from '../config/addresses.ts'
 import { noteForShards } from '../config/shard-folder.ts'
-import { NO_REPLICA, ownStatus, type ReplicationParts } from './replication-parts.ts'
+import { ownStatus, type ReplicationParts } from './replication-parts.ts'
 import type { Rival, RivalHas } from './rival.ts'
 
 /** How often it looks whether the other broker has another role now. */

@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import type { Host } from '../../base/host.ts'
 import type { AuditLog } from '../../broker/audit/audit-log.ts'
 import { alertHandlers } from '../../gateways/rocketmq/admin/alert-requests.ts'
@@ -24,7 +25,7 @@ import {
 } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
-import { endpointText, haAddressOf } from '../config/addresses.ts'
+import { haAddressOf } from '../config/addresses.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
 import { type Config, isSettingName, settingNames, settingOf } from '../config/settings.ts'
 import type { Auth } from '../../security/auth.ts'

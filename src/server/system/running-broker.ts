@@ -1,3 +1,4 @@
+import { endpointText } from '../../base/written/address.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
@@ -10,7 +11,7 @@ import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.t
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
-import { advertisedOf, endpointText } from '../config/addresses.ts'
+import { advertisedOf } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
 import { directGrpcOf } from '../grpc/grpc-port.ts'

@@ -1,6 +1,5 @@
+import { hasLogOrQueues } from '../../store/files/store-dirs.ts'
 import type { Disk } from '../../base/host.ts'
-import { hasFiles } from '../../store/files/file-folders.ts'
-import { allLogDirs } from '../../store/store-settings.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
 import type { Config } from '../config/settings.ts'
@@ -8,8 +7,7 @@ import { withStoreOf } from './broker-plans.ts'
 
 /** Whether a store has a log, or queues. */
 export function holdsMessages(disk: Disk, config: Config): boolean {
-  const isLogThere = allLogDirs(logPlaceOf(config)).some((dir) => hasFiles(disk, dir))
-  return isLogThere || disk.listSync(`${config.storePathRootDir}/consumequeue`).length > 0
+  return hasLogOrQueues(disk, { rootDir: config.storePathRootDir, ...logPlaceOf(config) })
 }
 
 /** Whether a start has something to continue with here: messages, or a Raft group. */

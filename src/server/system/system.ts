@@ -1,3 +1,6 @@
+import { keyFiles } from '../../base/host/real/real-key-files.ts'
+import { httpPost } from '../../base/host/real/http-post.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
@@ -12,7 +15,7 @@ import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
-import { endpointText, localHostOf } from '../config/addresses.ts'
+import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { GrpcPort } from '../grpc/grpc-port.ts'
@@ -82,7 +85,7 @@ export class System {
   /** @throws MqError badSetting when a certificate or key is invalid */
   constructor(options: SystemOptions) {
     const { host, config, siblings } = options
-    this.#tls = new TlsFiles(config.values, { ...host, siblings })
+    this.#tls = new TlsFiles(config.values, { ...host, siblings }, keyFiles())
     const net = securedNet(host.net, config.values, this.#tls.security)
     this.#options = net === host.net ? options : { ...options, host: { ...host, net } }
     this.#turn = new Turn(host.clock)
@@ -371,7 +374,7 @@ export class System {
     const { config, hasAlerts, hasBroker, host } = this.#options
     this.#histories = new Histories(host, this.#turn, config.values)
     const broker = (): Broker | undefined => (this.#restarting ? undefined : this.broker)
-    if (hasBroker && hasAlerts) this.#alerts = new LazyAlerts({ ...host, config: config.values, broker })
+    if (hasBroker && hasAlerts) this.#alerts = new LazyAlerts({ ...host, config: config.values, broker, post: httpPost })
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,

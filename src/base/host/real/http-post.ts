@@ -1,11 +1,4 @@
-/** The status of a response, and the start of its body. */
-export interface Posted {
-  readonly status: number
-  readonly text: string
-}
-
-/** Sends JSON to a URL. Rejects when the signal aborts it. */
-export type Post = (url: URL, json: string, signal: AbortSignal) => Promise<Posted>
+import { type Posted } from '../../http-client.ts'
 
 const RESPONSE_LENGTH_MAX = 4096
 

@@ -1,3 +1,4 @@
+import { type LoopFigures } from '../../process-usage.ts'
 import { type IntervalHistogram, monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
 import { highestOf } from '../../lists.ts'
 
@@ -7,12 +8,6 @@ const RESOLUTION_MS = 5
 /** Figures are taken for periods of this length, and reported for the last minute. */
 const PERIOD_MS = 10_000
 const PERIODS_KEPT = 6
-
-/** Delays of the event loop and pauses of the garbage collector, in seconds. */
-export interface LoopFigures {
-  readonly lag: { readonly p50: number; readonly p99: number; readonly p999: number; readonly max: number }
-  readonly gc: { readonly count: number; readonly totalSeconds: number; readonly maxSeconds: number }
-}
 
 type Period = LoopFigures['lag'] & { readonly gcMax: number }
 

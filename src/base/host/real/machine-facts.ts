@@ -1,13 +1,11 @@
+import { type MachineFacts } from '../../machine-facts.ts'
 import { realpathSync, statfsSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
-import type { Machine, MachineFacts } from '../../../admin/capacity/machine.ts'
 import { MqError } from '../../errors.ts'
 import { readProc } from './process-table.ts'
-import type { Clock, Host } from '../../host.ts'
-import { measureDisk } from '../../../admin/capacity/disk-speed.ts'
-import { fastestLink, measureLoopback } from '../../../admin/capacity/network-speed.ts'
-import { startTrialBrokers } from '../../../admin/capacity/trial-brokers.ts'
-import { TrialFolder } from './trial-folder.ts'
+import type { Clock, Disk, Host } from '../../host.ts'
+
+const INTERFACES = '/sys/class/net'
 
 /** Types of tmpfs and ramfs in Linux. */
 const MEMORY_FILE_SYSTEMS = [0x0102_1994, 0x8584_58f6]
@@ -15,21 +13,8 @@ const MEMORY_FILE_SYSTEMS = [0x0102_1994, 0x8584_58f6]
 /** How long the CPU time of other programs is watched. */
 const WATCH_MS = 300
 
-/** The machine of this process, for `ternmq bench --capacity`. */
-export function thisMachine(host: Host, signal: AbortSignal): Machine {
-  return {
-    facts: (dir) => factsOf(host, dir),
-    measureDisk: async (dir, limits) => {
-      const folder = new TrialFolder(dir)
-      return measureDisk(host, `${folder.path}/disk`, limits).finally(() => folder.remove())
-    },
-    measureLoopback: (ms) => measureLoopback(host, ms),
-    startBrokers: (dir, shape) => startTrialBrokers(host, { dir, shape, signal }),
-    randomBytes: (count) => host.random.bytes(count),
-  }
-}
-
-async function factsOf({ clock, disk, memoryBytes }: Host, dir: string): Promise<MachineFacts> {
+/** @throws MqError notFound if `dir` is not a folder */
+export async function factsOf({ clock, disk, memoryBytes }: Host, dir: string): Promise<MachineFacts> {
   if (!disk.statSync(dir)?.isDirectory)
     throw new MqError(
       'notFound',
@@ -69,4 +54,23 @@ function cpuTimes(): { all: number; idle: number } {
 export function coresOfQuota(text: string): number {
   const [, quota, period] = /^(\d+) (\d+)/.exec(text) ?? []
   return quota === undefined ? Number.POSITIVE_INFINITY : Number(quota) / Number(period)
+}
+
+/** The interface with the highest speed that Linux states. Bridges and tunnels do not count. */
+function fastestLink(disk: Disk): MachineFacts['link'] {
+  const names = disk.listSync(INTERFACES)
+  const devices = names.filter(
+    (name) => disk.statSync(`${INTERFACES}/${name}`)?.isDirectory && isDevice(disk, name),
+  )
+  const links = devices.map((name) => ({ name, mbit: speedOf(name) })).filter(({ mbit }) => mbit > 0)
+  return links.sort((one, other) => other.mbit - one.mbit)[0]
+}
+
+function isDevice(disk: Disk, name: string): boolean {
+  return disk.statSync(`${INTERFACES}/${name}/device`) !== undefined
+}
+
+/** In Mbit/s. 0 or less if the interface is down, or has no speed. */
+function speedOf(name: string): number {
+  return Number(readProc(`${INTERFACES}/${name}/speed`))
 }

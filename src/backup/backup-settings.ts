@@ -1,0 +1,12 @@
+import type { StoreSettings } from '../store/store-settings.ts'
+
+/** What a backup or a restore needs of a broker's settings. */
+export interface BackupSettings {
+  readonly storePathRootDir: string
+  /** As the operator has written it. Empty if the log is in the store. */
+  readonly storePathCommitLog: string
+  /** Paths of the files that settings name, by setting. Empty for an unused setting. */
+  readonly namedFiles: Readonly<Record<string, string>>
+  /** The settings of the store in a `SavedStore.dir`. */
+  storeAt(dir: string): StoreSettings
+}

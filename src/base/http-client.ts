@@ -1,0 +1,31 @@
+/** The status of a response, and the start of its body. */
+export interface Posted {
+  readonly status: number
+  readonly text: string
+}
+
+/** Sends JSON to a URL. Rejects when the signal aborts it. */
+export type Post = (url: URL, json: string, signal: AbortSignal) => Promise<Posted>
+
+export type RequestHeaders = Readonly<Record<string, string>>
+export type ResponseHeaders = Readonly<Record<string, unknown>>
+
+/** Sends binary bodies to HTTP servers, and discards the bodies of responses. */
+export interface Uploads {
+  /**
+   * Follows no redirect, because another server must not get the headers.
+   * @returns the status
+   */
+  post(url: URL, headers: RequestHeaders, body: Uint8Array, signal: AbortSignal): Promise<number>
+  /** Connects for the first request. */
+  http2(origin: string): Http2Uploads
+}
+
+export interface Http2Uploads {
+  /**
+   * Resolves when the stream has closed.
+   * @param onHeaders called with the headers of the response, and with its trailers
+   */
+  request(headers: RequestHeaders, body: Uint8Array, onHeaders: (got: ResponseHeaders) => void): Promise<void>
+  close(): void
+}

@@ -1,0 +1,13 @@
+import type { TlsCredentials } from './host.ts'
+
+/** Access to the certificates and keys of an operator, and to the TLS library that uses them. */
+export interface KeyFiles {
+  /** @throws the disk's error */
+  read(path: string): Buffer
+  /** A text that changes when the file does. */
+  stampOf(path: string): string
+  /** The permission bits. Undefined if the system has none. */
+  modeOf(path: string): number | undefined
+  /** @throws MqError badSetting if the credentials cannot be used */
+  check(credentials: TlsCredentials): void
+}

@@ -1,0 +1,32 @@
+import { freePort } from '../system/free-ports.ts'
+import { TrialProcess } from './trial-process.ts'
+import { TrialFolder } from '../../base/host/real/trial-folder.ts'
+import { startTrialBrokers, type TrialSite } from '../../admin/capacity/trial-brokers.ts'
+import { measureLoopback } from '../../admin/capacity/network-speed.ts'
+import { measureDisk } from '../../admin/capacity/disk-speed.ts'
+import { factsOf } from '../../base/host/real/machine-facts.ts'
+import { type Machine } from '../../admin/capacity/machine.ts'
+import { type Host } from '../../base/host.ts'
+
+/** The machine of this process, for `ternmq bench --capacity`. */
+export function thisMachine(host: Host, signal: AbortSignal): Machine {
+  return {
+    facts: (dir) => factsOf(host, dir),
+    measureDisk: async (dir, limits) => {
+      const folder = new TrialFolder(dir)
+      return measureDisk(host, `${folder.path}/disk`, limits).finally(() => folder.remove())
+    },
+    measureLoopback: (ms) => measureLoopback(host, ms),
+    startBrokers: (dir, shape) => startTrialBrokers(host, { site: siteIn(host, dir), shape, signal }),
+    randomBytes: (count) => host.random.bytes(count),
+  }
+}
+
+function siteIn(host: Host, dir: string): TrialSite {
+  const folder = new TrialFolder(dir)
+  return {
+    start: (command, settings) => new TrialProcess(folder, command, settings),
+    freePort: (address, planned) => freePort(host, address, planned),
+    remove: () => folder.remove(),
+  }
+}
