@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
-import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
 import { dynamic, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
+import { IGNORED_FORM, IgnoredAlerts } from './ignored-alerts.ts'
 
 const DAY_MS = 86_400_000
 const count = { min: 0, max: 1_000_000_000_000 }

@@ -1,4 +1,3 @@
-import { type AlertSettings } from './alert-settings.ts'
 import type { BrokerAddress } from '../admin/cluster/servers.ts'
 import { ternmq } from '../admin/output/shell-words.ts'
 import { letterProblems, noMembersProblems, unreadText } from '../admin/reports/group-problems.ts'
@@ -6,6 +5,7 @@ import { type GroupSummary, summaryOf } from '../admin/reports/group-summaries.t
 import type { AlertKind } from '../protocol/body/alerts.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
 import type { Reading } from './alert-book.ts'
+import type { AlertSettings } from './alert-settings.ts'
 
 export const GROUP_KINDS: readonly AlertKind[] = ['noMembers', 'backlog', 'deadLetters']
 

@@ -1,14 +1,9 @@
-import { NO_MASTER } from '../protocol/body/replication-status.ts'
-import { NO_REPLICA } from '../protocol/body/replication-status.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { summariesSeenBy } from '../admin/reports/broker-summaries.ts'
 import type { Alert } from '../protocol/body/alerts.ts'
-import type {
-  MemberStatus,
-  ReplicaStatus,
-  ReplicationStatus,
-} from '../protocol/body/replication-status.ts'
+import type { MemberStatus, ReplicaStatus, ReplicationStatus } from '../protocol/body/replication-status.ts'
+import { NO_MASTER, NO_REPLICA } from '../protocol/body/replication-status.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
 import type { Reading } from './alert-book.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'

@@ -1,5 +1,5 @@
-import { type AlertSettings } from './alert-settings.ts'
 import { terminalText } from '../base/written/terminal-text.ts'
+import type { AlertSettings } from './alert-settings.ts'
 import { byKindAndStatus, type Notice, sentenceOf } from './notice.ts'
 
 /** What a kind of receiver expects. */

@@ -1,4 +1,3 @@
-import { type BackupSettings } from './backup-settings.ts'
 import { resolve } from 'node:path'
 import { errnoOf, isDiskFull, MqError, messageOf } from '../base/errors.ts'
 import type { File, Host } from '../base/host.ts'
@@ -6,6 +5,7 @@ import { pushAll } from '../base/lists.ts'
 import type { LockedDisk } from '../base/locked-disk.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { BackupFolder } from './backup-folder.ts'
+import type { BackupSettings } from './backup-settings.ts'
 import { lockFolder } from './folder-lock.ts'
 import type { Job } from './job.ts'
 import {

@@ -1,4 +1,3 @@
-import { type BackupSettings } from './backup-settings.ts'
 import { dirname, resolve } from 'node:path'
 import { readFile, writeWhole } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
@@ -7,6 +6,7 @@ import { deleteBelow } from '../store/files/delete-below.ts'
 import { filesIn, isInSequence } from '../store/files/file-folders.ts'
 import { syncOuterDir } from '../store/files/store-dirs.ts'
 import { allLogDirs } from '../store/store-settings.ts'
+import type { BackupSettings } from './backup-settings.ts'
 import { restoreMarkOf } from './restore-mark.ts'
 import { STATE_DIRS } from './state-files.ts'
 

@@ -1,13 +1,13 @@
-import { type BackupSettings } from './backup-settings.ts'
-import { hasLogOrQueues } from '../store/files/store-dirs.ts'
 import { resolve } from 'node:path'
 import { errnoOf, MqError } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
 import { runToEnd } from '../base/steps.ts'
 import { hasMetadata } from '../broker/metadata/metadata.ts'
 import { type Found, RaftFolder } from '../replication/raft/log/raft-folder.ts'
-import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
 import { isMemberStore, replicasIn } from '../replication/replica-folder.ts'
+import { hasLogOrQueues } from '../store/files/store-dirs.ts'
+import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
+import type { BackupSettings } from './backup-settings.ts'
 import type { SavedStore } from './manifest.ts'
 
 const READS_MAX = 5

@@ -1,5 +1,5 @@
-import { isIP } from './host/ip-version.ts'
 import { MqError } from './errors.ts'
+import { isIP } from './host/ip-version.ts'
 import { addressesOf, endpointOf, isWildcard } from './written/address.ts'
 import { type AmountBounds, amountForm, amountOf } from './written/amounts.ts'
 import { booleanOf, wordOf } from './written/values.ts'

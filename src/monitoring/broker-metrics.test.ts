@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
 import { TestPops } from '../broker/pop/test-pops.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
-import { SERIES_MAX } from '../base/metric.ts'
 
 /** All values of a metric, each after its labels. */
 async function valuesOf(

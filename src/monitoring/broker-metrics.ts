@@ -1,3 +1,4 @@
+import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { Client } from '../broker/clients/consumer-group.ts'
 import type { MessageType } from '../broker/message/message-type.ts'
@@ -19,7 +20,6 @@ import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
 import { kafkaMetrics } from './kafka-metrics.ts'
-import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from '../base/metric.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 

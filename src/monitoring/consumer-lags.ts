@@ -1,10 +1,10 @@
+import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { firstUnread, groupExists, hasLag, isSubscribed } from '../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
-import { type Sample, SERIES_MAX } from '../base/metric.ts'
 
 /** How many messages a group has not consumed yet in a topic. */
 export interface Lag {

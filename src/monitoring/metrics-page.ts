@@ -1,10 +1,10 @@
-import { type Clock } from '../base/host.ts'
-import { type ProcessUsage } from '../base/process-usage.ts'
+import type { Clock } from '../base/host.ts'
+import { boundTo, type Metric, type Sample } from '../base/metric.ts'
+import type { ProcessUsage } from '../base/process-usage.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { MemoryBudget } from '../transport/memory-budget.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
-import { boundTo, type Metric, type Sample } from '../base/metric.ts'
 import { MetricsText } from './metrics-text.ts'
 import { processMetrics } from './process-metrics.ts'
 

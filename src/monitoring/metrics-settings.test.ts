@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { brokerMetrics } from './broker-metrics.ts'
 import { exporterMetrics } from './exporter/exporter-metrics.ts'
-import { processMetrics } from './process-metrics.ts'
 import { checkMetricsTarget, metricsSettings, pairsOf, USED_LABELS } from './metrics-settings.ts'
+import { processMetrics } from './process-metrics.ts'
 
 const { metricsGrpcExporterHeader, metricsGrpcExporterTarget, metricsLabel } = metricsSettings
 

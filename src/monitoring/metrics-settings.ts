@@ -1,6 +1,6 @@
 import { MqError } from '../base/errors.ts'
-import { HOST } from '../base/written/address.ts'
 import { flag, integer, type Setting, secret, text, type ValuesOf, word } from '../base/setting.ts'
+import { HOST } from '../base/written/address.ts'
 
 const DAY_MS = 86_400_000
 

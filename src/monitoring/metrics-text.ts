@@ -1,5 +1,5 @@
-import type { WorkSlices } from '../base/work-slices.ts'
 import { type Metric, type Sample, type Samples, seriesOf } from '../base/metric.ts'
+import type { WorkSlices } from '../base/work-slices.ts'
 
 /** Approximate number of characters in a part of the text. */
 const PART_LENGTH = 32 * 1024

@@ -1,6 +1,6 @@
-import { type LoopFigures, type ProcessUsage } from '../base/process-usage.ts'
-import type { MemoryBudget } from '../transport/memory-budget.ts'
 import { counter, distinct, gauge, type Metric, one } from '../base/metric.ts'
+import type { LoopFigures, ProcessUsage } from '../base/process-usage.ts'
+import type { MemoryBudget } from '../transport/memory-budget.ts'
 
 type Reading = LoopFigures & {
   readonly usage: ProcessUsage

@@ -1,10 +1,10 @@
+import type { Metric, Sample } from '../base/metric.ts'
 import {
   isMemberUp,
   type MemberStatus,
   type RaftStatus,
   type ReplicationStatus,
 } from '../protocol/body/replication-status.ts'
-import type { Metric, Sample } from '../base/metric.ts'
 
 interface Source {
   readonly replication: ReplicationStatus | undefined

@@ -1,6 +1,6 @@
+import type { Metric, Sample } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../protocol/body/replication-status.ts'
-import type { Metric, Sample } from '../base/metric.ts'
 
 interface Source {
   readonly broker: Broker

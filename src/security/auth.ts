@@ -1,4 +1,3 @@
-import { type SecuritySettings } from './security-settings.ts'
 import { AclTable } from '../auth/acl-table.ts'
 import { Authorities, type Authority, type Principal, UserAuthority } from '../auth/authority.ts'
 import { SecretBox } from '../auth/secret-box.ts'
@@ -17,6 +16,7 @@ import { type Credentials, RequestSigner } from '../protocol/frame/signature.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { warnOfForeignAccounts } from './foreign-accounts.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
+import type { SecuritySettings } from './security-settings.ts'
 
 interface AuthSettings extends SecuritySettings {
   readonly storePathRootDir: string
@@ -149,7 +149,9 @@ function temporaryCredentials(random: Random): Credentials {
   }
 }
 
-function innerCredentials({ innerClientAuthenticationCredentials: text }: AuthSettings): Credentials | undefined {
+function innerCredentials({
+  innerClientAuthenticationCredentials: text,
+}: AuthSettings): Credentials | undefined {
   if (text === '') return undefined
   const fields = fieldsOf('innerClientAuthenticationCredentials', text)
   return {

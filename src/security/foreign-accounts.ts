@@ -1,4 +1,3 @@
-import { type SecuritySettings } from './security-settings.ts'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { PlainAccount } from '../auth/plain-accounts.ts'
@@ -6,6 +5,7 @@ import { readFile, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { PlainAclFile } from './plain-acl-file.ts'
+import type { SecuritySettings } from './security-settings.ts'
 
 /**
  * Warns of accounts and users that RocketMQ would read and TernMQ does not, until they are copied.

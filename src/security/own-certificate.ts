@@ -1,8 +1,8 @@
-import { isIP } from '../base/host/ip-version.ts'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { dirname } from 'node:path'
 import { readFile, replaceFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'
+import { isIP } from '../base/host/ip-version.ts'
 import type { Host, TlsCredentials } from '../base/host.ts'
 import { selfSigned } from './self-signed.ts'
 

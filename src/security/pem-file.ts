@@ -1,5 +1,5 @@
-import { type KeyFiles } from '../base/key-files.ts'
 import { errnoOf, MqError, messageOf } from '../base/errors.ts'
+import type { KeyFiles } from '../base/key-files.ts'
 import { writtenText } from '../base/written/text.ts'
 
 /** First byte of DER, and so of PKCS #12 too. */
@@ -11,7 +11,12 @@ const JAVA_KEY_STORE = 'feedfeed'
  * @param setting what names the file, for errors
  * @throws MqError badSetting if the file does not have that
  */
-export function readPem(files: KeyFiles, setting: string, path: string, wanted: 'CERTIFICATE' | 'PRIVATE KEY'): string {
+export function readPem(
+  files: KeyFiles,
+  setting: string,
+  path: string,
+  wanted: 'CERTIFICATE' | 'PRIVATE KEY',
+): string {
   const refuse = (problem: string, cause?: unknown): MqError =>
     new MqError('badSetting', `${setting} ${path} ${problem}`, { cause })
   let content: Buffer

@@ -60,4 +60,3 @@ export function addressRanges(about: string): Setting<string> {
   }
   return { ...text('', about), bounds, parse }
 }
-

@@ -1,5 +1,5 @@
-import { isIP } from '../base/host/ip-version.ts'
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto'
+import { isIP } from '../base/host/ip-version.ts'
 import { ipBytesOf } from '../protocol/bytes/host-address.ts'
 import { der, objectId, sequence, Tag, time } from './der.ts'
 

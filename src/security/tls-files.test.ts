@@ -1,14 +1,14 @@
-import { type SecuritySettings, securitySettings } from './security-settings.ts'
-import { keyFiles } from '../base/host/real/real-key-files.ts'
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { chmodSync, copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
+import { keyFiles } from '../base/host/real/real-key-files.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { testPem, testPemPath } from '../base/host/test-pem.ts'
 import { savedForms } from '../base/written/test-forms.ts'
+import { type SecuritySettings, securitySettings } from './security-settings.ts'
 import { TlsFiles } from './tls-files.ts'
 
 /** Settings for TLS with copies of certificate and key that the test can change. */

@@ -1,10 +1,10 @@
-import { type KeyFiles } from '../base/key-files.ts'
-import { type SecuritySettings } from './security-settings.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Clock, Logger, NetSecurity, Siblings, Timer, TlsCredentials } from '../base/host.ts'
+import type { KeyFiles } from '../base/key-files.ts'
 import { unquoted } from '../base/written/odd-text.ts'
 import { certificatesIn, type DateProblem, dateProblemOf } from './certificate-dates.ts'
 import { readPem } from './pem-file.ts'
+import type { SecuritySettings } from './security-settings.ts'
 
 const CHECK_INTERVAL_MS = 10_000
 

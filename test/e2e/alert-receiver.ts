@@ -3,8 +3,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { testPem } from '#ternmq/base/host/test-pem.ts'
 import type { Notice } from '#ternmq/alerts/notice.ts'
+import { testPem } from '#ternmq/base/host/test-pem.ts'
 import { until } from '../harness/eventually.ts'
 import type { TestEnd } from '../harness/test-end.ts'
 

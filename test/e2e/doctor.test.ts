@@ -1,6 +1,6 @@
-import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'

@@ -1,4 +1,3 @@
-import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { createTestBroker } from 'ternmq/testing'
@@ -14,6 +13,7 @@ import { IncrementalAlterConfigs } from '#ternmq/gateways/kafka/topics/alter-con
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DeleteTopics } from '#ternmq/gateways/kafka/topics/delete-topics.ts'
 import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { decodeKafkaNodes } from '#ternmq/protocol/body/kafka-nodes.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { System } from '#ternmq/server/system/system.ts'

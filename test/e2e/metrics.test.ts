@@ -1,6 +1,6 @@
-import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
 

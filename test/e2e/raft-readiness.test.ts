@@ -1,7 +1,7 @@
-import { sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import { sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import type { MemberStatus, ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
 import { startHttp } from '#ternmq/server/http/http.ts'
 import { eventually } from '../harness/eventually.ts'

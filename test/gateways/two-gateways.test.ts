@@ -1,7 +1,7 @@
-import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Consumer, MessageQueue } from '#ternmq/client/index.ts'
+import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'

@@ -1,12 +1,12 @@
 // Access to the product. No other file of this directory imports from src/.
-import { sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
-import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
+
 import { Command } from 'commander'
 import { verbs } from '#ternmq/admin/verbs.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
+import { metricsPage, sourceOf } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { runCli } from '#ternmq/server/cli/cli.ts'
 import { environmentSettings, flagName } from '#ternmq/server/config/config.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'

@@ -1,5 +1,5 @@
-import { type MachineFacts } from '../../base/machine-facts.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { MachineFacts } from '../../base/machine-facts.ts'
 import type { VerbContext } from '../verb.ts'
 import type { DiskSpeed, Machine, TrialShape } from './machine.ts'
 import { type Cost, type Demand, type Sizing, type Supply, sizingOf } from './sizing.ts'

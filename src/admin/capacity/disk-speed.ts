@@ -1,5 +1,5 @@
-import type { DiskSpeed } from './machine.ts'
 import { type File, type Host, PAGE_BYTES } from '../../base/host.ts'
+import type { DiskSpeed } from './machine.ts'
 
 const BLOCK_BYTES = 1024 ** 2
 

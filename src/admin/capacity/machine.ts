@@ -1,4 +1,4 @@
-import { type MachineFacts } from '../../base/machine-facts.ts'
+import type { MachineFacts } from '../../base/machine-facts.ts'
 import type { Client } from '../../client/index.ts'
 
 export interface DiskSpeed {

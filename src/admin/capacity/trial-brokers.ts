@@ -1,10 +1,10 @@
-import type { TrialBrokers, TrialShape, Usage } from './machine.ts'
-import { Cluster, isMaster } from '../cluster/cluster.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { connectAs } from '../../client/connect.ts'
 import type { Client } from '../../client/index.ts'
+import { Cluster, isMaster } from '../cluster/cluster.ts'
+import type { TrialBrokers, TrialShape, Usage } from './machine.ts'
 
 const LOOPBACK = '127.0.0.1'
 

@@ -1,5 +1,3 @@
-import { type BackupSettings } from '../backup-settings.ts'
-import { testSettings } from '../../store/test-kit/test-store.ts'
 import assert from 'node:assert/strict'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
@@ -10,7 +8,9 @@ import {
   TEST_START_MS,
   testHost,
 } from '../../broker/test-kit/broker-fixture.ts'
+import { testSettings } from '../../store/test-kit/test-store.ts'
 import { BackupFolder } from '../backup-folder.ts'
+import type { BackupSettings } from '../backup-settings.ts'
 import { type CheckResult, checkBackups } from '../check-backup.ts'
 import { Job } from '../job.ts'
 import { type BackupOrder, type BackupResult, makeBackup } from '../make-backup.ts'

@@ -1,7 +1,7 @@
+import { distinct, gauge, type Metric, type Samples } from '../../base/metric.ts'
 import { groupExists } from '../../broker/offsets/unread.ts'
 import type { ConsumeStatus } from '../../protocol/body/consumer-running-info.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import { distinct, gauge, type Metric, type Samples } from '../../base/metric.ts'
 import { ConsumerStatuses } from './consumer-statuses.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../base/errors.ts'
+import { seriesOf } from '../../base/metric.ts'
 import type { ClientChannel } from '../../broker/clients/client-channel.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { encodeConsumerRunningInfo } from '../../protocol/body/consumer-running-info.ts'
-import { seriesOf } from '../../base/metric.ts'
 import { OPEN_QUESTIONS_MAX, ROUND_PAUSE_MS } from './consumer-statuses.ts'
 import { metricsOfExporter } from './exporter-metrics.ts'
 

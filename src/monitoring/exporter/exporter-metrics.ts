@@ -1,6 +1,6 @@
-import type { Broker } from '../../broker/broker.ts'
-import type { LoopFigures } from '../../base/process-usage.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
+import type { LoopFigures } from '../../base/process-usage.ts'
+import type { Broker } from '../../broker/broker.ts'
 import { clientMetrics } from './client-metrics.ts'
 import { ExporterScrape } from './exporter-scrape.ts'
 import { offsetMetrics } from './offset-metrics.ts'

@@ -1,7 +1,7 @@
+import type { LoopFigures } from '../../base/process-usage.ts'
 import { runtimeInfo } from '../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { Scrape } from '../broker-metrics.ts'
-import type { LoopFigures } from '../../base/process-usage.ts'
 
 /** One reading of the metrics of rocketmq-exporter. */
 export class ExporterScrape extends Scrape {

@@ -1,6 +1,6 @@
+import { distinct, gauge, type Metric, type Sample, type Samples } from '../../base/metric.ts'
 import { groupOfTopic, hasSystemPrefix, isDlqTopic, isRetryTopic } from '../../protocol/model/names.ts'
 import type { Lag } from '../consumer-lags.ts'
-import { distinct, gauge, type Metric, type Sample, type Samples } from '../../base/metric.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
 const TOPIC = ['cluster', 'broker', 'topic'] as const

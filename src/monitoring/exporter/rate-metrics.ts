@@ -1,7 +1,7 @@
+import { distinct, gauge, type Metric, one, type Samples } from '../../base/metric.ts'
 import type { Traffic, TrafficUnit } from '../../broker/counts/traffic.ts'
 import type { GroupTopicState } from '../../broker/offsets/consumer-offsets.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
-import { distinct, gauge, type Metric, one, type Samples } from '../../base/metric.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
 const BROKER = ['cluster', 'brokerIP', 'broker'] as const

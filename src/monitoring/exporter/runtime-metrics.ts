@@ -1,6 +1,6 @@
 import type { DiskSpace } from '../../base/host.ts'
-import { logSpaceOf } from '../../store/retention/retention-plan.ts'
 import { gauge, type Metric, one } from '../../base/metric.ts'
+import { logSpaceOf } from '../../store/retention/retention-plan.ts'
 import type { ExporterScrape } from './exporter-scrape.ts'
 
 const LABELS = ['cluster', 'brokerIP', 'brokerHost', 'des', 'boottime', 'broker_version'] as const

@@ -1,7 +1,7 @@
-import { type RequestHeaders, type ResponseHeaders, type Uploads } from '../../base/http-client.ts'
 import { JsonMetricsSerializer, ProtobufMetricsSerializer } from '@opentelemetry/otlp-transformer'
 import type { ResourceMetrics } from '@opentelemetry/sdk-metrics'
 import type { Logger } from '../../base/host.ts'
+import type { RequestHeaders, ResponseHeaders, Uploads } from '../../base/http-client.ts'
 
 const GRPC_METHOD = '/opentelemetry.proto.collector.metrics.v1.MetricsService/Export'
 const GRPC_PREFIX_BYTES = 5
@@ -33,7 +33,9 @@ export function grpcCollector(uploads: Uploads, url: URL, headers: RequestHeader
       const body = protobufOf(metrics)
       const prefix = Buffer.alloc(GRPC_PREFIX_BYTES)
       prefix.writeUInt32BE(body.length, 1)
-      session.request({ ...headers, ...own }, Buffer.concat([prefix, body]), check).then(() => reject(new Error('the collector has not responded with gRPC')), reject)
+      session
+        .request({ ...headers, ...own }, Buffer.concat([prefix, body]), check)
+        .then(() => reject(new Error('the collector has not responded with gRPC')), reject)
     })
   return { send, close: () => session.close() }
 }

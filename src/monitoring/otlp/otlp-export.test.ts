@@ -1,5 +1,3 @@
-import { realUploads } from '../../base/host/real/real-uploads.ts'
-import { sourceOf } from '../test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'
 import { createServer } from 'node:http'
@@ -7,8 +5,10 @@ import { createServer as createHttp2Server, type ServerHttp2Stream } from 'node:
 import type { AddressInfo, Server } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import type { MetricData } from '@opentelemetry/sdk-metrics'
+import { realUploads } from '../../base/host/real/real-uploads.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
+import { sourceOf } from '../test-kit/whole-page.ts'
 import { startOtlpExport } from './otlp-export.ts'
 import { OtlpReader, POINTS_PER_REQUEST } from './otlp-reader.ts'
 

@@ -9,9 +9,9 @@ import {
   type SumMetricData,
 } from '@opentelemetry/sdk-metrics'
 import type { Clock } from '../../base/host.ts'
+import { type Metric, type Sample, seriesOf } from '../../base/metric.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { type Metric, type Sample, seriesOf } from '../../base/metric.ts'
 import {
   type MetricsSource,
   metricsOfBroker,

@@ -9,7 +9,9 @@ export function sourceOf(broker: Broker | undefined): MetricsSource {
 }
 
 /** Returns the whole page at once. */
-export async function metricsPage(broker: Broker | undefined): Promise<{ contentType: string; text: string }> {
+export async function metricsPage(
+  broker: Broker | undefined,
+): Promise<{ contentType: string; text: string }> {
   let text = ''
   for await (const part of metricsParts(sourceOf(broker))) text += part
   return { contentType: METRICS_CONTENT_TYPE, text }

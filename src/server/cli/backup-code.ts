@@ -1,18 +1,19 @@
 // The entry of the bundle for `ternmq backup` and `ternmq restore` (scripts/bundle-commands.mjs).
-import { backupSettingsOf } from './backup-settings.ts'
-import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
-import { realHost } from '../../base/host/real/real-host.ts'
-import type { Host } from '../../base/host.ts'
-import { SILENT_LOG } from '../../base/silent-log.ts'
-import { loadConfig } from '../config/load-config.ts'
+
 import type { BackupCommand, BackupOutcome, BackupTerminal } from '../../backup/backup-command.ts'
 import { BackupFolder } from '../../backup/backup-folder.ts'
 import { checkBackups } from '../../backup/check-backup.ts'
 import { Job } from '../../backup/job.ts'
 import { makeBackup } from '../../backup/make-backup.ts'
 import { backupOutcome, checkOutcome, listOutcome, restoreOutcome } from '../../backup/outcomes.ts'
-import { ownerAdvice, refuseRoot } from './backup-owners.ts'
 import { restoreBackup } from '../../backup/restore-backup.ts'
+import { errnoOf, isDiskFull, MqError, messageOf } from '../../base/errors.ts'
+import { realHost } from '../../base/host/real/real-host.ts'
+import type { Host } from '../../base/host.ts'
+import { SILENT_LOG } from '../../base/silent-log.ts'
+import { loadConfig } from '../config/load-config.ts'
+import { ownerAdvice, refuseRoot } from './backup-owners.ts'
+import { backupSettingsOf } from './backup-settings.ts'
 
 /** What holds after a command has stopped halfway. */
 const AFTERMATH: Readonly<Record<BackupCommand['kind'], string>> = {

@@ -3,11 +3,11 @@ import { type Command, Option } from 'commander'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { ProgressBar } from '../../admin/cli/progress-bar.ts'
 import { show, showError } from '../../admin/cli/screen.ts'
+import type { BackupCommand } from '../../backup/backup-command.ts'
 import { MqError } from '../../base/errors.ts'
 import { withSlashes } from '../../base/host/real/slashes.ts'
 import { type AmountBounds, amountForm, amountOf } from '../../base/written/amounts.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
-import type { BackupCommand } from '../../backup/backup-command.ts'
 
 const KEEP = 7
 const COUNT: AmountBounds = { min: 1, max: 99_999_999 }

@@ -28,4 +28,3 @@ function configAt(config: Config, dir: string): Config {
     config,
   )
 }
-

@@ -1,12 +1,12 @@
+import { measureDisk } from '../../admin/capacity/disk-speed.ts'
+import type { Machine } from '../../admin/capacity/machine.ts'
+import { measureLoopback } from '../../admin/capacity/network-speed.ts'
+import { startTrialBrokers, type TrialSite } from '../../admin/capacity/trial-brokers.ts'
+import { factsOf } from '../../base/host/real/machine-facts.ts'
+import { TrialFolder } from '../../base/host/real/trial-folder.ts'
+import type { Host } from '../../base/host.ts'
 import { freePort } from '../system/free-ports.ts'
 import { TrialProcess } from './trial-process.ts'
-import { TrialFolder } from '../../base/host/real/trial-folder.ts'
-import { startTrialBrokers, type TrialSite } from '../../admin/capacity/trial-brokers.ts'
-import { measureLoopback } from '../../admin/capacity/network-speed.ts'
-import { measureDisk } from '../../admin/capacity/disk-speed.ts'
-import { factsOf } from '../../base/host/real/machine-facts.ts'
-import { type Machine } from '../../admin/capacity/machine.ts'
-import { type Host } from '../../base/host.ts'
 
 /** The machine of this process, for `ternmq bench --capacity`. */
 export function thisMachine(host: Host, signal: AbortSignal): Machine {

@@ -1,11 +1,11 @@
-import { type Settings, type TrialServer } from '../../admin/capacity/trial-brokers.ts'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import type { Settings, TrialServer } from '../../admin/capacity/trial-brokers.ts'
 import { MqError } from '../../base/errors.ts'
+import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
 import { flagName } from '../config/config.ts'
 import type { SettingName } from '../config/settings.ts'
 import { BROKER_QUESTION, type BrokerStarted, type BrokerState } from '../system/supervisor-messages.ts'
-import type { TrialFolder } from '../../base/host/real/trial-folder.ts'
 
 /** How much of the end of its standard error explains why a process has ended. */
 const ERROR_CHARS = 1000

@@ -1,9 +1,15 @@
-import { endpointText } from '../../base/written/address.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Host } from '../../base/host.ts'
-import { isLoopback } from '../../base/written/address.ts'
-import { advertisedHost, advertisedOf, checkBindAddress, dialText, haAddressOf, warnOfOpenProxyRange } from './addresses.ts'
+import { endpointText, isLoopback } from '../../base/written/address.ts'
+import {
+  advertisedHost,
+  advertisedOf,
+  checkBindAddress,
+  dialText,
+  haAddressOf,
+  warnOfOpenProxyRange,
+} from './addresses.ts'
 import { type Config, settingNames, settingOf } from './settings.ts'
 
 function configOf(given: Partial<Config>): Config {

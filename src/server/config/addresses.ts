@@ -1,9 +1,8 @@
-import { endpointText } from '../../base/written/address.ts'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
-import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
+import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
 import { raftPeersOf } from './raft-config.ts'
 import type { Config } from './settings.ts'
 

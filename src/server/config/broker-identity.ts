@@ -3,8 +3,8 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import type { SettingSource } from './config.ts'
 import { replicaFolder, replicasIn } from '../../replication/replica-folder.ts'
+import type { SettingSource } from './config.ts'
 import { type Config, settings } from './settings.ts'
 
 /** Warning for a default that surprises: the role suggests more. */

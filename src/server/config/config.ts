@@ -1,11 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
-import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
-import { clientVariables } from './client-variables.ts'
-import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
-import { isOfKubernetes } from './kubernetes-variables.ts'
 import {
   hasJoinedLine,
   ODD_PATH_USED,
@@ -15,6 +10,11 @@ import {
   windowsPath,
   withSlashes,
 } from '../../base/written/odd-text.ts'
+import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
+import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
+import { clientVariables } from './client-variables.ts'
+import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
+import { isOfKubernetes } from './kubernetes-variables.ts'
 import {
   type Config,
   isSettingName,

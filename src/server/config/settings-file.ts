@@ -1,9 +1,9 @@
 import type { YamlValue } from '../../admin/yaml/yaml-value.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
+import { hasLoneBackslash } from '../../base/written/odd-text.ts'
 import { Places, type WrittenFile, writtenText } from '../../base/written/text.ts'
 import { presentNameOf, withPresentNames } from './foreign-settings.ts'
-import { hasLoneBackslash } from '../../base/written/odd-text.ts'
 import { isSettingName, settingOf } from './settings.ts'
 
 /** Settings of a file: values as texts, by name. */

@@ -1,12 +1,23 @@
-import { addressRanges, securitySettings } from '../../security/security-settings.ts'
+import { alertSettings } from '../../alerts/alert-settings.ts'
+import {
+  addresses,
+  dialedAddress,
+  dynamic,
+  flag,
+  integer,
+  path,
+  type Setting,
+  secret,
+  text,
+  word,
+} from '../../base/setting.ts'
 import { HOST } from '../../base/written/address.ts'
 import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
-import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
-import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
-import { alertSettings } from '../../alerts/alert-settings.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
-import { addresses, dialedAddress, dynamic, flag, integer, path, type Setting, secret, text, word } from '../../base/setting.ts'
+import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
+import { addressRanges, securitySettings } from '../../security/security-settings.ts'
+import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB

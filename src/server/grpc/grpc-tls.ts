@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { ServerTls, TlsCredentials } from '../../base/host.ts'
-import type { Config } from '../config/settings.ts'
 import type { OwnCertificate } from '../../security/own-certificate.ts'
+import type { Config } from '../config/settings.ts'
 
 /**
  * TLS at the port for gRPC. Unlike the other ports, it has TLS without a certificate of the operator, because

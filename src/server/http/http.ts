@@ -1,9 +1,9 @@
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
+import { Scrapers } from '../../monitoring/scrapers.ts'
 import type { PortUse } from '../system/listening.ts'
 import { openHttpPort } from './http-port.ts'
 import { respond, type Serving } from './routes.ts'
-import { Scrapers } from '../../monitoring/scrapers.ts'
 
 export const HTTP_PORT: PortUse = { what: 'the HTTP server', setting: 'httpPort' }
 

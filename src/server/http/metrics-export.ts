@@ -1,9 +1,9 @@
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host } from '../../base/host.ts'
 import type { Config } from '../config/settings.ts'
+import type { PortUse } from '../system/listening.ts'
 import { startHttp } from './http.ts'
 import type { Serving } from './routes.ts'
-import type { PortUse } from '../system/listening.ts'
 
 const PROM_PORT: PortUse = {
   what: 'metricsExporterType=PROM',

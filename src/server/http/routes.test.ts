@@ -1,6 +1,6 @@
-import { sourceOf } from '../../monitoring/test-kit/whole-page.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { sourceOf } from '../../monitoring/test-kit/whole-page.ts'
 import { startHttp } from './http.ts'
 
 async function served(t: TestContext): Promise<string> {

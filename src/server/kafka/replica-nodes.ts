@@ -1,7 +1,7 @@
-import { endpointText } from '../../base/written/address.ts'
 import { crc32 } from 'node:zlib'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { decodeKafkaNodes } from '../../protocol/body/kafka-nodes.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'

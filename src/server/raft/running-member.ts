@@ -1,7 +1,7 @@
-import { endpointText } from '../../base/written/address.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
 import { roleCheck } from '../../gateways/rocketmq/admin/role-requests.ts'

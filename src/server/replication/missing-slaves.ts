@@ -1,5 +1,5 @@
-import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import type { ReplicaStatus } from '../../protocol/body/replication-status.ts'
+import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
 import type { Member } from '../../replication/stream/handshake.ts'
 
 type Slave = Pick<Member, 'address' | 'brokerId'>

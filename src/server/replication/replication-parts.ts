@@ -1,7 +1,6 @@
-import { endpointText } from '../../base/written/address.ts'
 import type { UserCopies } from '../../auth/user-copies.ts'
 import type { Connection, Host, Net } from '../../base/host.ts'
-import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { Epochs, lastWritten } from '../../replication/epochs.ts'

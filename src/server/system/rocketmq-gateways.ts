@@ -1,5 +1,5 @@
-import { endpointText } from '../../base/written/address.ts'
 import type { Host } from '../../base/host.ts'
+import { endpointText } from '../../base/written/address.ts'
 import type { AuditLog } from '../../broker/audit/audit-log.ts'
 import { alertHandlers } from '../../gateways/rocketmq/admin/alert-requests.ts'
 import { permissionTestHandlers } from '../../gateways/rocketmq/admin/permission-test.ts'
@@ -25,10 +25,10 @@ import {
 } from '../../protocol/body/cluster-info.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import type { RemotingConnection } from '../../remoting/remoting-connection.ts'
+import type { Auth } from '../../security/auth.ts'
 import { haAddressOf } from '../config/addresses.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
 import { type Config, isSettingName, settingNames, settingOf } from '../config/settings.ts'
-import type { Auth } from '../../security/auth.ts'
 import type { GatewayKind, GatewayParts, GatewayPort, SharedParts } from './gateway.ts'
 
 /** The VIP port is the port of the broker minus this. */

@@ -1,7 +1,7 @@
-import { endpointText } from '../../base/written/address.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
+import { endpointText } from '../../base/written/address.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { roleHandlers } from '../../gateways/rocketmq/admin/role-requests.ts'

@@ -1,7 +1,7 @@
-import { hasLogOrQueues } from '../../store/files/store-dirs.ts'
 import type { Disk } from '../../base/host.ts'
-import { logPlaceOf } from '../config/broker-config.ts'
 import { isMemberStore, replicasIn } from '../../replication/replica-folder.ts'
+import { hasLogOrQueues } from '../../store/files/store-dirs.ts'
+import { logPlaceOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
 import { withStoreOf } from './broker-plans.ts'
 

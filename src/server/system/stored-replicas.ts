@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
-import { checkRaftSecret } from '../config/raft-config.ts'
 import { isMemberStore, replicaFolder, replicasIn } from '../../replication/replica-folder.ts'
+import { checkRaftSecret } from '../config/raft-config.ts'
 import type { Config } from '../config/settings.ts'
 import { groupConfigs, replicaCount } from './broker-plans.ts'
 import { holdsMessages, storedReplicas } from './store-contents.ts'

@@ -1,20 +1,22 @@
-import { keyFiles } from '../../base/host/real/real-key-files.ts'
-import { httpPost } from '../../base/host/real/http-post.ts'
-import { endpointText } from '../../base/written/address.ts'
+import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
+import { httpPost } from '../../base/host/real/http-post.ts'
+import { keyFiles } from '../../base/host/real/real-key-files.ts'
 import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
-import { addressesOf, endpointOf, isLoopback } from '../../base/written/address.ts'
+import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
+import { Auth } from '../../security/auth.ts'
+import { securedNet } from '../../security/secured-net.ts'
+import { TlsFiles } from '../../security/tls-files.ts'
 import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
-import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
@@ -23,9 +25,6 @@ import type { KafkaPort } from '../kafka/kafka-port.ts'
 import { RunningMember } from '../raft/running-member.ts'
 import type { Rival } from '../replication/rival.ts'
 import type { Restart } from '../replication/role-parts.ts'
-import { Auth } from '../../security/auth.ts'
-import { securedNet } from '../../security/secured-net.ts'
-import { TlsFiles } from '../../security/tls-files.ts'
 import { type Gateway, type GatewayKind, openPort, type SharedParts } from './gateway.ts'
 import { Histories } from './histories.ts'
 import { fileSharesOf } from './open-files.ts'
@@ -374,7 +373,8 @@ export class System {
     const { config, hasAlerts, hasBroker, host } = this.#options
     this.#histories = new Histories(host, this.#turn, config.values)
     const broker = (): Broker | undefined => (this.#restarting ? undefined : this.broker)
-    if (hasBroker && hasAlerts) this.#alerts = new LazyAlerts({ ...host, config: config.values, broker, post: httpPost })
+    if (hasBroker && hasAlerts)
+      this.#alerts = new LazyAlerts({ ...host, config: config.values, broker, post: httpPost })
     const mayChangeSettings = (peer: Peer): boolean => this.#mayChangeSettings(peer)
     return {
       turn: this.#turn,

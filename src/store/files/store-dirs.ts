@@ -1,8 +1,8 @@
-import { hasFiles } from './file-folders.ts'
 import { dirname } from 'node:path'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
+import { hasFiles } from './file-folders.ts'
 
 /**
  * Creates the folders of a store and makes their names durable. Without the names, files in the

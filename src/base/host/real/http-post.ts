@@ -1,4 +1,4 @@
-import { type Posted } from '../../http-client.ts'
+import type { Posted } from '../../http-client.ts'
 
 const RESPONSE_LENGTH_MAX = 4096
 

@@ -1,6 +1,6 @@
-import { type LoopFigures } from '../../process-usage.ts'
 import { type IntervalHistogram, monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
 import { highestOf } from '../../lists.ts'
+import type { LoopFigures } from '../../process-usage.ts'
 
 /** Interval of the measurement. It is subtracted from each reading, which includes it. */
 const RESOLUTION_MS = 5

@@ -1,9 +1,9 @@
-import { type MachineFacts } from '../../machine-facts.ts'
 import { realpathSync, statfsSync } from 'node:fs'
 import { availableParallelism, cpus } from 'node:os'
 import { MqError } from '../../errors.ts'
-import { readProc } from './process-table.ts'
 import type { Clock, Disk, Host } from '../../host.ts'
+import type { MachineFacts } from '../../machine-facts.ts'
+import { readProc } from './process-table.ts'
 
 const INTERFACES = '/sys/class/net'
 
