@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { Cluster } from '#ternmq/admin/cluster/cluster.ts'
-import { readersIfThere } from '#ternmq/admin/cluster/queue-reader.ts'
+import { readersIfThere } from '#ternmq/admin/queues/queue-reader.ts'
 import type { NotTaken } from '#ternmq/admin/import/import-report.ts'
 import type { Client } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'

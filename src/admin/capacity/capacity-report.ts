@@ -1,4 +1,4 @@
-import { tableText } from '../cli/table-text.ts'
+import { tableText } from '../output/table-text.ts'
 import { done, JsonOnly, type Output, type Row, table } from '../verb.ts'
 import type { Capacity, Question } from './capacity.ts'
 import { DAY_S, DISK_SHARE, type Resource } from './sizing.ts'

@@ -7,8 +7,8 @@ import { encodeSubscriptionGroupList } from '../../protocol/model/subscription-g
 import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster, Fields } from '../cluster/cluster.ts'
 import { mapTogether, requestParts } from '../cluster/many-requests.ts'
-import { type OrderedTopic, orderedTopics } from '../cluster/queue-lists.ts'
-import { putTopics } from '../cluster/unread-queues.ts'
+import { type OrderedTopic, orderedTopics } from '../topics/queue-lists.ts'
+import { putTopics } from '../topics/unread-queues.ts'
 import {
   deleteRight,
   deleteUser,

@@ -1,6 +1,6 @@
 import { decodeConsumeTimeSpans, OWN_RETENTION } from '../../protocol/body/consume-time-span.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { unreadAgeMs } from '../cluster/group-progress.ts'
+import { unreadAgeMs } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'

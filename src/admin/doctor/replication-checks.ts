@@ -5,14 +5,14 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import { raftFindings } from '../cluster/raft-findings.ts'
+import { raftFindings } from '../replication/raft-findings.ts'
 import {
   type GroupMember,
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
-} from '../cluster/replication-groups.ts'
-import { hostOf } from '../cluster/slave-entries.ts'
+} from '../replication/replication-groups.ts'
+import { hostOf } from '../replication/slave-entries.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { counted } from '../output/rows.ts'
 import type { Report } from './report.ts'

@@ -3,7 +3,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
 import { type BrokerAddress, isForbidden, isSilence } from '../cluster/cluster.ts'
-import { QueueReader } from '../cluster/queue-reader.ts'
+import { QueueReader } from '../queues/queue-reader.ts'
 import { pause, type VerbContext } from '../verb.ts'
 import { type Report, SKIPPED } from './report.ts'
 

@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { type BrokerAddress, isForbidden } from '../cluster/cluster.ts'
-import { StaticChange } from '../cluster/static-change.ts'
-import { staticTopicsAt } from '../cluster/static-mappings.ts'
+import { StaticChange } from '../static-topics/static-change.ts'
+import { staticTopicsAt } from '../topics/static-mappings.ts'
 import type { VerbContext } from '../verb.ts'
 import { type Report, SKIPPED } from './report.ts'
 

@@ -1,6 +1,6 @@
 import { firstFew } from '../../base/written/first-few.ts'
 import { groupOfTopic } from '../../protocol/model/names.ts'
-import { Pace } from '../cluster/resend.ts'
+import { Pace } from '../resend/resend.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
 import type { FileGroup } from '../cluster-file/group-entry.ts'
 import { BrokerImport, topicsToImport } from './broker-import.ts'

@@ -1,6 +1,6 @@
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../cluster/queue-lists.ts'
+import { keepQueueLists, ORDER_NAMESPACE, type OrderedTopic } from '../topics/queue-lists.ts'
 import { type ImportJob, unlessLacking } from './import-job.ts'
 import type { TopicCopy } from './topic-copy.ts'
 

@@ -4,7 +4,7 @@ import { encodeMessage, type MessageExt } from '../../protocol/message/message-c
 import { PROPERTIES_BYTES_MAX } from '../../protocol/message/record-draft.ts'
 import { isDlqTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { type Pace, placesOf } from '../cluster/resend.ts'
+import { type Pace, placesOf } from '../resend/resend.ts'
 import type { ImportJob } from './import-job.ts'
 import type { NotTaken } from './import-report.ts'
 import { propertiesBytesOf, RecordBatch } from './record-batch.ts'

@@ -5,7 +5,7 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { QueueReader } from '../cluster/queue-reader.ts'
+import { QueueReader } from '../queues/queue-reader.ts'
 import { recallKeyOf, type SourceDelay } from './source-delays.ts'
 import type { TargetBroker } from './target-broker.ts'
 

@@ -3,7 +3,7 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { namesrvHasUsers } from '../cluster/namesrv-users.ts'
+import { namesrvHasUsers } from '../users/namesrv-users.ts'
 import {
   type FileAcl,
   flatRights,

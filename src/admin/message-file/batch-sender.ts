@@ -1,7 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { Message, Producer, SendOptions } from '../../client/index.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import { Pace } from '../cluster/resend.ts'
+import { Pace } from '../resend/resend.ts'
 import type { VerbContext } from '../verb.ts'
 
 const COUNT_MAX = 256

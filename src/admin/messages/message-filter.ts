@@ -5,7 +5,7 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { compileSql } from '../../protocol/sql/compiled-sql.ts'
 import { type InputOf, moment, text, textOr, timeMs } from '../option.ts'
-import { bodyOf, keysOf } from '../output/message-text.ts'
+import { bodyOf, keysOf } from './message-text.ts'
 
 /** The latest time that a date can have. */
 export const TIME_MAX = 8_640_000_000_000_000

@@ -9,7 +9,7 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { type BrokerAddress, type Fields, isForbidden } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { groupsOfTopic } from '../cluster/topic-groups.ts'
+import { groupsOfTopic } from '../groups/topic-groups.ts'
 import { rocketmqGroups, unknownGroup } from './rocketmq-groups.ts'
 import { rocketmqTopics } from './rocketmq-topics.ts'
 import { isLacking, type Scope, type Survey } from './survey.ts'

@@ -17,8 +17,8 @@ import {
   missingCopies,
   type ReplicationGroup,
   replicationGroups,
-} from '../cluster/replication-groups.ts'
-import type { Registered } from '../cluster/replication-report.ts'
+} from '../replication/replication-groups.ts'
+import type { Registered } from '../replication/replication-report.ts'
 import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
 import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'

@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerChoice } from '../cluster/cluster.ts'
-import { holdsOfGroup } from '../cluster/held-queues.ts'
+import { holdsOfGroup } from '../queues/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { brokerProblems, namesrvProblems, parkedProblems } from './broker-problems.ts'
 import { brokerSummaries } from './broker-summaries.ts'

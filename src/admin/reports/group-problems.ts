@@ -1,7 +1,7 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import type { Backlog } from '../../protocol/body/reports.ts'
 import { isRetryTopic } from '../../protocol/model/names.ts'
-import { type Hold, holdsText, SEE_PENDING } from '../cluster/held-queues.ts'
+import { type Hold, holdsText, SEE_PENDING } from '../queues/held-queues.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { isSlow, stateOf } from './group-health.ts'

@@ -7,7 +7,7 @@ import { isRetryTopic } from '../../protocol/model/names.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { SUBSCRIBE_ALL } from '../../protocol/model/tag-expression.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
-import { runningInfo } from '../cluster/group-progress.ts'
+import { runningInfo } from '../groups/group-progress.ts'
 import { disputedTopics } from './group-health.ts'
 import type { Survey } from './survey.ts'
 

@@ -1,6 +1,6 @@
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
-import { changeUsers, type UserPlaces, withNamesrv } from '../cluster/namesrv-users.ts'
+import { changeUsers, type UserPlaces, withNamesrv } from '../users/namesrv-users.ts'
 import { done, type Output, type VerbContext } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

@@ -12,7 +12,7 @@ import {
   LACKS_USER,
   namesrvsWithUsers,
   type UserPlaces,
-} from '../cluster/namesrv-users.ts'
+} from '../users/namesrv-users.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { deletion } from '../deletion.ts'
 import { joined, oneOf, required, text } from '../option.ts'

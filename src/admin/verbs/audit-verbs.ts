@@ -1,8 +1,8 @@
 import { LossAudit, type NumberRange, type SequenceReport } from '../../client/index.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { mustExist } from '../cluster/group-progress.ts'
-import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../cluster/held-queues.ts'
-import { type QueueReader, readersOf } from '../cluster/queue-reader.ts'
+import { mustExist } from '../groups/group-progress.ts'
+import { holdsAmong, isReached, LEFT_OUT, warnOfHolds } from '../queues/held-queues.ts'
+import { type QueueReader, readersOf } from '../queues/queue-reader.ts'
 import { required, text } from '../option.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 

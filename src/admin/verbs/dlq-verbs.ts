@@ -2,7 +2,7 @@ import { ClientError } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
-import { mustExist } from '../cluster/group-progress.ts'
+import { mustExist } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import {
   checkMasters,
@@ -11,18 +11,18 @@ import {
   type LetterChoice,
   lettersOf,
   redrive,
-} from '../cluster/redrive.ts'
+} from '../resend/redrive.ts'
 import {
   originTopicOf,
   RedrivenCopies,
   type RedriveTarget,
   redriveTargets,
   targetTopicOf,
-} from '../cluster/redriven-copies.ts'
+} from '../resend/redriven-copies.ts'
 import { windowOf } from '../messages/message-filter.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { bodyTable, lineOf, listedRows, messageRecord } from '../output/message-text.ts'
+import { bodyTable, lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
 import { counted } from '../output/rows.ts'
 import { type Output, type Row, record, type Verb, type VerbContext, verb } from '../verb.ts'
 

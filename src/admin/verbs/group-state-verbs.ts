@@ -14,10 +14,10 @@ import {
   progressOf,
   queueOwners,
   runningInfo,
-} from '../cluster/group-progress.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../cluster/held-queues.ts'
+} from '../groups/group-progress.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../queues/held-queues.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
-import { topicMustExist } from '../cluster/missing-topic.ts'
+import { topicMustExist } from '../topics/missing-topic.ts'
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'

@@ -16,9 +16,9 @@ import {
 import { listOfAll } from '../cluster/ask-all.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { groupExists, mustExist, progressOf } from '../cluster/group-progress.ts'
+import { groupExists, mustExist, progressOf } from '../groups/group-progress.ts'
 import { checkInParts, mapTogether, putInParts } from '../cluster/many-requests.ts'
-import { mastersWithTopic } from '../cluster/missing-topic.ts'
+import { mastersWithTopic } from '../topics/missing-topic.ts'
 import { deletion } from '../deletion.ts'
 import { flag, integer, joined, oneOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { rowOfBody } from '../output/json-rows.ts'
@@ -113,7 +113,7 @@ const createMany = verb('group', 'create-many', {
   mqadmin: { name: 'updateSubGroupList', flags: { 'f,filename': 'file', ...brokerFlags } },
   async run({ cluster, readFile }, input) {
     // loaded late, as the parser takes longer than most commands
-    const { readGroupList } = await import('../cluster/config-lists.ts')
+    const { readGroupList } = await import('../cluster-file/config-lists.ts')
     const configsFor = readGroupList(readFile(input.file))
     const count = configsFor(new Map()).length
     const masters = await cluster.masters(input)

@@ -1,4 +1,4 @@
-import type { UserPlaces } from '../cluster/namesrv-users.ts'
+import type { UserPlaces } from '../users/namesrv-users.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { Row } from '../verb.ts'
 import { partsOf } from './acl-common.ts'

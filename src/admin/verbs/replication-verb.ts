@@ -1,7 +1,7 @@
 import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import type { RaftGroup } from '../cluster/raft-groups.ts'
+import type { RaftGroup } from '../replication/raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import {
@@ -9,8 +9,8 @@ import {
   isRefusedMaster,
   missingCopies,
   replicationGroups,
-} from '../cluster/replication-groups.ts'
-import { REFUSES } from '../cluster/replication-report.ts'
+} from '../replication/replication-groups.ts'
+import { REFUSES } from '../replication/replication-report.ts'
 import { JsonOnly, type Row, table, type Value, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

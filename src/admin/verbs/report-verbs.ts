@@ -1,6 +1,6 @@
 import { contradictionAdvice } from '../../protocol/body/consumer-connection.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../cluster/held-queues.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../queues/held-queues.ts'
 import { flag, required, text } from '../option.ts'
 import { byTopicAndQueue, counted } from '../output/rows.ts'
 import { brokerRow, brokerSummaries } from '../reports/broker-summaries.ts'

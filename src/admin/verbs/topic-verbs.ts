@@ -12,7 +12,7 @@ import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/to
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mastersForTopic } from '../cluster/kafka-topics.ts'
+import { mastersForTopic } from '../topics/kafka-topics.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
 import {
@@ -22,11 +22,11 @@ import {
   orderedTopics,
   putQueueList,
   queueListOf,
-} from '../cluster/queue-lists.ts'
-import { refuseStaticQueues } from '../cluster/static-mappings.ts'
-import { groupsOfTopic } from '../cluster/topic-groups.ts'
-import { leftoversOf, partOf, routeOf } from '../cluster/topic-part.ts'
-import { putTopics, reduceReadQueues } from '../cluster/unread-queues.ts'
+} from '../topics/queue-lists.ts'
+import { refuseStaticQueues } from '../topics/static-mappings.ts'
+import { groupsOfTopic } from '../groups/topic-groups.ts'
+import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
+import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { deletion } from '../deletion.ts'
 import {
   flag,
@@ -148,7 +148,7 @@ const createMany = verb('topic', 'create-many', {
   },
   async run({ cluster, readFile }, input) {
     // loaded late, as the parser takes longer than most commands
-    const { readTopicList } = await import('../cluster/config-lists.ts')
+    const { readTopicList } = await import('../cluster-file/config-lists.ts')
     const configsFor = readTopicList(readFile(input.file))
     const count = configsFor(new Map()).length
     const ordered: OrderedTopic[] = []

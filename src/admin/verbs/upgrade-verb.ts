@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/errors.ts'
-import { planUpgrades, type UpgradePlan, upgradeGroup } from '../cluster/group-upgrade.ts'
+import { planUpgrades, type UpgradePlan, upgradeGroup } from '../replication/group-upgrade.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { flag } from '../option.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'

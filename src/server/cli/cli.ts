@@ -1,5 +1,5 @@
 import { Command, CommanderError, Help } from 'commander'
-import { terminalWidth } from '../../admin/cli/terminal.ts'
+import { terminalWidth } from '../../admin/output/terminal.ts'
 import { checkStates } from '../../admin/verb.ts'
 import { calledWord, isVerbWord } from '../../admin/verb-files.ts'
 import { errnoOf, MqError, messageOf } from '../../base/errors.ts'

@@ -1,0 +1,47 @@
+import { ClientError } from '../../client/client-error.ts'
+import {
+  decodeKafkaTransactions,
+  decodeKindOfRecord,
+  type KafkaTransactionList,
+  type KindOfRecord,
+} from '../../protocol/body/kafka-transactions.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
+import type { Cluster, Fields } from '../cluster/cluster.ts'
+import type { QueuePlace } from '../cluster/failover.ts'
+
+/**
+ * The open Kafka transactions of a broker.
+ * @param fields `topic` for the oldest one of each of its queues; or `maxNum`, and `group` for one transactional id
+ */
+export async function kafkaTransactionsAt(
+  cluster: Cluster,
+  address: string,
+  fields: Fields,
+): Promise<KafkaTransactionList> {
+  const body = await ifKnown(cluster.broker(address, RequestCode.TERN_LIST_KAFKA_TRANSACTIONS, fields))
+  return body ? decodeKafkaTransactions(body) : { entries: [], isLoading: false }
+}
+
+/** What is at an offset for which a pull has returned no message. */
+export async function kindOfRecordAt(
+  cluster: Cluster,
+  { address, queue }: QueuePlace,
+  offset: number,
+): Promise<KindOfRecord> {
+  if (isLogicalQueue(queue)) return {}
+  const fields = { topic: queue.topic, queueId: queue.queueId, offset }
+  const body = await ifKnown(cluster.broker(address, RequestCode.TERN_GET_RECORD_KIND, fields))
+  return body ? decodeKindOfRecord(body) : {}
+}
+
+/** RocketMQ does not support these requests, and earlier TernMQ versions deny requests that they do not know. */
+async function ifKnown(response: Promise<{ readonly body: Buffer }>): Promise<Buffer | undefined> {
+  try {
+    return (await response).body
+  } catch (error) {
+    if (error instanceof ClientError && ['notSupported', 'noPermission'].includes(error.code))
+      return undefined
+    throw error
+  }
+}

@@ -1,0 +1,125 @@
+import { highestOf } from '../../base/lists.ts'
+import { RELEASE, ROCKETMQ } from '../../base/release.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { hasSeat, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { VerbContext } from '../verb.ts'
+import { awaitChange } from '../cluster/awaited-change.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { raftGroupOf } from './raft-groups.ts'
+import { statusAt } from '../cluster/refused-brokers.ts'
+import { type Registered, reportOf } from './replication-report.ts'
+import type { BrokerAddress } from '../cluster/servers.ts'
+
+/** What `ternmq cluster upgrade` would do with one group. */
+export interface UpgradePlan extends Upgrade {
+  readonly brokerName: string
+  readonly state: 'ready' | 'blocked' | 'current' | 'RocketMQ'
+  /** Undefined if no master or leader responds. */
+  readonly presentLevel: number | undefined
+  /** `host:port` of the master or leader. */
+  readonly address: string
+  readonly obstacles: readonly string[]
+}
+
+/** Asks the brokers for their releases, and returns a plan for each broker name. */
+export async function planUpgrades(
+  { clock, cluster }: VerbContext,
+  brokers: readonly BrokerAddress[],
+  ignoresAbsent: boolean,
+): Promise<UpgradePlan[]> {
+  const reports = await Promise.all(brokers.map((broker) => reportOf(cluster, clock, broker)))
+  const plans = [...new Set(reports.map(({ brokerName }) => brokerName))].map((brokerName) => ({
+    ...{ brokerName, ignoresAbsent },
+    ...planOf(
+      reports.filter((each) => each.brokerName === brokerName),
+      ignoresAbsent,
+    ),
+  }))
+  return Promise.all(plans.map((plan) => (plan.state === 'ready' ? checked(cluster, plan) : plan)))
+}
+
+/** Asks the master or leader whether it would accept the request of this user. */
+async function checked(cluster: Cluster, plan: UpgradePlan): Promise<UpgradePlan> {
+  const { address, ignoresAbsent, level } = plan
+  try {
+    await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+      level,
+      ignoresAbsent,
+      isDryRun: true,
+    })
+    return plan
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error
+    return { ...plan, state: 'blocked', obstacles: [error.message] }
+  }
+}
+
+/**
+ * Raises the level of a group, and waits until its replicas have saved it.
+ * @throws ClientError with the reason of the group, or timeout
+ */
+export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Promise<void> {
+  const { cluster } = context
+  const { address, brokerName, ignoresAbsent, level } = plan
+  await cluster.broker(address, RequestCode.TERN_RAISE_FEATURE_LEVEL, {
+    level,
+    ignoresAbsent,
+    isDryRun: false,
+  })
+  const isSaved = async (): Promise<boolean> => {
+    const status = await statusAt(cluster, address)
+    if (!status) return false
+    const slaves = status.slaves.filter(({ problem }) => problem === '')
+    const replicas =
+      status.raft?.members.filter(hasSeat) ??
+      (await Promise.all(slaves.map(async (slave) => (await statusAt(cluster, slave.address))?.self)))
+    return replicas.every((replica) => (replica?.features?.levelMin ?? 0) >= level)
+  }
+  await awaitChange(
+    context,
+    isSaved,
+    `${brokerName} has feature level ${level}, but not all replicas have reported it`,
+  )
+}
+
+function planOf(
+  group: readonly Registered[],
+  ignoresAbsent: boolean,
+): Omit<UpgradePlan, 'brokerName' | 'ignoresAbsent'> {
+  const releases = group.flatMap(({ status }) => status?.self.release ?? [])
+  const level = highestOf([RELEASE, ...releases].map((release) => release.level))
+  const master = group.find(({ status }) => status && status.role !== 'SLAVE')
+  const features = master?.status?.self.features
+  const plan = { level, presentLevel: features?.level, address: master?.address ?? '', obstacles: [] }
+  if (!master?.status) return { ...plan, state: 'blocked', obstacles: [withoutMaster(group)] }
+  if (releases.every((release) => release === ROCKETMQ)) return { ...plan, state: 'RocketMQ' }
+  if (group.every(({ status }) => !status || status.self.features?.levelMin === level))
+    return { ...plan, state: 'current' }
+  const obstacles = upgradeObstacles(completed(master.status, group), { level, ignoresAbsent })
+  return { ...plan, state: obstacles.length > 0 ? 'blocked' : 'ready', obstacles }
+}
+
+/** Adds what only the registered brokers know: a master of 0.2.0 reports no releases, and none knows all slaves. */
+function completed(master: ReplicationStatus, group: readonly Registered[]): ReplicationStatus {
+  return {
+    ...master,
+    raft: raftGroupOf(group),
+    slaves: master.slaves.map((slave) => ({
+      ...slave,
+      release: slave.release ?? group.find(({ address }) => address === slave.address)?.status?.self.release,
+    })),
+    formerReplicas: [
+      ...(master.formerReplicas ?? []),
+      ...group.filter(({ brokerId }) => brokerId > 0).map(({ address }) => address),
+    ],
+  }
+}
+
+function withoutMaster(group: readonly Registered[]): string {
+  const silent = group.find(({ failure }) => failure !== '')
+  return silent
+    ? `${silent.address} ${silent.failure}`
+    : 'none of the chosen brokers is its master or leader. See: ternmq broker replication'
+}

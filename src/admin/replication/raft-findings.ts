@@ -1,0 +1,70 @@
+import { hasSeat, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import { counted } from '../output/rows.ts'
+import { partsOfProblem } from '../cluster/problem-text.ts'
+import type { RaftGroup } from './raft-groups.ts'
+import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+
+/** More leader changes in ten minutes than a start and a rolling upgrade of three members cause. */
+const ELECTIONS_MAX = 4
+
+/** Something about a Raft group, for people. Without `todo`, it is in order. */
+export interface RaftFinding {
+  readonly what: string
+  readonly finding: string
+  readonly todo?: string
+}
+
+/** What to know about a group: its leader, each other member, and frequent elections. */
+export function raftFindings(group: RaftGroup): RaftFinding[] {
+  const { brokerName, leader, members, recentElectionCount } = group
+  const elections: RaftFinding = {
+    what: `elections of ${brokerName}`,
+    finding: `the leader has changed ${recentElectionCount} times in the last ten minutes`,
+    todo: 'unless you have caused that, look for restarts, pauses, slow or full disks and lost connections in the logs of the members',
+  }
+  return [
+    leaderFinding(group),
+    ...members.filter(({ name }) => name !== leader).map((member) => memberFinding(group, member)),
+    ...(recentElectionCount > ELECTIONS_MAX ? [elections] : []),
+  ]
+}
+
+function leaderFinding(group: RaftGroup): RaftFinding {
+  const { brokerName, leader, reachableCount, term, voterCount } = group
+  const what = `Raft group ${brokerName}`
+  if (hasLeader(group))
+    return {
+      what,
+      finding: `${leader} is the leader in term ${term}, ${reachableCount} of ${counted(voterCount, 'voter')} can be reached`,
+    }
+  return { what, finding: withoutLeader(group), todo: adviceForLeader(group) }
+}
+
+function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
+  const { address, isInSync, lagBytes, lagMs, name, problem, raftAddress, role } = member
+  const what = `member ${name} of ${group.brokerName}`
+  const at = address || raftAddress
+  const { advice, reason: cause } = partsOfProblem(problem)
+  const reason = cause === '' ? '' : `: ${cause}`
+  const remove = `ternmq broker remove-member ${name} --broker ${group.brokerName}`
+  if (role === 'DOWN') {
+    const areOthersWell = group.members.every((each) => each === member || each.isInSync)
+    const ifLost = hasLeader(group) && areOthersWell ? `. If it will not return, run: ${remove}` : ''
+    const todo = `start it, or open ${raftAddress} for the other members${ifLost}`
+    return { what, finding: `${at} is down${reason}`, todo }
+  }
+  if (!hasSeat(member)) {
+    const todo = advice ?? 'wait if it was started lately. Otherwise check its log and its dLegerPeers'
+    return { what, finding: `${at} runs, but is not part of the group${reason}`, todo }
+  }
+  if (problem !== '')
+    return { what, finding: `${at} has a problem${reason}`, todo: advice ?? 'check its log' }
+  // without a leader, a member's lag is unknown
+  if (!hasLeader(group)) return { what, finding: `${at} runs` }
+  if (isInSync && role !== 'LEARNER') return { what, finding: `${at} is in sync` }
+  return {
+    what,
+    finding: `${at} is ${lagBytes} bytes and ${Math.round(lagMs / 1000)} s behind the leader${role === 'LEARNER' ? ', and does not vote yet' : ''}`,
+    todo: 'wait if it was started lately. Otherwise check its disk and network: its log must grow faster than that of the leader',
+  }
+}

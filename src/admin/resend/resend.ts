@@ -1,0 +1,124 @@
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { formerIdsOf } from '../../protocol/message/import-mark.ts'
+import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
+import {
+  COPIED_FROM,
+  COPIED_TIMES,
+  type CopyTarget,
+  copyFields,
+  UNCONFIRMED_CODES,
+} from '../../protocol/message/message-copy.ts'
+import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { pause, type VerbContext } from '../verb.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+
+/** The offset id of a message. */
+export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {
+  return offsetMessageIdText({ host: storeHost, offset: commitLogOffset })
+}
+
+/** The id that consumers see. A record of a Kafka producer has no unique id: it and its copies have its offset id. */
+export function idOf(message: MessageExt): string {
+  return message.properties.get(PropertyName.UNIQ_KEY) ?? placeOf(message)
+}
+
+/** The offset ids of a message. An imported dead letter also has those of its earlier clusters. */
+export function placesOf(message: MessageExt): string[] {
+  return [placeOf(message), ...formerIdsOf(message, (name) => message.properties.get(name))]
+}
+
+/**
+ * Sends a copy of a message to a topic of the same broker.
+ * @throws ClientError when the message is not stored
+ */
+export async function resend(
+  cluster: Cluster,
+  message: MessageExt,
+  { address, drop, set = [], ...target }: CopyTarget & { readonly address: string },
+): Promise<void> {
+  const times = Number(message.properties.get(COPIED_TIMES) ?? 0) + 1
+  const id = message.properties.has(PropertyName.UNIQ_KEY)
+    ? []
+    : [[PropertyName.UNIQ_KEY, idOf(message)] as const]
+  const fields = copyFields(message, {
+    ...target,
+    drop: [...drop, COPIED_FROM, COPIED_TIMES],
+    set: [...id, ...set, [COPIED_FROM, placeOf(message)], [COPIED_TIMES, String(times)]],
+  })
+  try {
+    await cluster.broker(address, RequestCode.SEND_MESSAGE, fields, message.body)
+  } catch (error) {
+    if (!(error instanceof ClientError) || !UNCONFIRMED_CODES.includes(error.responseCode ?? 0)) throw error
+  }
+}
+
+interface SearchPlace {
+  readonly address: string
+  readonly topic: string
+  /** For a retry topic of pops: its group, whose rights then apply. */
+  readonly group?: string | undefined
+}
+
+/** Finds the copy of a message in a topic, by the unique id that both have. */
+export async function copyOf(
+  cluster: Cluster,
+  message: MessageExt,
+  place: SearchPlace,
+): Promise<MessageExt | undefined> {
+  const there = await withSameKey(cluster, message, place)
+  return there.find((each) => isCopyOf(each, message))
+}
+
+export function isCopyOf({ properties }: MessageExt, message: MessageExt): boolean {
+  return placesOf(message).includes(properties.get(COPIED_FROM) ?? '')
+}
+
+/** Messages of a topic with the same id. */
+export async function withSameKey(
+  cluster: Cluster,
+  message: MessageExt,
+  { address, group, topic }: SearchPlace,
+): Promise<MessageExt[]> {
+  const fields = {
+    topic,
+    consumerGroup: group,
+    key: idOf(message),
+    maxNum: 32,
+    beginTimestamp: 0,
+    endTimestamp: Number.MAX_SAFE_INTEGER,
+    _UNIQUE_KEY_QUERY: true,
+  }
+  try {
+    const { body } = await cluster.broker(address, RequestCode.QUERY_MESSAGE, fields)
+    return decodeMessages(body)
+  } catch (error) {
+    if (error instanceof ClientError && error.code === 'notFound') return []
+    throw error
+  }
+}
+
+/** Limits the number of steps per second. */
+export class Pace {
+  readonly #context: VerbContext
+  readonly #perSecond: number | undefined
+  #startMs = Number.NaN
+  #steps = 0
+
+  /** @param perSecond undefined: no limit */
+  constructor(context: VerbContext, perSecond: number | undefined) {
+    this.#context = context
+    this.#perSecond = perSecond
+  }
+
+  /** Waits until the next `count` steps are allowed. */
+  async step(count = 1): Promise<void> {
+    if (this.#perSecond === undefined) return
+    const nowMs = this.#context.clock.monoMs()
+    if (Number.isNaN(this.#startMs)) this.#startMs = nowMs
+    const waitMs = this.#startMs + (this.#steps * 1000) / this.#perSecond - nowMs
+    this.#steps += count
+    if (waitMs > 0) await pause(this.#context, waitMs)
+  }
+}

@@ -1,0 +1,58 @@
+import { ClientError } from '../../client/client-error.ts'
+import { NothingDeletedError } from '../verb.ts'
+import {
+  type BrokerAddress,
+  type BrokerChoice,
+  type Cluster,
+  isSilence,
+  slavesWithoutMaster,
+} from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
+
+/** Codes of the same name report missing queues too. */
+const NO_ROUTE = /not exist|no topic route/i
+
+/**
+ * NameServers know only the topics of registered brokers. So a topic seems not to exist while its
+ * broker is down, or while its Raft group has no leader.
+ * @returns an error with that cause if there is one, otherwise the given error
+ */
+export async function withCauseOfMissingTopic(cluster: Cluster, error: unknown): Promise<unknown> {
+  const isMissing =
+    error instanceof ClientError && error.code === 'topicNotExist' && NO_ROUTE.test(error.message)
+  if (!isMissing || error instanceof NothingDeletedError) return error
+  try {
+    await cluster.masters()
+    const names = slavesWithoutMaster(await cluster.brokers()).map(({ brokerName }) => brokerName)
+    if (names.length === 0) return error
+    return new ClientError(
+      'notFound',
+      `No running master has this topic. It may be on ${names.join(', ')}, without a master now: see ternmq broker replication.`,
+    )
+  } catch (cause) {
+    const isCause = isSilence(cause) || (cause instanceof ClientError && cause.code === 'notFound')
+    return isCause ? cause : error
+  }
+}
+
+/**
+ * The selected masters that have a topic. If none has it, all of them: whether they accept a request about it is
+ * up to them.
+ */
+export async function mastersWithTopic(
+  cluster: Cluster,
+  where: BrokerChoice & { readonly topic: string },
+): Promise<BrokerAddress[]> {
+  const masters = await cluster.masters(where)
+  if (masters.length < 2) return masters
+  const configs = await mapTogether(masters, ({ address }) => cluster.topicConfig(address, where.topic))
+  const having = masters.filter((_, index) => configs[index] !== undefined)
+  return having.length > 0 ? having : masters
+}
+
+/** @throws ClientError topicNotExist, so that a misspelt name does not look like a topic without lag */
+export async function topicMustExist(cluster: Cluster, topic: string, where: BrokerChoice): Promise<void> {
+  for (const { address } of await cluster.readable(where))
+    if (await cluster.topicConfig(address, topic)) return
+  throw new ClientError('topicNotExist', `topic ${topic} does not exist on these brokers`)
+}

@@ -1,0 +1,78 @@
+import { ClientError } from '../../client/client-error.ts'
+import type { TopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import { routedQueues } from '../../protocol/model/queue-mapping.ts'
+import { shellWord } from '../output/shell-words.ts'
+import { pause, type VerbContext } from '../verb.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import { queueListOf } from './queue-lists.ts'
+
+/** A broker reports a deletion to its NameServers at once. */
+const ROUTE_WAIT_MS_MAX = 3000
+const POLL_MS = 100
+
+/** The queues that one of several brokers has of a topic. */
+export interface TopicPart {
+  readonly topic: string
+  readonly brokerName: string
+  /** The other brokers of its route. */
+  readonly others: readonly string[]
+  /** The fixed queue list of the whole topic. */
+  readonly queueList: string | undefined
+}
+
+/** Undefined if the topic has no route. */
+export function routeOf(cluster: Cluster, topic: string): Promise<TopicRouteData | undefined> {
+  return cluster.client.admin.route(topic).catch((error) => {
+    if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+    throw error
+  })
+}
+
+/**
+ * Returns the part of a topic that is to be deleted. Undefined if no other broker has the topic.
+ * @param broker a name or an address
+ * @throws ClientError invalidParameter if the topic is static
+ */
+export async function partOf(
+  cluster: Cluster,
+  topic: string,
+  broker: string,
+): Promise<TopicPart | undefined> {
+  const brokerName = (await cluster.brokers()).find(({ address }) => address === broker)?.brokerName ?? broker
+  const route = await routeOf(cluster, topic)
+  const others = route?.queueDatas.map((each) => each.brokerName).filter((name) => name !== brokerName) ?? []
+  if (!route || others.length === 0) return undefined
+  if (routedQueues(topic, route.topicQueueMappingByBroker).length > 0)
+    throw new ClientError(
+      'invalidParameter',
+      `topic ${topic} is static, so it cannot be deleted on one broker. Leave out --broker to delete all of it`,
+    )
+  return { topic, brokerName, others, queueList: await queueListOf(cluster, topic) }
+}
+
+/** Returns notes about what still sends clients to a deleted part. No request removes one broker from a route. */
+export async function leftoversOf(context: VerbContext, part: TopicPart): Promise<string[]> {
+  const { brokerName, others, queueList, topic } = part
+  const notes: string[] = []
+  if (await staysInRoute(context, part))
+    notes.push(
+      `Its route still has ${brokerName}, as with RocketMQ's brokers and NameServers. Restart the NameServers one after the other.`,
+    )
+  const items = queueList?.split(';') ?? []
+  const left = items.filter((item) => others.some((name) => item.startsWith(`${name}:`)))
+  const method = left.length > 0 ? `put --value ${shellWord(left.join(';'))}` : 'delete'
+  if (left.length < items.length)
+    notes.push(
+      `Its fixed queue list is still ${queueList}. To change it, which moves keys to other queues: ternmq topic order ${shellWord(topic)} --method ${method}`,
+    )
+  return notes
+}
+
+async function staysInRoute(context: VerbContext, { brokerName, topic }: TopicPart): Promise<boolean> {
+  for (let waitedMs = 0; waitedMs < ROUTE_WAIT_MS_MAX; waitedMs += POLL_MS) {
+    const route = await routeOf(context.cluster, topic)
+    if (!route?.queueDatas.some((each) => each.brokerName === brokerName)) return false
+    await pause(context, POLL_MS)
+  }
+  return true
+}

@@ -1,0 +1,127 @@
+import { highestOf } from '../../base/lists.ts'
+import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { consumeStatsOf } from '../groups/group-progress.ts'
+import { mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { groupsOfTopic } from '../groups/topic-groups.ts'
+
+/** Messages in the queues of a topic from a given queue id on. */
+interface Stored {
+  readonly messages: number
+  /** Highest id of a queue with messages, plus 1. */
+  readonly end: number
+}
+
+/**
+ * Counts the messages of one broker in queues from `queueId` on. Queues that can no longer be read
+ * count as empty.
+ */
+async function storedFrom(
+  cluster: Cluster,
+  address: string,
+  { topic, queueId }: { readonly topic: string; readonly queueId: number },
+): Promise<Stored> {
+  const { body } = await cluster.broker(address, RequestCode.GET_TOPIC_STATS_INFO, { topic })
+  let [messages, end] = [0, queueId]
+  for (const [queue, { maxOffset, minOffset }] of decodeTopicStats(body).offsetTable) {
+    if (queue.queueId < queueId || maxOffset === minOffset) continue
+    messages += maxOffset - minOffset
+    end = Math.max(end, queue.queueId + 1)
+  }
+  return { messages, end }
+}
+
+/**
+ * Counts the messages that at least one group has not read. All, if there is no group.
+ * @param stored number of messages
+ */
+async function unreadOf(
+  stored: number,
+  cluster: Cluster,
+  { address, topic, queueId }: { readonly address: string; readonly topic: string; readonly queueId: number },
+): Promise<number> {
+  if (stored === 0) return 0
+  const lags = await mapTogether(await groupsOfTopic(cluster, address, topic), async (consumerGroup) => {
+    const stats = await consumeStatsOf(cluster, address, { consumerGroup, topic })
+    const queues = [...(stats?.offsetTable ?? [])].filter(([queue]) => queue.queueId >= queueId)
+    return queues.reduce((sum, [, each]) => sum + each.brokerOffset - each.consumerOffset, 0)
+  })
+  return lags.length === 0 ? stored : Math.min(stored, highestOf(lags))
+}
+
+/**
+ * Reduces the number of read queues of a topic, without losing unread messages in the removed
+ * queues. TernMQ keeps such queues readable until all groups have read them. On RocketMQ the number
+ * of read queues stays as it is, unless the user gave it explicitly.
+ * @returns notes for the user
+ */
+export async function reduceReadQueues(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  change: {
+    readonly topic: string
+    readonly before: number
+    readonly after: number
+    readonly isExplicit: boolean
+    readonly put: (readQueueNums: number) => Promise<unknown>
+  },
+): Promise<string[]> {
+  const { after, before, isExplicit, put, topic } = change
+  const place = { topic, queueId: after }
+  const { end, messages: stored } = await storedFrom(cluster, address, place)
+  const unread = await unreadOf(stored, cluster, { address, ...place })
+  await put(after)
+  if (stored === 0) return []
+  const [which, have] =
+    after === end - 1 ? [`queue ${after}`, 'has'] : [`queues ${after} to ${end - 1}`, 'have']
+  const command = (readQueues: number): string => `ternmq topic create ${topic} --read-queues ${readQueues}`
+  const later = `New groups do not get them. To open the queues again: ${command(end)}`
+  if (unread === 0)
+    return [`${which} on ${brokerName} ${have} ${stored} messages, which all groups have read. ${later}`]
+  const found = `${which} on ${brokerName} still ${have} ${unread} unread messages`
+  if ((await storedFrom(cluster, address, place)).messages > 0)
+    return [`${found}, which consumers can read until all groups have done so. ${later}`]
+  if (isExplicit)
+    return [`${found}, which no consumer gets any more. To open the queues again: ${command(end)}`]
+  await put(before)
+  return [
+    `${found}, so ${before} queues stay readable, and only ${after} are written. When ternmq group progress shows no lag there, run ${command(after)}`,
+  ]
+}
+
+/** Topics for a broker, and those that it has. */
+interface TopicChanges {
+  readonly configs: readonly TopicConfig[]
+  readonly known: ReadonlyMap<string, TopicConfig>
+  /** See `putInParts`. */
+  readonly isChecked?: boolean
+}
+
+/**
+ * Creates or changes topics of one broker.
+ * @returns notes about topics that get fewer queues
+ */
+export async function putTopics(
+  cluster: Cluster,
+  master: BrokerAddress,
+  { configs, known, isChecked }: TopicChanges,
+): Promise<string[]> {
+  const put = (list: readonly TopicConfig[]): Promise<unknown> =>
+    cluster.broker(master.address, RequestCode.UPDATE_AND_CREATE_TOPIC_LIST, {}, encodeTopicConfigList(list))
+  const before = ({ topicName }: TopicConfig): number => known.get(topicName)?.readQueueNums ?? 0
+  const others = configs.filter((config) => config.readQueueNums >= before(config))
+  await putInParts(others, encodeTopicConfigList, put, isChecked)
+  const reduced = configs.filter((config) => config.readQueueNums < before(config))
+  const notes = await mapTogether(reduced, async (config) => {
+    const { readQueueNums: after, topicName: topic } = config
+    const change = { topic, before: before(config), after, isExplicit: false }
+    const found = await reduceReadQueues(cluster, master, {
+      ...change,
+      put: (readQueueNums) => put([{ ...config, readQueueNums }]),
+    })
+    return found.map((note) => `${topic}: ${note}`)
+  })
+  return notes.flat()
+}
