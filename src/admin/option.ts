@@ -68,6 +68,11 @@ export function joined(joiner: string, form: string, about: string): Option<stri
   return { ...text(form, `${about}. Can be repeated`), joiner }
 }
 
+/** The entries of a list with commas. */
+export function partsOf(list: string): string[] {
+  return list.split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
+}
+
 /** An optional text with a default. */
 export function textOr(fallback: string, form: string, about: string): Option<string> {
   return { ...required(form, about), isRequired: false, fallback }

@@ -1,20 +1,9 @@
+import type { Terminal } from '../output/terminal.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import type { Machine } from '../capacity/machine.ts'
 import type { StoreTool } from '../store-tool.ts'
-
-/** The terminal, or what standard output is instead. */
-export interface Terminal {
-  readonly variables: Readonly<Record<string, string | undefined>>
-  /**
-   * Whether standard output is a terminal. Then tables fit its width and have colours, and
-   * dangerous verbs ask for confirmation.
-   */
-  readonly isTerminal: boolean
-  /** Columns of the terminal. */
-  readonly width: number
-}
 
 /**
  * Everything outside that the command line uses. `server` implements it with the process, tests

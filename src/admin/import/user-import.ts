@@ -14,7 +14,7 @@ import {
   putUser,
 } from '../cluster-file/acl-file.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
-import { withSecret } from '../verbs/acl-copy-verbs.ts'
+import { withSecret } from '../users/user-secret.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attempt, type ImportJob, unlessLacking } from './import-job.ts'
 import { settingsOf } from './source-broker.ts'

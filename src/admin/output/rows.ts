@@ -1,9 +1,8 @@
 import type { Clock, LocalTime } from '../../base/host.ts'
-import type { BrokerAddress } from '../cluster/cluster.ts'
 import { JsonOnly, type Row } from '../verb.ts'
 
 /** Names of brokers, joined by commas. */
-export function namesOf(brokers: readonly BrokerAddress[]): string {
+export function namesOf(brokers: readonly { readonly brokerName: string }[]): string {
   return brokers.map(({ brokerName }) => brokerName).join(', ')
 }
 

@@ -1,8 +1,7 @@
 import { highestOf } from '../../base/lists.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
 import { type Output, type Row, shownNames, type Value } from '../verb.ts'
-import type { Terminal } from '../cli/environment.ts'
-import { bold } from './terminal.ts'
+import { bold, type Terminal } from './terminal.ts'
 
 /** Spaces between columns. */
 const GAP = 2

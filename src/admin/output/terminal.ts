@@ -1,6 +1,18 @@
 import { styleText } from 'node:util'
 import type { CheckState } from '../verb.ts'
-import type { Terminal } from '../cli/environment.ts'
+
+/** The terminal, or what standard output is instead. */
+export interface Terminal {
+  readonly variables: Readonly<Record<string, string | undefined>>
+  /**
+   * Whether standard output is a terminal. Then tables fit its width and have colours, and
+   * dangerous verbs ask for confirmation.
+   */
+  readonly isTerminal: boolean
+  /** Columns of the terminal. */
+  readonly width: number
+}
+
 
 /**
  * Whether to print colours: on a terminal that has them, unless `NO_COLOR` is set (no-color.org).

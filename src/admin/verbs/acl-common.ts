@@ -34,7 +34,3 @@ export async function onAll(
   return done(`${text} on ${names}.`, { brokers })
 }
 
-/** The entries of a list with commas. */
-export function partsOf(list: string): string[] {
-  return list.split(',').flatMap((part) => (part.trim() === '' ? [] : [part.trim()]))
-}

@@ -1,3 +1,5 @@
+import { type Copied, withSecret } from '../users/user-secret.ts'
+import { partsOf } from '../option.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
@@ -6,7 +8,6 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
 import { required, text } from '../option.ts'
 import { done, type Output, type Row, table, type Verb, verb } from '../verb.ts'
-import { partsOf } from './acl-common.ts'
 
 const usersOf = text('names', 'only these users, joined by commas')
 const copied = {
@@ -72,11 +73,6 @@ interface CopyCodes {
   readonly update: number
   /** Returns what to copy for an entry of the list. */
   readonly complete: (cluster: Cluster, address: string, listed: JsonFields) => Promise<Copied>
-}
-
-interface Copied {
-  readonly fields: JsonFields
-  readonly lacksSecret: boolean
 }
 
 const userCopy: CopyCodes = {
@@ -145,11 +141,3 @@ async function copy(
 
 const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
 
-/** TernMQ has no secrets in its list of users. It may return one with a single user. */
-export async function withSecret(cluster: Cluster, address: string, listed: JsonFields): Promise<Copied> {
-  if (listed.has('password')) return { fields: listed, lacksSecret: false }
-  const username = listed.text('username', '')
-  const { body } = await cluster.broker(address, RequestCode.AUTH_GET_USER, { username })
-  const [fields = listed] = objectsOf(body, 'users')
-  return { fields, lacksSecret: !fields.has('password') }
-}

@@ -1,3 +1,4 @@
+import { partsOf } from '../option.ts'
 import { isSameResource } from '../../auth/resource.ts'
 import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
@@ -26,7 +27,7 @@ import {
   type VerbContext,
   verb,
 } from '../verb.ts'
-import { brokerFlags, onAll, partsOf, places } from './acl-common.ts'
+import { brokerFlags, onAll, places } from './acl-common.ts'
 import { type Rights, replacementWarnings } from './replaced-policies.ts'
 import { choice } from './topic-verbs.ts'
 

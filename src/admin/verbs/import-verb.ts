@@ -1,3 +1,4 @@
+import { partsOf } from '../option.ts'
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { wholeMessageOf } from '../cli/error-text.ts'
@@ -7,7 +8,6 @@ import { ImportReport } from '../import/import-report.ts'
 import { ImportRun } from '../import/import-run.ts'
 import { flag, integer, joined, oneOf, optionalInteger, required, text } from '../option.ts'
 import { type Verb, type VerbContext, verb } from '../verb.ts'
-import { partsOf } from './acl-common.ts'
 
 const SOURCE_HINT =
   'The source has its own variables: TERNMQ_SOURCE_ACCESS_KEY and TERNMQ_SOURCE_SECRET_KEY of a super user, and TERNMQ_SOURCE_TLS.'

@@ -1,7 +1,7 @@
+import { partsOf } from '../option.ts'
 import type { UserPlaces } from '../users/namesrv-users.ts'
 import { ternmq } from '../output/shell-words.ts'
 import type { Row } from '../verb.ts'
-import { partsOf } from './acl-common.ts'
 
 const REASON = 'as a user has one policy per resource'
 
