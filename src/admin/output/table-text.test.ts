@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { table } from '../verb.ts'
-import type { Terminal } from '../cli/environment.ts'
+import type { Terminal } from './terminal.ts'
 import { barText } from '../cli/progress-bar.ts'
 import { displayWidth, proseText, recordText, tableText } from './table-text.ts'
 import { terminalWidth } from './terminal.ts'

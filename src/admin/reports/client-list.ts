@@ -1,3 +1,4 @@
+import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/body/listed-client.ts'
 import { shownKindOf } from '../../protocol/body/client-kind.ts'
 import { decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -9,29 +10,17 @@ import { groupReportsAt } from './broker-reports.ts'
 import { byName, maxOf, type Placed } from './merge.ts'
 import { type Scope, type Survey, unlessRefused } from './survey.ts'
 
-/** A client in one of its groups, at one broker. */
-interface Membership {
-  readonly client: string
-  readonly kind: 'producer' | 'consumer'
-  readonly group: string
-  readonly address: string
-  readonly language: string
-  readonly version: string | undefined
-  readonly protocol: string
-  readonly heartbeatMs: number | undefined
-}
-
 /** One row for each client and each of its groups. */
 export async function clientRows(survey: Survey, scope: Scope): Promise<Row[]> {
   const parts = await survey.collect(scope, async (broker) => {
     const groups = await groupReportsAt(survey, broker, scope, 'members')
     const consumers = groups.flatMap(({ group, members = [] }) =>
-      members.map((member): Membership => ({ ...member, kind: 'consumer', group })),
+      members.map((member): ListedClient => ({ ...member, kind: 'consumer', group })),
     )
-    return [...consumers, ...(await producersAt(survey, broker, scope.group))]
+    return [...consumers, ...(await othersAt(survey, broker, scope.group))]
   })
   return byName(parts, ({ client, group, kind }) => `${client} ${kind} ${group}`).map(([, placed]) => {
-    const [{ report }] = placed as [Placed<Membership>]
+    const [{ report }] = placed as [Placed<ListedClient>]
     const { address, client, group, kind, language, protocol, version } = report
     return {
       ...{ client, kind, group, address, language, version, protocol },
@@ -41,17 +30,21 @@ export async function clientRows(survey: Survey, scope: Scope): Promise<Row[]> {
   })
 }
 
-/** None if the broker does not show them: RocketMQ 4 lacks the request, and it needs a right to the cluster. */
-async function producersAt(
+/**
+ * Producers, and the clients that gateways list. None if the broker does not show them: RocketMQ 4 lacks the request,
+ * and it needs a right to the cluster.
+ */
+async function othersAt(
   survey: Survey,
   { address }: BrokerAddress,
   only: string | undefined,
-): Promise<Membership[]> {
-  const response = await unlessRefused(survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO))
+): Promise<ListedClient[]> {
+  const response = await unlessRefused(survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO, { [WITH_LISTED]: true }))
+  if (!response) return []
   // each RocketMQ client has the inner producer, also one that only consumes
   const isWanted = (group: string): boolean =>
     only === undefined ? group !== SystemGroup.CLIENT_INNER_PRODUCER : group === only
-  return [...(response ? decodeProducerTable(response.body) : [])].flatMap(([group, producers]) =>
+  const registered = [...decodeProducerTable(response.body)].flatMap(([group, producers]) =>
     (isWanted(group) ? producers : []).map((producer) => ({
       client: producer.clientId,
       kind: 'producer' as const,
@@ -62,4 +55,5 @@ async function producersAt(
       heartbeatMs: producer.lastUpdateTimestamp,
     })),
   )
+  return [...registered, ...decodeListedClients(response.body).filter(({ group }) => isWanted(group))]
 }

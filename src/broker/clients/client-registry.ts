@@ -1,3 +1,4 @@
+import type { ListedClient } from '../../protocol/body/listed-client.ts'
 import { MqError } from '../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
@@ -70,6 +71,7 @@ export class ClientRegistry {
   readonly #producerGroups = new Map<string, Map<number, Producer>>()
   /** Producers by client id, to which replies are sent. */
   readonly #producersById = new Map<string, Client>()
+  readonly #sources = new Set<() => Iterable<ListedClient>>()
   /** Groups by connection, so that closing a connection does not require a search. */
   readonly #memberships = new Map<number, Membership>();
 
@@ -174,6 +176,21 @@ export class ClientRegistry {
       if (producer && producer.heartbeatMs < sinceMs) return producer.client
     }
     return undefined
+  }
+
+  /**
+   * Adds the clients of a gateway that send no heartbeats to `ternmq client list`.
+   * @param source called only when a tool asks
+   * @returns a function that removes the source
+   */
+  list(source: () => Iterable<ListedClient>): () => void {
+    this.#sources.add(source)
+    return () => void this.#sources.delete(source)
+  }
+
+  /** The clients of all sources of `list`. */
+  listed(): ListedClient[] {
+    return [...this.#sources].flatMap((source) => [...source()])
   }
 
   consumerGroup(name: string): ConsumerGroup | undefined {

@@ -1,6 +1,22 @@
-// The clients that get other responses than the rest.
+// Recognises client libraries. Some get other responses than the rest.
 import type { Caller } from './call.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
+
+/** By the names that client libraries give themselves. */
+const LANGUAGES: readonly (readonly [RegExp, string])[] = [
+  [/javascript|node|platformatic/, 'NODE_JS'],
+  [/java/, 'JAVA'],
+  [/python|aiokafka/, 'PYTHON'],
+  [/dotnet/, 'DOTNET'],
+  [/go$|sarama/, 'GO'],
+  [/rust/, 'RUST'],
+  [/librdkafka/, 'CPP'],
+]
+
+/** The language of a client library, as tools name it. */
+export function languageOf(library: string): string {
+  return LANGUAGES.find(([name]) => name.test(library))?.[1] ?? 'OTHER'
+}
 
 /** Bindings give their own name. Some, such as Karafka, name the library only in their version. */
 export function isLibrdkafka({ software }: KafkaConnection): boolean {

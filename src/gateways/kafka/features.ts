@@ -1,3 +1,4 @@
+import { listedClients } from './listed-clients.ts'
 import type { Feature } from './call.ts'
 import { fetchFeature } from './fetch/fetch-feature.ts'
 import { GroupCoordinator } from './groups/group-coordinator.ts'
@@ -19,6 +20,7 @@ export function featuresOf(parts: GatewayParts): Feature[] {
     groupFeature(parts, coordinator),
     transactionFeature(parts, coordinator, stuck),
     fetchFeature(parts, coordinator),
+    listedClients(parts, coordinator),
     new SaslFeature(parts),
   ]
 }

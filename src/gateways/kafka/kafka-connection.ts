@@ -30,6 +30,9 @@ export class KafkaConnection extends PeerConnection {
   principal: Principal | undefined
   /** The client's library and its version, if it has named them in ApiVersions. */
   software = { name: '', version: '' }
+  /** The client ids of its first Produce and its first Fetch. */
+  producesAs: string | undefined
+  fetchesAs: string | undefined
   readonly requests: RequestSplitter
   readonly #link: PeerLink
   readonly #sink: RequestSink

@@ -1,3 +1,4 @@
+import type { ListedClient } from './listed-client.ts'
 import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
@@ -23,10 +24,10 @@ export interface ProducerInfo extends ClientKind {
 }
 
 /** Encodes all producers by group: the response to GET_ALL_PRODUCER_INFO. */
-export function encodeProducerTable(table: ReadonlyMap<string, readonly ProducerInfo[]>): Buffer {
+export function encodeProducerTable(table: ReadonlyMap<string, readonly ProducerInfo[]>, listed?: readonly ListedClient[]): Buffer {
   const data = new Map<FastJson, FastJson>()
   for (const [group, producers] of table) data.set(group, producers.map(producerInfoJson))
-  return fastJsonBytes({ data })
+  return fastJsonBytes({ data, listed: listed?.map((client) => ({ ...client })) })
 }
 
 /** @throws MqError badBody if a field is missing or has the wrong type */

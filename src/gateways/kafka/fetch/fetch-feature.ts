@@ -33,6 +33,7 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
     // a fetch returns only records that the Raft group has committed
     isUngated: true,
     handle: (request, call) => {
+      call.connection.fetchesAs ??= call.clientId
       // each response has the session id 0, with which clients keep sending all their partitions
       if (request.sessionEpoch > 0) return { errorCode: ErrorCode.FETCH_SESSION_ID_NOT_FOUND }
       const fetch = new RunningFetch(parts, request, call)

@@ -1,3 +1,4 @@
+import { languageOf } from '../client-kinds.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import type { ClientChannel } from '../../../broker/clients/client-channel.ts'
 import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -19,17 +20,6 @@ const CHANNEL: ClientChannel = {
   checkTransaction: ignore,
   close: ignore,
 }
-
-/** By the names that client libraries give themselves. */
-const LANGUAGES: readonly (readonly [RegExp, string])[] = [
-  [/javascript|node|platformatic/, 'NODE_JS'],
-  [/java/, 'JAVA'],
-  [/python|aiokafka/, 'PYTHON'],
-  [/dotnet/, 'DOTNET'],
-  [/go$|sarama/, 'GO'],
-  [/rust/, 'RUST'],
-  [/librdkafka/, 'CPP'],
-]
 
 const MANNER = {
   consumeType: 'CONSUME_ACTIVELY',
@@ -62,7 +52,7 @@ export class ListedMembers {
       unitMode: false,
       subscriptionDataSet: [],
     })
-    const language = LANGUAGES.find(([name]) => name.test(software.name))?.[1] ?? 'OTHER'
+    const language = languageOf(software.name)
     const peer = { id: connectionId, address }
     const client = clientOf({
       peer,

@@ -31,6 +31,7 @@ export function produceFeature(given: GatewayParts): Feature {
     isUngated: true,
     isPipelined: true,
     handle: (request, call) => {
+      call.connection.producesAs ??= call.clientId
       if (Math.abs(request.acks) > 1)
         throw new Refusal(
           ErrorCode.INVALID_REQUIRED_ACKS,

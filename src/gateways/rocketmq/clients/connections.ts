@@ -1,3 +1,4 @@
+import { WITH_LISTED } from '../../../protocol/body/listed-client.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -59,7 +60,8 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
         }
       return { code: ResponseCode.SYSTEM_ERROR, remark: `the producer group[${group}] not exist` }
     },
-    [RequestCode.GET_ALL_PRODUCER_INFO]: ({ version }) => {
+    [RequestCode.GET_ALL_PRODUCER_INFO]: (request) => {
+      const { version } = request
       const table = clients.producerGroupNames.map((group) => {
         const producers = clients.producers(group).map(({ client, heartbeatMs }) => ({
           clientId: client.clientId,
@@ -69,7 +71,8 @@ export function connectionHandlers(broker: Broker, calls: ClientCalls): HandlerF
         }))
         return [group, producers] as const
       })
-      return { body: encodeProducerTable(new Map(table)) }
+      const listed = request.boolean(WITH_LISTED) ? clients.listed() : undefined
+      return { body: encodeProducerTable(new Map(table), listed) }
     },
     [RequestCode.QUERY_TOPICS_BY_CONSUMER]: (request) => {
       const { host, port } = settings.advertised

@@ -1,0 +1,37 @@
+import { JsonFields } from '../json/json-fields.ts'
+
+/** A client in one of its groups: a row of `ternmq client list`. */
+export interface ListedClient {
+  /** Rows of several brokers with the same name, kind and group are one client. */
+  readonly client: string
+  readonly kind: 'producer' | 'consumer'
+  /** Empty if it has none. */
+  readonly group: string
+  readonly address: string
+  /** JAVA, GO, NODE_JS, OTHER ... */
+  readonly language: string
+  readonly version: string | undefined
+  readonly protocol: string
+  /** When it was last active, in ms since 1970. */
+  readonly heartbeatMs: number | undefined
+}
+
+/** Header field of GET_ALL_PRODUCER_INFO that asks for the clients that gateways list. A TernMQ extension. */
+export const WITH_LISTED = 'withListed'
+
+/**
+ * Reads them from the response. Brokers without the extension return none.
+ * @throws MqError badBody
+ */
+export function decodeListedClients(body: Buffer): ListedClient[] {
+  return JsonFields.ofBody(body, 'producer table').objects('listed', (fields) => ({
+    client: fields.text('client'),
+    kind: fields.word('kind', ['producer', 'consumer'], 'producer'),
+    group: fields.text('group'),
+    address: fields.text('address'),
+    language: fields.text('language'),
+    version: fields.text('version', '') || undefined,
+    protocol: fields.text('protocol'),
+    heartbeatMs: fields.optionalInteger('heartbeatMs'),
+  }))
+}
