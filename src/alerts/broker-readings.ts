@@ -1,5 +1,5 @@
 import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
-import { hostOf } from '../admin/cluster/slave-entries.ts'
+import { hostOf } from '../admin/replication/slave-entries.ts'
 import { copyProblems, downProblems, replicationOf, storeProblems } from '../admin/reports/broker-problems.ts'
 import type { BrokerSummary } from '../admin/reports/broker-summaries.ts'
 import type { Problem } from '../admin/reports/problem.ts'

@@ -1,9 +1,9 @@
 import { terminalText } from '../../base/written/terminal-text.ts'
+import { proseText, recordText, tableText } from '../output/table-text.ts'
+import { stateText } from '../output/terminal.ts'
 import type { Lines, Output, Row } from '../verb.ts'
 import type { CliEnvironment } from './environment.ts'
 import { Styled, show } from './screen.ts'
-import { proseText, recordText, tableText } from '../output/table-text.ts'
-import { stateText } from '../output/terminal.ts'
 
 /** How a result is printed. */
 interface PrintOptions {

@@ -1,8 +1,8 @@
-import type { Terminal } from '../output/terminal.ts'
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import type { Machine } from '../capacity/machine.ts'
+import type { Terminal } from '../output/terminal.ts'
 import type { StoreTool } from '../store-tool.ts'
 
 /**

@@ -6,9 +6,10 @@ import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
 import { aliasHintAfter } from '../alias-hint.ts'
 import { Cluster } from '../cluster/cluster.ts'
-import { withCauseOfMissingTopic } from '../topics/missing-topic.ts'
 import { flagOf, inputOf } from '../option.ts'
+import { proseText } from '../output/table-text.ts'
 import type { StoreTool } from '../store-tool.ts'
+import { withCauseOfMissingTopic } from '../topics/missing-topic.ts'
 import {
   checkStates,
   type Lines,
@@ -25,7 +26,6 @@ import type { CliEnvironment } from './environment.ts'
 import { aliasHintOf, errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
 import { ask, askSecret, Styled, show, showError } from './screen.ts'
-import { proseText } from '../output/table-text.ts'
 
 const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 

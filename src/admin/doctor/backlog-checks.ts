@@ -1,7 +1,7 @@
 import { decodeConsumeTimeSpans, OWN_RETENTION } from '../../protocol/body/consume-time-span.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { unreadAgeMs } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { unreadAgeMs } from '../groups/group-progress.ts'
 import { counted, spanText } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'

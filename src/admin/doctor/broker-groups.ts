@@ -4,10 +4,10 @@ import type { ConsumerConnection } from '../../protocol/body/consumer-connection
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
-import { progressPagesAt } from '../groups/broker-progress.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { consumersIfAny } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { progressPagesAt } from '../groups/broker-progress.ts'
+import { consumersIfAny } from '../groups/group-progress.ts'
 
 /** Unread messages of a group in a topic, at one broker. */
 export interface Backlog {

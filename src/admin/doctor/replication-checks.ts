@@ -5,6 +5,8 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { adviceForMaster, withMostMessages } from '../cluster/master-advice.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
+import { counted } from '../output/rows.ts'
 import { raftFindings } from '../replication/raft-findings.ts'
 import {
   type GroupMember,
@@ -13,8 +15,6 @@ import {
   replicationGroups,
 } from '../replication/replication-groups.ts'
 import { hostOf } from '../replication/slave-entries.ts'
-import { objectsOf } from '../cluster-file/acl-file.ts'
-import { counted } from '../output/rows.ts'
 import type { Report } from './report.ts'
 
 const FILE_SIZE = 'mappedFileSizeCommitLog'

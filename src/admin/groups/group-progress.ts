@@ -14,10 +14,10 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
-import type { Row, VerbContext } from '../verb.ts'
 import { groupAt, groupsOfBroker } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import type { Row, VerbContext } from '../verb.ts'
 
 const FAILURES: ReadonlySet<number> = new Set([
   ResponseCode.SYSTEM_ERROR,

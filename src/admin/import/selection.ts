@@ -1,7 +1,7 @@
-import { partsOf } from '../option.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { groupOfTopic, isRetryTopic, isSystemGroup } from '../../protocol/model/names.ts'
 import { withAliasHint } from '../alias-hint.ts'
+import { partsOf } from '../option.ts'
 import type { ImportOptions } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
 

@@ -5,8 +5,8 @@ import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { QueueReader } from '../queues/queue-reader.ts'
 import { type Held, heldAt } from '../cluster-file/held-state.ts'
+import { QueueReader } from '../queues/queue-reader.ts'
 
 /** The offsets of a group in a topic, by queue. */
 interface SourceOffsets {

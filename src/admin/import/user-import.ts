@@ -3,7 +3,6 @@ import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { namesrvHasUsers } from '../users/namesrv-users.ts'
 import {
   type FileAcl,
   flatRights,
@@ -14,6 +13,7 @@ import {
   putUser,
 } from '../cluster-file/acl-file.ts'
 import { entryOf } from '../cluster-file/file-entries.ts'
+import { namesrvHasUsers } from '../users/namesrv-users.ts'
 import { withSecret } from '../users/user-secret.ts'
 import type { BrokerPairs } from './broker-pairs.ts'
 import { attempt, type ImportJob, unlessLacking } from './import-job.ts'

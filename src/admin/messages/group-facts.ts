@@ -15,8 +15,8 @@ import {
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { groupAt } from '../cluster/broker-tables.ts'
 import { type Cluster, isForbidden } from '../cluster/cluster.ts'
-import { consumersIfAny } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { consumersIfAny } from '../groups/group-progress.ts'
 import { isCopyOf, withSameKey } from '../resend/resend.ts'
 import type { FoundMessage } from './topic-scan.ts'
 

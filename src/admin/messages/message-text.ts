@@ -6,10 +6,10 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { EXTRAS, ExtrasFlag } from '../../protocol/message/record-extras.ts'
-import { idOf } from '../resend/resend.ts'
-import type { FoundMessage } from './topic-scan.ts'
-import { JsonOnly, type Output, type Row, record, table, type Value, type VerbContext } from '../verb.ts'
 import { timeCells } from '../output/rows.ts'
+import { idOf } from '../resend/resend.ts'
+import { JsonOnly, type Output, type Row, record, table, type Value, type VerbContext } from '../verb.ts'
+import type { FoundMessage } from './topic-scan.ts'
 
 const BODY_BYTES_MAX = 16 * 1024 * 1024
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { table } from '../verb.ts'
-import type { Terminal } from './terminal.ts'
 import { barText } from '../cli/progress-bar.ts'
+import { table } from '../verb.ts'
 import { displayWidth, proseText, recordText, tableText } from './table-text.ts'
+import type { Terminal } from './terminal.ts'
 import { terminalWidth } from './terminal.ts'
 
 /** The part of the environment that tables use. */

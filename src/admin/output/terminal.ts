@@ -13,7 +13,6 @@ export interface Terminal {
   readonly width: number
 }
 
-
 /**
  * Whether to print colours: on a terminal that has them, unless `NO_COLOR` is set (no-color.org).
  */

@@ -4,13 +4,13 @@ import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { VerbContext } from '../verb.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { raftGroupOf } from './raft-groups.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
-import { type Registered, reportOf } from './replication-report.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
+import type { VerbContext } from '../verb.ts'
+import { raftGroupOf } from './raft-groups.ts'
+import { type Registered, reportOf } from './replication-report.ts'
 
 /** What `ternmq cluster upgrade` would do with one group. */
 export interface UpgradePlan extends Upgrade {

@@ -1,8 +1,8 @@
 import { hasSeat, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { VerbContext } from '../verb.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
+import type { VerbContext } from '../verb.ts'
 
 /**
  * Makes the member at an address the leader of its group, and waits until it accepts messages.

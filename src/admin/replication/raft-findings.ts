@@ -1,8 +1,8 @@
 import { hasSeat, type MemberStatus } from '../../protocol/body/replication-status.ts'
-import { counted } from '../output/rows.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import type { RaftGroup } from './raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
+import { counted } from '../output/rows.ts'
+import type { RaftGroup } from './raft-groups.ts'
 
 /** More leader changes in ten minutes than a start and a rolling upgrade of three members cause. */
 const ELECTIONS_MAX = 4

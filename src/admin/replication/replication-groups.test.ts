@@ -8,10 +8,10 @@ import {
   type ReplicationStatus,
 } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { type BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import type { VerbContext } from '../verb.ts'
 import { roleVerbs } from '../verbs/role-verbs.ts'
-import { type BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { type GroupMember, replicationGroups } from './replication-groups.ts'
 
 const NOW_MS = 1_000_000

@@ -1,12 +1,12 @@
 import type { Clock } from '../../base/host.ts'
 import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import { counted } from '../output/rows.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { newNameProblem } from '../cluster/problem-text.ts'
+import type { BrokerAddress } from '../cluster/servers.ts'
+import { counted } from '../output/rows.ts'
 import { type RaftGroup, raftGroupOf } from './raft-groups.ts'
 import { type BrokerReport, isChosenByAddress, type Registered, reportOf } from './replication-report.ts'
-import type { BrokerAddress } from '../cluster/servers.ts'
 import { slaveEntries } from './slave-entries.ts'
 
 /** A broker of a group, from its own report and that of its master. */

@@ -11,6 +11,8 @@ import { type BrokerAddress, type BrokerChoice, isForbidden } from '../cluster/c
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
+import { timeCells } from '../output/rows.ts'
 import {
   groupSeenBy,
   isRefusedMaster,
@@ -19,8 +21,6 @@ import {
   replicationGroups,
 } from '../replication/replication-groups.ts'
 import type { Registered } from '../replication/replication-report.ts'
-import { diskPercentOf, extendedInfo } from '../cluster/runtime-info.ts'
-import { timeCells } from '../output/rows.ts'
 import type { Row } from '../verb.ts'
 import { sumOf } from './merge.ts'
 import type { Survey } from './survey.ts'

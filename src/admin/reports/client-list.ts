@@ -1,5 +1,5 @@
-import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/body/listed-client.ts'
 import { shownKindOf } from '../../protocol/body/client-kind.ts'
+import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/body/listed-client.ts'
 import { decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
@@ -39,7 +39,9 @@ async function othersAt(
   { address }: BrokerAddress,
   only: string | undefined,
 ): Promise<ListedClient[]> {
-  const response = await unlessRefused(survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO, { [WITH_LISTED]: true }))
+  const response = await unlessRefused(
+    survey.broker(address, RequestCode.GET_ALL_PRODUCER_INFO, { [WITH_LISTED]: true }),
+  )
   if (!response) return []
   // each RocketMQ client has the inner producer, also one that only consumes
   const isWanted = (group: string): boolean =>

@@ -1,11 +1,11 @@
 import { ClientError } from '../../client/client-error.ts'
 import { checkTopic } from '../../protocol/model/names.ts'
-import type { VerbContext } from '../verb.ts'
 import { topicAt } from '../cluster/broker-tables.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
 import { isOutage } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
+import type { VerbContext } from '../verb.ts'
 
 interface Target {
   readonly group: string

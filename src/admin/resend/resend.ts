@@ -11,8 +11,8 @@ import {
 } from '../../protocol/message/message-copy.ts'
 import { offsetMessageIdText } from '../../protocol/message/message-id.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { pause, type VerbContext } from '../verb.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { pause, type VerbContext } from '../verb.ts'
 
 /** The offset id of a message. */
 export function placeOf({ storeHost, commitLogOffset }: MessageExt): string {

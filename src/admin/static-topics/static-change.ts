@@ -9,8 +9,8 @@ import {
   type MappedTopic,
   routedQueues,
 } from '../../protocol/model/queue-mapping.ts'
-import type { VerbContext } from '../verb.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import type { VerbContext } from '../verb.ts'
 import { StaticLayout } from './static-layout.ts'
 
 /** RocketMQ's tool increases the epoch by at least this. */

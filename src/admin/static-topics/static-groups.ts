@@ -5,11 +5,11 @@ import {
   type SubscriptionGroupConfig,
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
-import { attributeChanges } from '../cluster-file/file-entries.ts'
 import { groupsOfBroker } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import type { StaticLayout } from './static-layout.ts'
+import { attributeChanges } from '../cluster-file/file-entries.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
+import type { StaticLayout } from './static-layout.ts'
 
 /**
  * Gives the brokers to which queues move the groups of a topic. A group with default settings is replaced

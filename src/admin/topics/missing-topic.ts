@@ -1,5 +1,4 @@
 import { ClientError } from '../../client/client-error.ts'
-import { NothingDeletedError } from '../verb.ts'
 import {
   type BrokerAddress,
   type BrokerChoice,
@@ -8,6 +7,7 @@ import {
   slavesWithoutMaster,
 } from '../cluster/cluster.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { NothingDeletedError } from '../verb.ts'
 
 /** Codes of the same name report missing queues too. */
 const NO_ROUTE = /not exist|no topic route/i

@@ -1,9 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { TopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { shellWord } from '../output/shell-words.ts'
 import { pause, type VerbContext } from '../verb.ts'
-import type { Cluster } from '../cluster/cluster.ts'
 import { queueListOf } from './queue-lists.ts'
 
 /** A broker reports a deletion to its NameServers at once. */

@@ -3,8 +3,8 @@ import { decodeTopicStats } from '../../protocol/body/topic-stats.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { consumeStatsOf } from '../groups/group-progress.ts'
 import { mapTogether, putInParts } from '../cluster/many-requests.ts'
+import { consumeStatsOf } from '../groups/group-progress.ts'
 import { groupsOfTopic } from '../groups/topic-groups.ts'
 
 /** Messages in the queues of a topic from a given queue id on. */

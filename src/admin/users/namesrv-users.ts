@@ -3,10 +3,10 @@ import { ClientError } from '../../client/client-error.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { BrokerAddress, BrokerChoice, Cluster, Fields } from '../cluster/cluster.ts'
 import { flag } from '../option.ts'
 import { namesOf } from '../output/rows.ts'
 import type { VerbContext } from '../verb.ts'
-import type { BrokerAddress, BrokerChoice, Cluster, Fields } from '../cluster/cluster.ts'
 
 export const withNamesrv = flag(
   'also on NameServers that have their own users, as with --shards and --replicas. No effect with --broker',

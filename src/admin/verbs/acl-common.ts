@@ -33,4 +33,3 @@ export async function onAll(
   ])
   return done(`${text} on ${names}.`, { brokers })
 }
-

@@ -1,12 +1,11 @@
-import { type Copied, withSecret } from '../users/user-secret.ts'
-import { partsOf } from '../option.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import type { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { objectsOf } from '../cluster-file/acl-file.ts'
-import { required, text } from '../option.ts'
+import { partsOf, required, text } from '../option.ts'
+import { type Copied, withSecret } from '../users/user-secret.ts'
 import { done, type Output, type Row, table, type Verb, verb } from '../verb.ts'
 
 const usersOf = text('names', 'only these users, joined by commas')
@@ -140,4 +139,3 @@ async function copy(
 }
 
 const NOT_COPIED = 'not copied: the source needs superUsersReadSecrets=true'
-

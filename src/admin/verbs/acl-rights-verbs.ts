@@ -1,4 +1,3 @@
-import { partsOf } from '../option.ts'
 import { isSameResource } from '../../auth/resource.ts'
 import { messageOf } from '../../base/errors.ts'
 import { pushAll } from '../../base/lists.ts'
@@ -7,6 +6,9 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonFields, readText } from '../../protocol/json/json-fields.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { type BrokerAddress, type Cluster, isForbidden } from '../cluster/cluster.ts'
+import { objectsOf } from '../cluster-file/acl-file.ts'
+import { deletion } from '../deletion.ts'
+import { joined, oneOf, partsOf, required, text } from '../option.ts'
 import {
   askAboutUser,
   changeUsers,
@@ -14,9 +16,6 @@ import {
   namesrvsWithUsers,
   type UserPlaces,
 } from '../users/namesrv-users.ts'
-import { objectsOf } from '../cluster-file/acl-file.ts'
-import { deletion } from '../deletion.ts'
-import { joined, oneOf, required, text } from '../option.ts'
 import {
   done,
   NothingDeletedError,

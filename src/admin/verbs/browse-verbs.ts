@@ -1,12 +1,12 @@
 import { Failover } from '../cluster/failover.ts'
-import { SilentBrokers } from '../queues/queue-reader.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
+import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
 import { type ScanOrder, TopicScan } from '../messages/topic-scan.ts'
 import { flag, type InputOf, integer, oneOf, optionalInteger, required, text } from '../option.ts'
 import { CsvWriter } from '../output/csv.ts'
-import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { counted } from '../output/rows.ts'
+import { SilentBrokers } from '../queues/queue-reader.ts'
 import { done, JsonOnly, type Row, type Verb, Verbatim, type VerbContext, verb } from '../verb.ts'
 
 /** A page ends after so many messages, or after this time, also if few of them match. */

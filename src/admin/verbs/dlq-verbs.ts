@@ -2,8 +2,13 @@ import { ClientError } from '../../client/client-error.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
-import { mustExist } from '../groups/group-progress.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { mustExist } from '../groups/group-progress.ts'
+import { windowOf } from '../messages/message-filter.ts'
+import { bodyTable, lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
+import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
+import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
+import { counted } from '../output/rows.ts'
 import {
   checkMasters,
   checkRetryTarget,
@@ -19,11 +24,6 @@ import {
   redriveTargets,
   targetTopicOf,
 } from '../resend/redriven-copies.ts'
-import { windowOf } from '../messages/message-filter.ts'
-import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
-import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
-import { bodyTable, lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
-import { counted } from '../output/rows.ts'
 import { type Output, type Row, record, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }

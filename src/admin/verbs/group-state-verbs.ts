@@ -6,6 +6,7 @@ import { decodeProducerConnection, decodeProducerTable } from '../../protocol/bo
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import { mapTogether } from '../cluster/many-requests.ts'
 import {
   clientAddresses,
   consumersOf,
@@ -15,12 +16,11 @@ import {
   queueOwners,
   runningInfo,
 } from '../groups/group-progress.ts'
-import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../queues/held-queues.ts'
-import { mapTogether } from '../cluster/many-requests.ts'
-import { topicMustExist } from '../topics/missing-topic.ts'
 import { flag, required, text } from '../option.ts'
 import { CLIENT_COLUMNS, type ClientRow, clientTable } from '../output/client-rows.ts'
 import { byTopicAndQueue, timeCells } from '../output/rows.ts'
+import { CONSUMERS_WAIT, holdsOfGroup, warnOfHolds } from '../queues/held-queues.ts'
+import { topicMustExist } from '../topics/missing-topic.ts'
 import { type Output, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

@@ -1,4 +1,3 @@
-import { partsOf } from '../option.ts'
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { wholeMessageOf } from '../cli/error-text.ts'
@@ -6,7 +5,7 @@ import { tableSizesOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import { ImportReport } from '../import/import-report.ts'
 import { ImportRun } from '../import/import-run.ts'
-import { flag, integer, joined, oneOf, optionalInteger, required, text } from '../option.ts'
+import { flag, integer, joined, oneOf, optionalInteger, partsOf, required, text } from '../option.ts'
 import { type Verb, type VerbContext, verb } from '../verb.ts'
 
 const SOURCE_HINT =

@@ -2,11 +2,11 @@ import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
-import { removeMember } from '../replication/raft-changes.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import { deletion } from '../deletion.ts'
 import { required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
+import { removeMember } from '../replication/raft-changes.ts'
 import { done, NothingDeletedError, type Verb } from '../verb.ts'
 
 const remove = deletion('broker', 'remove-member', {

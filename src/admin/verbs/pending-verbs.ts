@@ -8,10 +8,10 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { askAll } from '../cluster/ask-all.ts'
 import type { Fields } from '../cluster/cluster.ts'
-import { CONSUMERS_WAIT, loadingText } from '../queues/held-queues.ts'
-import { kafkaTransactionsAt } from '../queues/kafka-transactions.ts'
 import { integer, text } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
+import { CONSUMERS_WAIT, loadingText } from '../queues/held-queues.ts'
+import { kafkaTransactionsAt } from '../queues/kafka-transactions.ts'
 import { type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 type Asking = Pick<VerbContext, 'cluster' | 'warn'>

@@ -1,6 +1,6 @@
 import { partsOf } from '../option.ts'
-import type { UserPlaces } from '../users/namesrv-users.ts'
 import { ternmq } from '../output/shell-words.ts'
+import type { UserPlaces } from '../users/namesrv-users.ts'
 import type { Row } from '../verb.ts'
 
 const REASON = 'as a user has one policy per resource'

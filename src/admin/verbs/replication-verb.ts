@@ -1,9 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
 import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
-import type { RaftGroup } from '../replication/raft-groups.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
+import type { RaftGroup } from '../replication/raft-groups.ts'
 import {
   type GroupMember,
   isRefusedMaster,

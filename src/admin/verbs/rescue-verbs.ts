@@ -1,8 +1,8 @@
-import { backlogsOf, rescue } from '../resend/backlog-rescue.ts'
 import { clientCount, mustExist } from '../groups/group-progress.ts'
-import { checkTarget } from '../resend/rescue-target.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
+import { backlogsOf, rescue } from '../resend/backlog-rescue.ts'
+import { checkTarget } from '../resend/rescue-target.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 
 const RATE = { min: 1, max: 1_000_000 }

@@ -7,10 +7,10 @@ import {
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { type Cluster, isSilence } from '../cluster/cluster.ts'
-import { transferLeader } from '../replication/raft-changes.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { flag, required } from '../option.ts'
+import { transferLeader } from '../replication/raft-changes.ts'
 import { done, type Output, pause, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const POLL_MS = 200

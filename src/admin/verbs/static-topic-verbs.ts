@@ -5,10 +5,10 @@ import { checkTopic } from '../../protocol/model/names.ts'
 import { lastSegment, type MappedTopic, readMappedTopic } from '../../protocol/model/queue-mapping.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
 import type { Cluster } from '../cluster/cluster.ts'
+import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { StaticChange } from '../static-topics/static-change.ts'
 import { copyGroups } from '../static-topics/static-groups.ts'
 import type { StaticLayout } from '../static-topics/static-layout.ts'
-import { type InputOf, optionalBoolean, optionalInteger, required, text } from '../option.ts'
 import { type Lines, type Output, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const common = {

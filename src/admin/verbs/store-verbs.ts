@@ -1,8 +1,8 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { committedOnly, deliveredIn, restore } from '../resend/restore.ts'
-import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { lineOf, messageRow } from '../messages/message-text.ts'
+import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted, localText, timeCells } from '../output/rows.ts'
+import { committedOnly, deliveredIn, restore } from '../resend/restore.ts'
 import type { RebuildReport, StoreLocation, StoreReport } from '../store-tool.ts'
 import { done, type Row, table, type Verb, verb } from '../verb.ts'
 

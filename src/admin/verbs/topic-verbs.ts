@@ -12,22 +12,10 @@ import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/to
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
-import { mastersForTopic } from '../topics/kafka-topics.ts'
 import { checkInParts, mapTogether } from '../cluster/many-requests.ts'
 import { deleteKey } from '../cluster/namesrv-keys.ts'
-import {
-  keepQueueLists,
-  ORDER_NAMESPACE,
-  type OrderedTopic,
-  orderedTopics,
-  putQueueList,
-  queueListOf,
-} from '../topics/queue-lists.ts'
-import { refuseStaticQueues } from '../topics/static-mappings.ts'
-import { groupsOfTopic } from '../groups/topic-groups.ts'
-import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
-import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { deletion } from '../deletion.ts'
+import { groupsOfTopic } from '../groups/topic-groups.ts'
 import {
   flag,
   joined,
@@ -41,6 +29,18 @@ import {
 } from '../option.ts'
 import { byBrokerAndQueue, counted, namesOf, timeCells } from '../output/rows.ts'
 import { topicLosses } from '../reports/losses.ts'
+import { mastersForTopic } from '../topics/kafka-topics.ts'
+import {
+  keepQueueLists,
+  ORDER_NAMESPACE,
+  type OrderedTopic,
+  orderedTopics,
+  putQueueList,
+  queueListOf,
+} from '../topics/queue-lists.ts'
+import { refuseStaticQueues } from '../topics/static-mappings.ts'
+import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
+import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
 const QUEUES = { min: 1, max: 65_536 }

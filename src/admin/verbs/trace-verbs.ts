@@ -2,8 +2,8 @@ import { decodeTraceRecords, type TraceRecord } from '../../protocol/message/tra
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { TIME_MAX, windowOf } from '../messages/message-filter.ts'
 import { queryMessages } from '../messages/message-lookup.ts'
-import { moment, required, textOr } from '../option.ts'
 import { bodyText } from '../messages/message-text.ts'
+import { moment, required, textOr } from '../option.ts'
 import { timeCells } from '../output/rows.ts'
 import { type Row, table, type Verb, verb } from '../verb.ts'
 

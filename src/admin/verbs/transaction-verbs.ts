@@ -9,11 +9,11 @@ import {
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { RESUMED, resumedOffsetOf } from '../../protocol/message/resumed-mark.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
-import { readersIfThere } from '../queues/queue-reader.ts'
 import { byPlace } from '../messages/message-lookup.ts'
+import { listedRows } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt } from '../messages/topic-scan.ts'
 import { integer, required, text } from '../option.ts'
-import { listedRows } from '../messages/message-text.ts'
+import { readersIfThere } from '../queues/queue-reader.ts'
 import { done, type Row, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const PARKED = SystemTopic.TRANS_CHECK_MAX_TIME

@@ -1,7 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
-import { planUpgrades, type UpgradePlan, upgradeGroup } from '../replication/group-upgrade.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { flag } from '../option.ts'
+import { planUpgrades, type UpgradePlan, upgradeGroup } from '../replication/group-upgrade.ts'
 import { JsonOnly, type Row, table, type Verb, verb } from '../verb.ts'
 import { choice } from './topic-verbs.ts'
 

@@ -31,7 +31,8 @@ export function listedClients({ broker }: GatewayParts, coordinator: GroupCoordi
         heartbeatMs: Math.round(clock.nowMs() - clock.monoMs() + lastActiveMs),
       })
       if (producesAs !== undefined) yield rowOf('producer', producesAs)
-      if (fetchesAs !== undefined && !inGroups.has(programOf(fetchesAs, address))) yield rowOf('consumer', fetchesAs)
+      if (fetchesAs !== undefined && !inGroups.has(programOf(fetchesAs, address)))
+        yield rowOf('consumer', fetchesAs)
     }
   })
   return {

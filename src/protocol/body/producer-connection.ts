@@ -1,9 +1,9 @@
-import type { ListedClient } from './listed-client.ts'
 import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
 import { type ClientConnection, clientConnectionJson, readClientConnection } from './client-connection.ts'
 import { type ClientKind, kindExtensionsJson, readClientKind } from './client-kind.ts'
+import type { ListedClient } from './listed-client.ts'
 
 /** Encodes the producers of a group: the response to GET_PRODUCER_CONNECTION_LIST. */
 export function encodeProducerConnection(connections: readonly ClientConnection[]): Buffer {
@@ -24,7 +24,10 @@ export interface ProducerInfo extends ClientKind {
 }
 
 /** Encodes all producers by group: the response to GET_ALL_PRODUCER_INFO. */
-export function encodeProducerTable(table: ReadonlyMap<string, readonly ProducerInfo[]>, listed?: readonly ListedClient[]): Buffer {
+export function encodeProducerTable(
+  table: ReadonlyMap<string, readonly ProducerInfo[]>,
+  listed?: readonly ListedClient[],
+): Buffer {
   const data = new Map<FastJson, FastJson>()
   for (const [group, producers] of table) data.set(group, producers.map(producerInfoJson))
   return fastJsonBytes({ data, listed: listed?.map((client) => ({ ...client })) })

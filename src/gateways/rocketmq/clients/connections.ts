@@ -1,4 +1,3 @@
-import { WITH_LISTED } from '../../../protocol/body/listed-client.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -10,6 +9,7 @@ import {
   consumerConnectionJson,
 } from '../../../protocol/body/consumer-connection.ts'
 import { encodeGroupSubscription } from '../../../protocol/body/group-subscription.ts'
+import { WITH_LISTED } from '../../../protocol/body/listed-client.ts'
 import { decodeConsumerStatus, encodeConsumerStatusTable } from '../../../protocol/body/offset-table.ts'
 import { encodeProducerConnection, encodeProducerTable } from '../../../protocol/body/producer-connection.ts'
 import { encodeTopicList } from '../../../protocol/body/topic-list.ts'
