@@ -14,7 +14,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
   'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
   'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
-  'src/server/grpc/grpc-cluster.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
+  'src/gateways/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],
   'test/e2e/pending.test.ts': ['TERN_LIST_DELAYS', 'TERN_COUNT_DELAYS', 'TERN_LIST_TRANSACTIONS'],
   'test/e2e/import.test.ts': [
     'TERN_BEGIN_IMPORT',

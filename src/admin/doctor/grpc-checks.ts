@@ -1,6 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../protocol/body/cluster-info.ts'
-import { decodeGrpcRoute } from '../../protocol/body/grpc-route.ts'
+import { decodeGrpcRoute } from '../../protocol/peer/grpc-route.ts'
 import { encodeGrpcProbe } from '../../protocol/bytes/grpc-probe.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'

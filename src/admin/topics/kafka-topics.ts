@@ -1,5 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
-import { decodeKafkaNodes } from '../../protocol/body/kafka-nodes.ts'
+import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 

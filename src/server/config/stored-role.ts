@@ -3,7 +3,7 @@ import type { Disk, Logger } from '../../base/host.ts'
 import { replaceAloneSync } from '../../base/lone-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { Config } from './settings.ts'
-import { isShardFolder } from './shard-folder.ts'
+import { isShardFolder } from '../../cluster/shard-folder.ts'
 
 /** What a broker is in its group. */
 export type Role = Pick<Config, 'brokerRole' | 'brokerId'>

@@ -4,7 +4,7 @@ import type { Broker } from '../../broker/broker.ts'
 import type { GrpcGateway } from '../../gateways/grpc/grpc-gateway.ts'
 import type { GrpcParts } from '../../gateways/grpc/grpc-parts.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
-import type { GrpcPorts } from '../../protocol/body/grpc-route.ts'
+import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { ForwardedCall } from '../../protocol/model/forwarded-call.ts'
 import type { SharedParts } from '../system/gateway.ts'
 

@@ -7,7 +7,7 @@ import { foldersOf } from '../config/broker-config.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
 import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config, SettingName } from '../config/settings.ts'
-import { shardFolder } from '../config/shard-folder.ts'
+import { shardFolder } from '../../cluster/shard-folder.ts'
 
 /**
  * Distance between the ports of two brokers, also on the machine of their masters. Leaves room for

@@ -23,7 +23,7 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../protocol/model/data-version.ts'
-import type { NameClaim } from '../name-claim.ts'
+import type { NameClaim } from '../../../cluster/registration/name-claim.ts'
 
 /**
  * Requests for the state, statistics and files of the broker

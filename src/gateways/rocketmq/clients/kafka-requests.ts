@@ -1,5 +1,5 @@
 import { MqError } from '../../../base/errors.ts'
-import { encodeKafkaNodes } from '../../../protocol/body/kafka-nodes.ts'
+import { encodeKafkaNodes } from '../../../protocol/peer/kafka-nodes.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Random } from '../../../base/host.ts'
 import { RELEASE_0_2, type Release } from '../../../base/release.ts'
-import { readEndpoint } from '../../../protocol/body/grpc-route.ts'
+import { readEndpoint } from '../../../protocol/peer/grpc-route.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { releaseIn } from '../../../protocol/model/group-features.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'

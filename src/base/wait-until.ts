@@ -1,0 +1,8 @@
+import type { Clock } from './host.ts'
+
+/** Resolves when a condition is true, or the time is over. It is checked every few milliseconds at first. */
+export async function waitUntil(clock: Clock, isDone: () => boolean, withinMs: number): Promise<void> {
+  const fromMs = clock.monoMs()
+  for (let waitedMs = 0; waitedMs < withinMs && !isDone(); waitedMs = clock.monoMs() - fromMs)
+    await new Promise<void>((resolve) => void clock.after(Math.min(1 + waitedMs / 10, 50), resolve))
+}

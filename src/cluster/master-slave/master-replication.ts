@@ -1,0 +1,244 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Endpoint } from '../../base/host.ts'
+import { ROCKETMQ } from '../../base/release.ts'
+import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
+import type { Replication } from '../../broker/replication/replication.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { NO_MASTER, NO_REPLICA } from '../../protocol/body/replication-status.ts'
+import type { Epochs } from '../../replication/epochs.ts'
+import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
+import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
+import { listenFor } from '../../server/system/listening.ts'
+import { LagReader } from '../replicas/lag-reader.ts'
+import { missingSinceMs } from './missing-since.ts'
+import { MissingSlaves } from './missing-slaves.ts'
+import { PlainCopies } from './plain-copies.ts'
+import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
+import type { Rival } from './rival.ts'
+import { readAtSlaves } from './slave-read-requests.ts'
+
+/** A slave is in sync if it has all messages that are older than this. */
+const IN_SYNC_MS_MAX = 5000
+
+/** How long a slave that takes over may need for the last messages. */
+const LAST_COPY_MS_MAX = 5000
+const COPY_POLL_MS = 10
+
+/** How long a stop waits for slaves to get the last messages. */
+const STOP_MS_MAX = 1000
+
+/** How long after its start a master can learn from a slave that it has lost its disk. */
+const LATE_RIVAL_MS_MAX = 60_000
+
+/** How a master starts. */
+export interface MasterStart {
+  /** Whether it has no messages. */
+  readonly isEmpty: boolean
+  /** Whether an operator has decided that it is the master. */
+  readonly isDecided: boolean
+  /** Called when it must not accept messages because of another broker. */
+  readonly onRival: (rival: Rival) => void
+}
+
+/** Sends the log of this broker to its slaves. */
+export class MasterReplication implements Replication {
+  readonly isMasterUp = false
+  readonly #parts: ReplicationParts
+  readonly #master: HaMaster
+  readonly #epochs: Epochs
+  readonly #start: MasterStart
+  readonly #startedMs: number
+  readonly #plainCopies: PlainCopies
+  readonly #lags: LagReader
+  readonly #missing = new MissingSlaves()
+  #gateway: Pick<RocketmqGateway, 'invoke'> | undefined
+
+  constructor(parts: ReplicationParts, start: MasterStart) {
+    this.#parts = parts
+    this.#start = start
+    this.#startedMs = parts.host.clock.monoMs()
+    const { host, store } = parts
+    this.#lags = new LagReader(host, IN_SYNC_MS_MAX)
+    this.#plainCopies = new PlainCopies({
+      store,
+      note: parts.note,
+      log: host.log,
+      brokerName: parts.config.brokerName,
+    })
+    const common = sharedParts(parts)
+    const { brokerRole, haTransferBatchSize, inSyncReplicas, slaveTimeout } = parts.config
+    this.#epochs = common.epochs
+    this.#master = new HaMaster({
+      ...common,
+      onSlave: (slave) => this.#noteSlave(slave),
+      replicas: () => parts.note.replicas,
+      onDiverged: (slave) => this.#refused(slave),
+      onPlainSlave: () => void this.#plainCopies.learn().then(() => this.#master.sendReplicas()),
+      checkPlain: (remoteHost, end) => this.#plainCopies.check(remoteHost, end),
+      settings: {
+        ...common.settings,
+        copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
+        slaveTimeoutMs: slaveTimeout,
+        frameBytesMax: haTransferBatchSize,
+      },
+    })
+    parts.store.copyRule = this.#master
+  }
+
+  /** Begins to accept slaves. */
+  async start(): Promise<void> {
+    const { broker, config, host, note, store } = this.#parts
+    const { end } = store.log
+    const epoch = host.random.bytes(8).toString('hex')
+    this.#epochs.begin(end, epoch)
+    // a decision counts after further starts too, as long as nothing was stored since
+    if (this.#start.isDecided || note.decision?.logEnd === end) note.decided({ epoch, logEnd: end })
+    const { listenPort, haListenPort } = config
+    if (haListenPort === 0 && listenPort === 0) return
+    const port = haListenPort || (broker.settings.direct ?? broker.settings.advertised).port + 1
+    const at: Endpoint = { host: config.bindAddress, port }
+    const use = { what: 'the listener for slaves', setting: 'haListenPort' } as const
+    try {
+      await listenFor(use, at, () => this.#master.listen(at))
+    } catch (error) {
+      if (haListenPort !== 0 || this.#master.waits) throw error
+      host.log.warn(
+        { port, error: messageOf(error) },
+        `slaves cannot connect to this broker, because port ${port} (listenPort + 1) is not free. If it shall have slaves, set haListenPort to a free port`,
+      )
+    }
+  }
+
+  stop(): Promise<void> {
+    return this.#master.stop()
+  }
+
+  /** Ids of the periods of the log. */
+  get epochs(): readonly string[] {
+    return this.#epochs.list.map(({ id }) => id)
+  }
+
+  readAtSlaves(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined {
+    const gateway = this.#gateway
+    const slaves = this.#master.slaves.flatMap(({ member }) => member?.address ?? [])
+    const { log } = this.#parts.host
+    return gateway && slaves.length > 0 ? readAtSlaves({ gateway, log, slaves }, queue) : undefined
+  }
+
+  /** Called when this broker can send requests to others. */
+  connected(lines: Parameters<PlainCopies['connected']>[0]): void {
+    this.#gateway = lines.gateway
+    this.#plainCopies.connected(lines)
+  }
+
+  /**
+   * Notices a lost disk if `findRival` could not: the NameServer may have started together with this
+   * broker, and an empty store names no slaves.
+   */
+  #refused({ address, epochs }: SlaveHello): void {
+    const { isDecided, isEmpty, onRival } = this.#start
+    const isLate = this.#parts.host.clock.monoMs() - this.#startedMs > LATE_RIVAL_MS_MAX
+    const isKnown = epochs.some(({ id }) => this.#epochs.list.some((own) => own.id === id))
+    if (isEmpty && !isDecided && !isLate && !isKnown) onRival({ address, has: 'onlyCopy' })
+  }
+
+  #noteSlave(slave: Member): void {
+    const { host, note } = this.#parts
+    this.#missing.add(slave)
+    try {
+      note.addSlave(slave)
+    } catch (error) {
+      // with a full disk, a second copy of the log is all the more important
+      const fields = { slave: slave.address, error: messageOf(error) }
+      host.log.warn(
+        fields,
+        'could not save the address of a slave: after a restart, this master does not ask it',
+      )
+    }
+  }
+
+  /** Bytes that a slave must still copy; undefined if it is not connected. */
+  lagOf(address: string): number | undefined {
+    const slave = this.#master.slaves.find(({ member }) => member?.address === address)
+    return slave && Math.max(this.#parts.store.storedEnd - slave.ackedEnd, 0)
+  }
+
+  /** Whether a TernMQ slave is connected from this IP address. */
+  hasSlaveAt(ip: string): boolean {
+    return this.#master.slaves.some(
+      ({ address, member }) => member !== undefined && address.slice(0, address.lastIndexOf(':')) === ip,
+    )
+  }
+
+  /** An id that no slave has had: the wanted one, or the next that is free. One that is down may return. */
+  freeId(wanted: number): number {
+    const connected = this.#master.slaves.map(({ member }) => member?.brokerId)
+    const taken = new Set([...connected, ...this.#parts.note.slaveIds])
+    let id = wanted
+    while (taken.has(id)) id++
+    return id
+  }
+
+  /**
+   * Waits until slaves have all messages. Nothing may be stored any more.
+   * @param address the slave that must have them. Default: all that are connected, for a short time
+   * @returns whether they have them in time
+   */
+  async isCopied(address?: string): Promise<boolean> {
+    const { host, store } = this.#parts
+    const { clock } = host
+    const untilMs = clock.monoMs() + (address === undefined ? STOP_MS_MAX : LAST_COPY_MS_MAX)
+    const isBehind = (): boolean =>
+      address === undefined
+        ? this.#master.slaves.some(({ ackedEnd }) => ackedEnd < store.storedEnd)
+        : this.lagOf(address) !== 0
+    while (isBehind()) {
+      if (clock.monoMs() > untilMs) return false
+      await new Promise<void>((resolve) => {
+        clock.after(COPY_POLL_MS, resolve)
+      })
+    }
+    return true
+  }
+
+  status(): ReplicationStatus {
+    const { broker, config, note, processId, store } = this.#parts
+    const { inSyncReplicas, brokerRole } = config
+    const refused = this.#master.refused.map(
+      ({ address, isDiverged, reason }): ReplicaStatus => ({
+        ...NO_REPLICA,
+        address,
+        problem: reason,
+        isDiverged,
+      }),
+    )
+    const present = [...this.#master.slaves.map((slave) => this.#statusOf(slave)), ...refused]
+    return {
+      ...NO_MASTER,
+      role: brokerRole,
+      self: { ...NO_REPLICA, ...ownStatus(broker, processId, store) },
+      slaves: [...present, ...this.#missing.list(present)],
+      formerReplicas: note.replicas,
+      copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
+      ...epochStatus(this.#epochs, store),
+    }
+  }
+
+  #statusOf({ ackedEnd, address, bytesPerSecond, member }: SlaveState): ReplicaStatus {
+    const { store } = this.#parts
+    return {
+      ...NO_REPLICA,
+      address: member?.address ?? address,
+      connectedFrom: address,
+      brokerId: member?.brokerId ?? NO_REPLICA.brokerId,
+      processId: member?.processId ?? NO_REPLICA.processId,
+      release: member?.release ?? ROCKETMQ,
+      logEnd: ackedEnd,
+      lagBytes: Math.max(store.storedEnd - ackedEnd, 0),
+      // under load, the newest messages are always on their way
+      ...this.#lags.of(member?.address ?? address, () => missingSinceMs(store, ackedEnd)),
+      bytesPerSecond,
+    }
+  }
+}

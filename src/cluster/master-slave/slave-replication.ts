@@ -1,0 +1,297 @@
+import { messageOf, MqError } from '../../base/errors.ts'
+import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
+import type { Replication } from '../../broker/replication/replication.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import { decodeKvTable } from '../../protocol/body/kv-table.ts'
+import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { OwnCommit } from '../../protocol/model/own-commit.ts'
+import type { Epochs } from '../../replication/epochs.ts'
+import { HaSlave, type MasterAddress, type MasterRequests } from '../../replication/slave/ha-slave.ts'
+import { TableRequests } from '../../replication/slave/table-requests.ts'
+import type { Refusal } from '../../replication/stream/handshake.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { CommitForwarder } from './commit-forwarder.ts'
+import { OtherSlaves } from './other-slaves.ts'
+import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
+
+const REQUEST_MS = 3000
+
+interface Lines {
+  readonly gateway: RocketmqGateway
+  readonly namesrvAddrs: readonly string[]
+}
+
+/** Copies the log and the tables of the master. */
+export class SlaveReplication implements Replication {
+  readonly #parts: ReplicationParts
+  readonly #slave: HaSlave
+  readonly #epochs: Epochs
+  readonly #forwarder: CommitForwarder
+  readonly #tableRequests: TableRequests
+  /** The master, if it is a RocketMQ broker. */
+  #plainMaster: string | undefined
+  /** Whether the last master that has responded was a RocketMQ broker. */
+  #isMasterPlain: boolean | undefined
+  #gateway: RocketmqGateway | undefined
+  #others: OtherSlaves | undefined
+
+  readonly #openedMs: number
+  #masterLogStart = 0
+
+  constructor(parts: ReplicationParts) {
+    this.#parts = parts
+    this.#openedMs = parts.host.clock.monoMs()
+    const shared = sharedParts(parts)
+    this.#epochs = shared.epochs
+    this.#tableRequests = new TableRequests({
+      clock: parts.host.clock,
+      log: parts.host.log,
+      tables: shared.tables,
+      logEnd: () => parts.store.confirmedEnd,
+      invoke: (address, request) => this.#invoke(address, request),
+      plainMaster: () => this.#plainMaster,
+    })
+    this.#slave = new HaSlave({
+      ...shared,
+      requests: this.#requests,
+      findMaster: () => this.#findMaster(),
+      onBegun: () => {
+        this.#others?.forget()
+        parts.broker.slaveReads.begin()
+        const address = this.#slave.master?.address
+        if (address !== undefined) parts.note.addOthers([address])
+      },
+      onReplicas: (addresses) => parts.note.addOthers(addresses),
+      onPlainMaster: (address) => {
+        this.#plainMaster = address
+        if (address !== undefined) this.#tableRequests.renew()
+      },
+    })
+    parts.store.copyRule = this.#slave
+    this.#forwarder = new CommitForwarder({
+      clock: parts.host.clock,
+      log: parts.host.log,
+      tables: parts.broker.tableCopies,
+      masterAddress: () => (this.isMasterUp ? this.#slave.master?.address : undefined),
+      invoke: (address, command) => this.#invoke(address, command),
+    })
+  }
+
+  /** Begins to copy. Requests go through the gateway, which has connections and credentials. */
+  start({ gateway, namesrvAddrs }: Lines): void {
+    this.#gateway = gateway
+    const { broker, host } = this.#parts
+    const { advertised, brokerName } = broker.settings
+    this.#others = new OtherSlaves({
+      ...{ brokerName, clock: host.clock, gateway, log: host.log, namesrvAddrs },
+      ownAddress: endpointText(advertised),
+      own: () => this.status(),
+    })
+    this.#slave.start()
+    this.#forwarder.start()
+    this.#tableRequests.start()
+  }
+
+  async stop(): Promise<void> {
+    this.#forwarder.stop()
+    this.#tableRequests.stop()
+    this.#slave.stop()
+  }
+
+  get isMasterUp(): boolean {
+    return this.#slave.status === 'copying'
+  }
+
+  /** Why this slave does not copy its master; undefined if it does, or has no master. */
+  get refusal(): Refusal | undefined {
+    return this.#slave.refusal
+  }
+
+  /**
+   * Why this slave gets older and older until an operator acts. Without a master, it still has all
+   * that there is.
+   */
+  get staleness(): string | undefined {
+    return this.#slave.status === 'refused' ? this.refusal?.reason : undefined
+  }
+
+  /** Whether a master has accepted this slave since it started. */
+  get hasReachedMaster(): boolean {
+    return this.#slave.hasBegun
+  }
+
+  get isRefused(): boolean {
+    return this.refusal !== undefined
+  }
+
+  get isBehind(): boolean {
+    return this.#others?.hasMore === true
+  }
+
+  /** Whether the last master was a RocketMQ broker: a log that was copied from one has no epochs. */
+  get hadRocketmqMaster(): boolean {
+    return this.#isMasterPlain ?? (this.#epochs.list.length === 0 && !this.#parts.store.log.files.isEmpty)
+  }
+
+  /** Called when another slave replaces a master. */
+  leave(master: string): void {
+    this.#slave.leave(master)
+  }
+
+  /** Takes over offsets that consumers have committed at other slaves. */
+  takeCommits(commits: readonly OwnCommit[]): void {
+    this.#parts.broker.tableCopies.takeCommits(commits)
+  }
+
+  /** Called when this slave has all messages of its master, which accepts no more. */
+  hasAllMessages(): void {
+    this.#parts.broker.hasAllMessages()
+  }
+
+  /** Address of the present or last master; undefined if it is unknown. */
+  async masterAddress(): Promise<string | undefined> {
+    return this.#slave.master?.address ?? (await this.#gateway?.findMaster())?.address
+  }
+
+  status(): ReplicationStatus {
+    const { broker, host, processId, store } = this.#parts
+    const { bytesPerSecond, master, problem, receivedMs, refusal, reportedMs, status } = this.#slave
+    const [monoMs, nowMs] = [host.clock.monoMs(), host.clock.nowMs()]
+    const wallMs = (atMs: number): number => (atMs === 0 ? 0 : Math.round(nowMs - (monoMs - atMs)))
+    const isCopying = status === 'copying'
+    return {
+      role: 'SLAVE',
+      self: {
+        ...NO_REPLICA,
+        ...ownStatus(broker, processId, store),
+        lagMs: isCopying ? 0 : Math.round(monoMs - (receivedMs || this.#openedMs)),
+        isInSync: isCopying,
+        bytesPerSecond,
+        // a slave that may not register does not get the address of its master
+        problem: isCopying
+          ? ''
+          : (refusal?.reason ?? this.#gateway?.registrationProblem ?? this.#advised(problem)),
+        isDiverged: refusal?.isDiverged ?? false,
+      },
+      masterAddress: master?.address ?? '',
+      masterHaAddress: master ? endpointText(master.ha) : '',
+      masterReadMs: wallMs(receivedMs),
+      masterWriteMs: wallMs(reportedMs),
+      slaves: [],
+      copiesNeeded: 1,
+      ...epochStatus(this.#epochs, store),
+    }
+  }
+
+  /** Without this advice, nobody would look for the cause in the settings of this slave. */
+  #advised(problem: string): string {
+    const { haMasterAddress } = this.#parts.config
+    const hasAdvice = problem.includes('. ')
+    if (haMasterAddress === '' || hasAdvice) return problem
+    return (
+      `${problem}. This slave only copies haMasterAddress=${haMasterAddress}. ` +
+      'If another broker is the master now, remove haMasterAddress from the settings of this slave, and restart it'
+    )
+  }
+
+  async #findMaster(): Promise<MasterAddress | undefined> {
+    const { haMasterAddress } = this.#parts.config
+    const found = await this.#gateway?.findMaster()
+    if (!found) void this.#others?.compare()
+    const problem = found ? undefined : this.#gateway?.registrationProblem
+    if (problem !== undefined && haMasterAddress === '') throw new MqError('connectionLost', problem)
+    if (haMasterAddress === '') return found && { address: found.address, ha: endpointOf(found.haServerAddr) }
+    const ha = endpointOf(haMasterAddress)
+    const { advertised, direct: own = advertised } = this.#parts.broker.settings
+    const isOwnHost = ha.host === own.host || (isLoopback(ha.host) && isLoopback(own.host))
+    if (isOwnHost && ha.port === own.port)
+      throw new MqError(
+        'badSetting',
+        `haMasterAddress=${haMasterAddress} is the address of this slave itself. Set that of its master`,
+      )
+    // the host can be a name, or another address of the same machine
+    const portsOfMaster = found && [found.address, found.haServerAddr].map((text) => endpointOf(text).port)
+    if (found && portsOfMaster?.lastIndexOf(ha.port) === 0)
+      throw new MqError(
+        'badSetting',
+        `haMasterAddress=${haMasterAddress} is the address of the master for clients. Set its address for slaves: ${found.haServerAddr}`,
+      )
+    // a master whose NameServers this slave does not have has the default distance of its ports
+    const address = found?.address ?? endpointText({ host: ha.host, port: ha.port - 1 })
+    if (!found) await this.#checkGuess(address)
+    return { address, ha }
+  }
+
+  /**
+   * The user never typed this address, so an error must say where it comes from.
+   * @throws MqError refused, if no broker responds there
+   */
+  async #checkGuess(address: string): Promise<void> {
+    try {
+      await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
+    } catch (error) {
+      // the master has responded at this address before, so the address is right
+      if (this.#slave.master?.address === address) throw error
+      const { haMasterAddress } = this.#parts.config
+      throw new MqError(
+        'refused',
+        `the master does not respond at ${address}, the port before haMasterAddress=${haMasterAddress}: ${messageOf(error)}. ` +
+          'Set namesrvAddr to a NameServer of the master, so that this slave learns its address. ' +
+          'Without one, haMasterAddress must have the haListenPort of the master, and that must be its listenPort + 1',
+      )
+    }
+  }
+
+  async masterLogStart(): Promise<number> {
+    const address = this.isMasterUp ? this.#slave.master?.address : undefined
+    try {
+      if (address !== undefined) this.#masterLogStart = await this.logStartOf(address)
+    } catch (error) {
+      this.#parts.host.log.debug({ master: address, error: messageOf(error) }, 'the master does not respond')
+    }
+    return this.#masterLogStart
+  }
+
+  /** First offset of the master's log. */
+  logStartOf(address: string): Promise<number> {
+    return this.#requests.logStart(address)
+  }
+
+  readonly #requests: MasterRequests = {
+    isTernmq: async (address) => {
+      const { code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
+      const isPlain = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
+      if (isPlain || code === ResponseCode.SUCCESS) {
+        this.#isMasterPlain = isPlain
+        return !isPlain
+      }
+      // a guess would be dangerous: a RocketMQ master takes the greeting for an offset, and then
+      // confirms all messages as if this slave had them
+      throw new MqError(
+        'refused',
+        `the master ${address} refuses requests of this slave: ${remark ?? `code ${code}`}. If it requires authentication, set innerClientAuthenticationCredentials of this slave to a super user of the master`,
+      )
+    },
+    logStart: async (address) => {
+      const { body } = await this.#invoke(address, { code: RequestCode.GET_BROKER_RUNTIME_INFO })
+      // an empty log has -1
+      return Math.max(Number(decodeKvTable(body).get('commitLogMinOffset') ?? 0), 0)
+    },
+    logFileBytes: (address) => {
+      const { config, host } = this.#parts
+      const client = this.#gateway as RocketmqGateway
+      return new GroupRequests({ client, log: host.log, brokerName: config.brokerName }).logFileBytesAt(
+        address,
+      )
+    },
+  }
+
+  #invoke(
+    address: string,
+    command: Parameters<RocketmqGateway['invoke']>[1],
+  ): ReturnType<RocketmqGateway['invoke']> {
+    return (this.#gateway as RocketmqGateway).invoke(address, command, REQUEST_MS)
+  }
+}

@@ -1,0 +1,80 @@
+import { MqError } from '../../base/errors.ts'
+import type { ChangeProgress, RoleChanges } from '../../broker/replication/role-changes.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { isProof, proofOf } from '../../replication/stream/handshake.ts'
+import { LongChange } from './long-change.ts'
+import { MasterReplication } from '../master-slave/master-replication.ts'
+import { Promotion } from './promotion.ts'
+import type { Successor } from '../master-slave/rival.ts'
+import type { RoleParts } from './role-parts.ts'
+import { SlaveRebuild } from './slave-rebuild.ts'
+import { SlaveReplication } from '../master-slave/slave-replication.ts'
+
+/** Maximum lag of a slave that takes over from a running master: nobody accepts messages then. */
+const LAG_BYTES_MAX = 4 * 1024 * 1024
+
+/** Changes between master and slave while the process runs. */
+export class BrokerRoles implements RoleChanges {
+  readonly #parts: RoleParts
+  readonly #requests: GroupRequests
+  readonly #promotion: Promotion
+  readonly #change: LongChange<ChangeProgress>
+  /** Slave that this master hands over to. */
+  #handedTo: string | undefined
+
+  constructor(parts: RoleParts) {
+    this.#parts = parts
+    const { config, gateway: client, host } = parts
+    this.#requests = new GroupRequests({ client, log: host.log, brokerName: config.values.brokerName })
+    this.#promotion = new Promotion(parts, this.#requests)
+    this.#change = new LongChange(host.clock)
+  }
+
+  async promote(isForced: boolean): Promise<ChangeProgress> {
+    const progress = await this.#change.result(() => this.#promotion.run(isForced))
+    return progress ?? { isDone: false, notes: [] }
+  }
+
+  handOver(slaveAddress: string): void {
+    const { config, replication, restart } = this.#parts
+    if (this.#handedTo !== undefined && this.#handedTo !== slaveAddress)
+      throw new MqError('refused', `the slave ${this.#handedTo} is becoming the master`)
+    const lagBytes = replication instanceof MasterReplication ? replication.lagOf(slaveAddress) : undefined
+    if (!(replication instanceof MasterReplication) || lagBytes === undefined)
+      throw new MqError('refused', `the slave ${slaveAddress} does not copy this broker`)
+    if (lagBytes > LAG_BYTES_MAX)
+      throw new MqError('busy', `the slave ${slaveAddress} still has to copy ${lagBytes} bytes`)
+    const { givenRole } = config
+    const brokerId = replication.freeId(givenRole.brokerRole === 'SLAVE' ? givenRole.brokerId : 1)
+    this.#handedTo = slaveAddress
+    restart({ role: { brokerRole: 'SLAVE', brokerId }, handTo: slaveAddress })
+  }
+
+  leaveMaster(master: string, successor?: Successor): number {
+    const { replication, store } = this.#parts
+    if (replication instanceof MasterReplication || !this.#promotion.yieldsTo(successor))
+      throw new MqError('busy', 'this broker is the master, or is becoming it')
+    if (replication instanceof SlaveReplication) replication.leave(master)
+    return store.log.end
+  }
+
+  isMember(proof: string, master: string): boolean {
+    const { haSecret } = this.#parts.config.values
+    return haSecret !== '' && isProof(proof, proofOf(haSecret, 'successor', [master]))
+  }
+
+  hasSlaveAt(ip: string): boolean {
+    const { replication } = this.#parts
+    return replication instanceof MasterReplication && replication.hasSlaveAt(ip)
+  }
+
+  async rebuild(isForced: boolean): Promise<ChangeProgress> {
+    const { replication, restart } = this.#parts
+    if (!(replication instanceof SlaveReplication))
+      throw new MqError('refused', 'this broker is the master: only slaves can be rebuilt')
+    const rebuild = new SlaveRebuild({ ...this.#parts, requests: this.#requests })
+    const notes = await rebuild.plan(replication, isForced)
+    restart({})
+    return { isDone: true, notes }
+  }
+}

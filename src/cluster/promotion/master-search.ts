@@ -1,0 +1,142 @@
+import type { Host, Timer } from '../../base/host.ts'
+import type { Turn } from '../../base/turn.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
+import { RemotingClient } from '../../remoting/remoting-client.ts'
+import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
+import { type Epoch, Epochs, lastWritten } from '../../replication/epochs.ts'
+import type { Auth } from '../../security/auth.ts'
+import type { Config } from '../../server/config/settings.ts'
+import { AbortFile } from '../../store/recovery/abort-file.ts'
+import type { GroupNote } from '../master-slave/group-note.ts'
+import { findRival, type Found, leaveMaster, type Rival, slaveAhead } from '../master-slave/rival.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { commitsAtSlaves } from './slave-commits.ts'
+
+/**
+ * After a failure of all machines, a master waits this long for a former slave: that one may have
+ * replaced it, and may start a little later.
+ */
+const REUNION_MS_MAX = 15_000
+const REUNION_POLL_MS = 500
+
+interface Parts {
+  readonly host: Host
+  readonly turn: Turn
+  readonly config: Config
+  readonly signer: Auth['signer']
+  readonly direct: DirectAddresses
+  readonly namesrvAddrs: readonly string[]
+  readonly note: GroupNote
+}
+
+/** The search of a master for others of its name, before it opens its store and its ports. */
+export class MasterSearch {
+  readonly #parts: Parts
+  readonly #client: RemotingClient
+  readonly #epochs: readonly Epoch[]
+  /** The running slaves, if there is no rival. */
+  #slaves: Found['slaves'] = []
+  #timer: Timer | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    const { config, direct, host, signer, turn } = parts
+    const { clock, disk, log, net } = host
+    const dispatcher = new RequestDispatcher(log)
+    this.#client = new RemotingClient({ clock, net, log, turn, dispatcher, signer, direct })
+    this.#epochs = new Epochs(disk, config.storePathRootDir).list
+  }
+
+  /**
+   * Searches for a broker because of which this one must not accept messages. If there is none, and
+   * this one was a slave, the other slaves leave the former master, as with `ternmq broker promote`.
+   */
+  async run(own: { readonly ownAddress: string; readonly isEmpty: boolean }): Promise<Rival | undefined> {
+    const { config, host, namesrvAddrs, note } = this.#parts
+    const { brokerName, haSecret } = config
+    const { log } = host
+    const { registered: otherSlaves, replacedBy, slaves } = note
+    const client = this.#client
+    const search = (): Promise<Found> =>
+      findRival({
+        ...{ ...own, client, log, brokerName, namesrvAddrs, slaves, otherSlaves, replacedBy },
+        epochs: this.#epochs.map(({ id }) => id),
+      })
+    const found = await this.#reunited(await search(), search)
+    const requests = new GroupRequests({ brokerName, client, log })
+    const how = { master: '', secret: haSecret }
+    let { rival } = found
+    if (!rival && note.wasSlave)
+      await Promise.all(
+        found.slaves.map(async ({ address }) => {
+          if ((await leaveMaster(requests, address, how)) === 'master') rival = { address, has: 'name' }
+        }),
+      )
+    if (rival?.has === 'name' && slaves.includes(rival.address)) note.replaced(rival.address)
+    if (!rival) this.#slaves = found.slaves
+    return rival
+  }
+
+  /**
+   * `host:port` of the TernMQ slaves with messages that have responded. Leaves out those that copy another master:
+   * this store may be a restored backup of that one.
+   */
+  runningSlaves(ownAddress: string): readonly string[] {
+    return this.#slaves
+      .filter(({ status }) => status && (!status.self.isInSync || status.masterAddress === ownAddress))
+      .map(({ address }) => address)
+  }
+
+  /**
+   * Returns a slave with messages that this broker must have as the master, and does not have.
+   * @param end end of the own log
+   */
+  ahead(end: number): Rival | undefined {
+    const { config, note } = this.#parts
+    const { brokerRole, inSyncReplicas } = config
+    // an ASYNC_MASTER may lose its newest messages
+    const isPromised = note.wasSlave || (brokerRole === 'SYNC_MASTER' && inSyncReplicas > 1)
+    const epochs = this.#epochs
+    const written = lastWritten(epochs, end) ?? epochs.at(-1)
+    // an operator has decided against what others had then
+    const since = note.decision?.logEnd === end ? note.decision.epoch : written?.id
+    return slaveAhead(this.#slaves, { epochs: epochs.map(({ id }) => id), since, end, isPromised })
+  }
+
+  /** Takes over the offsets that consumers have committed at the slaves. */
+  async takeCommits({ store, tableCopies }: Broker): Promise<void> {
+    const { config, host } = this.#parts
+    const { log } = host
+    const requests = new GroupRequests({ brokerName: config.brokerName, client: this.#client, log })
+    tableCopies.takeCommits(await commitsAtSlaves({ requests, store, log }, this.#slaves))
+  }
+
+  /** Closes the connections. If the search waits for other brokers, `run` does not return. */
+  async stop(): Promise<void> {
+    this.#timer?.cancel()
+    await this.#client.close()
+  }
+
+  /** Repeats a search until another broker of the group responds, if this one ended unexpectedly. */
+  async #reunited(first: Found, search: () => Promise<Found>): Promise<Found> {
+    const { config, host } = this.#parts
+    const { clock, disk, log } = host
+    const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
+    if (!first.isAlone || first.rival || !abort.isThere) return first
+    log.warn(
+      {},
+      'this master ended unexpectedly, and none of its former slaves responds. One of them may have replaced it, ' +
+        `so this start waits for them for up to ${REUNION_MS_MAX / 1000} s`,
+    )
+    const untilMs = clock.monoMs() + REUNION_MS_MAX
+    let found = first
+    while (found.isAlone && clock.monoMs() < untilMs) {
+      await new Promise<void>((resolve) => {
+        this.#timer = clock.after(REUNION_POLL_MS, resolve)
+      })
+      found = await search()
+    }
+    return found
+  }
+}

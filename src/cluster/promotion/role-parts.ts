@@ -1,0 +1,37 @@
+import type { Host } from '../../base/host.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import type { LogCut } from '../../store/copy/log-cut.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { LiveConfig } from '../../server/config/live-config.ts'
+import type { Role } from '../../server/config/stored-role.ts'
+import type { BrokerReplication } from '../master-slave/replication.ts'
+import type { Rival } from '../master-slave/rival.ts'
+
+/** How to start the broker again. */
+export interface Restart {
+  /** Default: as before. */
+  readonly role?: Role
+  /** Slave that must have all messages before. If it does not get them, the role stays. */
+  readonly handTo?: string
+  /** Another broker because of which this one must not accept messages. */
+  readonly rival?: Rival
+  /** Whether it must search for another master, as at the start of the process. */
+  readonly searches?: boolean
+  /** Address of the master that this broker replaces. */
+  readonly former?: string | undefined
+}
+
+/** What changes of the role need. */
+export interface RoleParts {
+  readonly host: Host
+  readonly config: LiveConfig
+  readonly store: MessageStore
+  readonly cut: LogCut
+  readonly replication: BrokerReplication
+  readonly gateway: RocketmqGateway
+  readonly namesrvAddrs: readonly string[]
+  /** `host:port` of this broker. */
+  readonly ownAddress: string
+  /** Starts the broker again after the present requests. */
+  readonly restart: (how: Restart) => void
+}

@@ -1,0 +1,280 @@
+import type { Host } from '../../base/host.ts'
+import { lowestOf } from '../../base/lists.ts'
+import { RELEASE, type Release } from '../../base/release.ts'
+import { type MemberStatus, NO_MASTER, NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
+import { followerIdOf, raftPeersOf } from '../../server/config/raft-config.ts'
+import type { Config } from '../../server/config/settings.ts'
+import { LagReader } from '../replicas/lag-reader.ts'
+import type { MemberBroker } from './member-broker.ts'
+import { isRemovedStore } from './member-problem.ts'
+
+/** A member that lacks older messages is not in sync. */
+const LAG_MS_MAX = 2000
+
+const RECENT_MS = 600_000
+const ELECTIONS_MAX = 100
+
+interface Parts {
+  readonly host: Pick<Host, 'clock' | 'log' | 'release'>
+  readonly config: Config
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly member: () => MemberBroker | undefined
+  /** Returns the report of this member. */
+  readonly report: () => MemberReport
+}
+
+/** What a member knows about its group, from its own node and the reports of the others. */
+export class GroupView {
+  readonly #parts: Parts
+  readonly #lags: LagReader
+  /** The highest term that this member has had. It stays while its broker starts again. */
+  #term = 0
+  #groupId = ''
+  #ledTerm = 0
+  #electionCount = 0
+  #electionsMs: number[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#lags = new LagReader(parts.host, LAG_MS_MAX)
+  }
+
+  get term(): number {
+    return this.#term
+  }
+
+  /** See `MemberReport`. */
+  get electionAgesMs(): number[] {
+    return this.#recentElections.map((atMs) => Math.round(this.#parts.host.clock.monoMs() - atMs))
+  }
+
+  /** The other member that handles the requests of clients, if there is one. */
+  get leader(): Peer | undefined {
+    const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
+    return serving.sort((one, other) => (other.report?.term ?? 0) - (one.report?.term ?? 0))[0]
+  }
+
+  /** Called after each change. @returns whether there is a new leader */
+  update(own: MemberReport): boolean {
+    if (own.standing === 'running') [this.#term, this.#groupId] = [own.term, own.groupId]
+    else if (own.standing !== 'paused') [this.#term, this.#groupId] = [0, '']
+    const term = own.isServing ? own.term : (this.leader?.report?.term ?? 0)
+    if (term <= this.#ledTerm) return false
+    if (this.#ledTerm > 0) {
+      this.#electionCount++
+      this.#electionsMs = [...this.#recentElections, this.#parts.host.clock.monoMs()].slice(-ELECTIONS_MAX)
+    } else {
+      const lists = this.#otherReports.map(({ electionAgesMs }) => electionAgesMs)
+      const [longest = []] = lists.sort((one, other) => other.length - one.length)
+      this.#electionsMs = longest.map((ageMs) => this.#parts.host.clock.monoMs() - ageMs)
+    }
+    this.#ledTerm = term
+    return true
+  }
+
+  /** The members to connect to: those of the settings, and others that the group has added. */
+  get addresses(): ReadonlyMap<string, string> {
+    const { config, member } = this.#parts
+    const seats = member()?.node?.roster.seats ?? []
+    return new Map([...seats.map(({ address, name }) => [name, address] as const), ...raftPeersOf(config)])
+  }
+
+  /** Offset from which on the members that copy the log still need it. */
+  get neededFrom(): number {
+    const seats = this.#parts.member()?.node?.roster.seats ?? []
+    const copying = this.#otherReports.filter(
+      ({ isFull, node }) => !isFull && seats.some((seat) => seat.node === node),
+    )
+    return lowestOf(copying.map(({ logEnd }) => logEnd))
+  }
+
+  /**
+   * See `CopyRule`. A member that alone deleted messages before they expire would hide them from consumers when it
+   * leads. So it keeps what the leader has, unless a majority needs space.
+   */
+  get forcibleEnd(): number {
+    const own = this.#parts.report()
+    const voters = votersOf(own.roster)
+    const reports = [own, ...this.#otherReports]
+    const count = reports.filter(({ needsSpace, node }) => needsSpace && voters.includes(node)).length
+    return count >= majorityOf(voters.length)
+      ? Number.POSITIVE_INFINITY
+      : (this.leader?.report?.logStart ?? 0)
+  }
+
+  /** Whether the leader has no seat for the store of this member, and will not give it one. */
+  isRemoved(own: Pick<MemberReport, 'last' | 'node' | 'roster'>): boolean {
+    return isRemovedStore(own, this.leader?.report)
+  }
+
+  /** Why there is no leader, and what to do. */
+  get leaderProblem(): string {
+    const own = this.#parts.report()
+    const group = `group ${this.#parts.config.dLegerGroup}`
+    if (own.standing === 'new') return `${group} has no leader yet: ${own.problem}`
+    if (own.standing === 'damaged')
+      return `${group} has no leader, and this member cannot help: ${own.problem}`
+    if (own.roster.votersAwaited > 0)
+      return `${group} is new, and accepts messages when a majority has copied its first store`
+    const { reachableCount, voterCount } = this.#counts(own, own.roster)
+    if (own.standing !== 'running' || reachableCount >= majorityOf(voterCount))
+      return `${group} is electing a leader. Try again`
+    const counts = `${group} has no majority: ${reachableCount} of ${voterCount} voters can be reached`
+    const other = [...this.#parts.peers.values()].find(({ refusal, report }) => refusal || report?.problem)
+    if (other) return `${counts}. ${other.name} has a problem: ${other.refusal || other.report?.problem}`
+    return `${counts}. Start the others, or repair the network`
+  }
+
+  status(): ReplicationStatus {
+    const { config } = this.#parts
+    const own = this.#parts.report()
+    const { leader } = this
+    const { roster, term } = leader?.report ?? this.#bestOf(own)
+    const seated =
+      roster.seats.length > 0 ? roster.seats.map(({ name }) => name) : [...raftPeersOf(config).keys()]
+    const linked = [...this.#parts.peers.values()].filter(({ isLinked }) => isLinked).map(({ name }) => name)
+    const names = [...new Set([config.dLegerSelfId, ...seated, ...linked])].sort(
+      (one, other) => followerIdOf(one) - followerIdOf(other),
+    )
+    const members = names.map((name) => this.#statusOf(name, own, roster))
+    const self = members.find(({ name }) => name === config.dLegerSelfId) as MemberStatus
+    const counts = this.#counts(own, roster)
+    return {
+      ...NO_MASTER,
+      role: own.isServing ? 'SYNC_MASTER' : 'SLAVE',
+      self,
+      masterAddress: own.isServing ? '' : (leader?.report?.address ?? ''),
+      slaves: own.isServing ? members.filter((each) => each !== self) : [],
+      copiesNeeded: majorityOf(counts.voterCount),
+      raft: {
+        ...counts,
+        group: config.dLegerGroup,
+        name: self.name,
+        term: this.#term || term,
+        leader: own.isServing ? self.name : (leader?.name ?? ''),
+        electionCount: this.#electionCount,
+        recentElectionCount: this.#recentElections.length,
+        members,
+      },
+    }
+  }
+
+  /** The members that are connected, and belong to no other group. */
+  get #others(): Peer[] {
+    return [...this.#parts.peers.values()].filter(({ report }) => report && !this.#isForeign(report))
+  }
+
+  get #otherReports(): MemberReport[] {
+    return this.#others.flatMap(({ report }) => report ?? [])
+  }
+
+  get #recentElections(): number[] {
+    return this.#electionsMs.filter((atMs) => this.#parts.host.clock.monoMs() - atMs < RECENT_MS)
+  }
+
+  /** Whether a member is a voter of a group that has a leader. */
+  #isLed(role: MemberStatus['role'], own: MemberReport): boolean {
+    return role === 'LEADER' || (role === 'FOLLOWER' && (own.isServing || this.leader !== undefined))
+  }
+
+  /** A member whose store is not part of the group knows it only from the others. */
+  #bestOf(own: MemberReport): MemberReport {
+    const others = own.roster.seats.length > 0 ? [] : this.#otherReports
+    return others.reduce((best, each) => (each.term > best.term ? each : best), own)
+  }
+
+  #isForeign({ groupId }: MemberReport): boolean {
+    return groupId !== '' && this.#groupId !== '' && groupId !== this.#groupId
+  }
+
+  #counts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
+    const running = [own, ...this.#others.flatMap(({ isHeard, report }) => (isHeard && report) || [])].map(
+      ({ node }) => node,
+    )
+    const voters = seats.filter(({ isVoter }) => isVoter)
+    if (voters.length === 0) return { voterCount: raftPeersOf(this.#parts.config).size, reachableCount: 0 }
+    return {
+      voterCount: voters.length,
+      reachableCount: voters.filter(({ node }) => running.includes(node)).length,
+    }
+  }
+
+  #statusOf(name: string, own: MemberReport, roster: Roster): MemberStatus {
+    const peer = this.#parts.peers.get(name)
+    const report = name === this.#parts.config.dLegerSelfId ? own : peer?.report
+    const known = report ?? peer?.lastReport
+    const role = report ? this.#roleOf(report, own, roster) : absentRoleOf(peer)
+    const confirmedEnd = report && this.#parts.member()?.node?.leadership?.logEndOf(report.node)
+    const logEnd = confirmedEnd ?? known?.logEnd ?? 0
+    const leaderEnd = own.isServing ? own.logEnd : (this.leader?.report?.logEnd ?? own.logEnd)
+    const lagBytes = role === 'LEADER' ? 0 : Math.max(leaderEnd - logEnd, 0)
+    const { isInSync, lagMs } = this.#lags.of(name, () => (lagBytes > 0 ? this.#ageAt(logEnd) : 0))
+    const problem = this.#problemOf(report, peer)
+    return {
+      ...NO_REPLICA,
+      name,
+      role,
+      raftAddress: peer?.address ?? this.addresses.get(name) ?? '',
+      address: known?.address ?? '',
+      brokerId: role === 'LEADER' ? MASTER_ID : followerIdOf(name),
+      processId: report?.processId ?? 0,
+      release: this.#releaseOf(name),
+      features: report?.features,
+      term: report?.term ?? 0,
+      logEnd,
+      lagBytes,
+      lagMs,
+      isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying,
+      problem,
+    }
+  }
+
+  #releaseOf(name: string): Release | undefined {
+    const { config, host, peers } = this.#parts
+    return name === config.dLegerSelfId ? (host.release ?? RELEASE) : peers.get(name)?.release
+  }
+
+  #roleOf(report: MemberReport, own: MemberReport, { removed, seats }: Roster): MemberStatus['role'] {
+    if (report.standing === 'damaged' || (report.standing === 'paused' && report.problem !== ''))
+      return 'FAULTY'
+    if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
+    const seat = seats.find(({ node }) => node === report.node)
+    if (!seat) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
+    // a member is no candidate until its own roster lists it as a voter
+    const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
+    return seat.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
+  }
+
+  #problemOf(report: MemberReport | undefined, peer: Peer | undefined): string {
+    if (!report)
+      return (
+        peer?.refusal ||
+        `${this.#parts.config.dLegerSelfId} has no connection to it. Start it, or repair the network`
+      )
+    if (!this.#isForeign(report)) return report.problem
+    return 'its store belongs to another group of the same name. Keep the members of one group, and start the others with empty folders'
+  }
+
+  /**
+   * Age of the message at an offset of this member's log; 0 if it is unknown.
+   * @throws the disk's error
+   */
+  #ageAt(offset: number): number {
+    const store = this.#parts.member()?.broker.store
+    const at = Math.max(offset, store?.log.minOffset ?? 0)
+    const bytes = store?.recordAt(at)
+    const record = new RecordScan()
+    if (!store || !bytes || record.read(bytes, 0, bytes.length, at) !== 'message') return 0
+    return Math.max(store.time.ageMs(record.storeTimestampMs), 0)
+  }
+}
+
+function absentRoleOf(peer: Peer | undefined): MemberStatus['role'] {
+  return peer?.refusal ? 'FAULTY' : 'DOWN'
+}

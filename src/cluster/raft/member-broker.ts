@@ -1,0 +1,292 @@
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Host, Logger } from '../../base/host.ts'
+import type { StepRunner, Steps } from '../../base/steps.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import { Broker } from '../../broker/broker.ts'
+import type { Replication } from '../../broker/replication/replication.ts'
+import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
+import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import { DerivedFiles } from '../../replication/raft/derived-files.ts'
+import { FrameKind } from '../../replication/raft/links/frame-link.ts'
+import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import { encodeChanges, NO_POSITION } from '../../replication/raft/log/entry.ts'
+import type { Journaled } from '../../replication/raft/log/journal-format.ts'
+import type { Found, RaftFolder } from '../../replication/raft/log/raft-folder.ts'
+import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
+import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
+import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
+import { restoreTables } from '../../replication/raft/raft-tables.ts'
+import { encodeTablesSync } from '../../replication/replica-tables.ts'
+import { LogCut } from '../../store/copy/log-cut.ts'
+import type { LogFollower } from '../../store/copy/log-follower.ts'
+import { MessageStore } from '../../store/message-store.ts'
+import type { Advertised } from '../../server/config/addresses.ts'
+import { brokerSettingsOf, followConfig, storeSettingsOf } from '../../server/config/broker-config.ts'
+import { noteBrokerName } from '../../server/config/broker-identity.ts'
+import { followerIdOf, raftPeersOf } from '../../server/config/raft-config.ts'
+import type { SharedParts } from '../../server/system/gateway.ts'
+import { rocketmqGateway } from '../../server/system/rocketmq-gateways.ts'
+import type { MemberGrpc } from '../../server/raft/member-grpc.ts'
+import { ownAddressOf } from './member-mesh.ts'
+import { MemberTables } from './member-tables.ts'
+
+export interface MemberParts extends SharedParts {
+  readonly host: Host
+  readonly processId: number
+  /** Monotonic time of the start of the member. */
+  readonly bootMonoMs: number
+  readonly namesrvAddrs: readonly string[]
+  /** Address for clients. */
+  readonly advertised: Advertised
+  readonly folder: RaftFolder
+  /** See `RaftLogParts`. */
+  readonly bootId: string
+  readonly port: MemberPort
+  readonly grpc: MemberGrpc
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly replication: Replication
+  readonly handlers: HandlerFamily
+  readonly events: NodeEvents
+  /** Called with the log offset of a damaged message that a reader is about to skip. */
+  readonly onDamage: (logOffset: number) => void
+  /** Called when the store begins to refuse messages. */
+  readonly onRefusal: () => void
+  /** See `CopyRule`. */
+  readonly forcibleEnd: () => number
+}
+
+/** The broker of a member of a Raft group, from one opening of its store to the next close. */
+export class MemberBroker {
+  readonly broker: Broker
+  readonly gateway: RocketmqGateway
+  /** Undefined while the store belongs to no group, or is damaged. */
+  node: RaftNode | undefined
+  /** Why the store cannot be used. */
+  damage: string | undefined
+  readonly #parts: MemberParts
+  readonly #follower: LogFollower
+  readonly #tables: MemberTables
+  readonly #derived: DerivedFiles
+  #isAbandoned = false
+  /** Whether this member may have lost entries, and has seen no leader since. Then all may have lost them. */
+  #isInDoubt = false
+
+  /** @throws MqError; the disk's error */
+  static async open(parts: MemberParts, recovery: StepRunner): Promise<MemberBroker> {
+    const { config, folder, host, processId, turn } = parts
+    const { values } = config
+    config.changeRole({ brokerRole: 'SLAVE', brokerId: followerIdOf(values.dLegerSelfId) })
+    // the Raft log syncs the commit log itself
+    const settings = Object.assign(storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }), {
+      flushDiskType: 'ASYNC_FLUSH',
+    })
+    const cut = new LogCut(host.disk, values.storePathRootDir)
+    await cut.finish(host, turn, settings, recovery)
+    const found = await recovery.run(folder.read())
+    const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
+    const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }))
+    // a new broker has taken its share of this turn
+    await new WorkSlices(host.clock).pause()
+    await recovery.run(opened.broker.openingStore())
+    try {
+      await opened.#begin(found, recovery)
+    } catch (error) {
+      await opened.close(false)
+      throw error
+    }
+    return opened
+  }
+
+  private constructor(parts: MemberParts, store: MessageStore) {
+    const { advertised, auth, config, handlers, host, port, processId, turn } = parts
+    this.#parts = parts
+    const broker = new Broker({
+      settings: brokerSettingsOf(config.values, advertised),
+      host: { ...host, log: quietWhen(() => this.#isAbandoned, host.log) },
+      turn,
+      store,
+      processId,
+      bootMonoMs: parts.bootMonoMs,
+    })
+    this.broker = broker
+    broker.replication = parts.replication
+    store.copyRule = {
+      waits: true,
+      isRevocable: true,
+      stored: (position) => this.node?.stored(position),
+      writesLater: () => this.node?.appended(),
+      failed: (error) => this.node?.failed(error),
+      refuses: parts.onRefusal,
+      keepConfirmed: () => this.node?.keepApplied(),
+      forcibleEnd: parts.forcibleEnd,
+    }
+    store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
+    store.damaged.text = 'found a message that is damaged on the disk of this member'
+    this.#derived = new DerivedFiles(host, config.values.storePathRootDir)
+    this.#follower = store.followLog()
+    this.#tables = new MemberTables(broker, auth.copies, config)
+    this.gateway = rocketmqGateway.make({ ...parts, broker }, port.server.connections)
+    this.gateway.add(handlers)
+    if (auth.authority) this.gateway.protect(auth.authority)
+  }
+
+  /** Begins a group with what this store has. This member is its only voter at first. */
+  found(): void {
+    const { config, host } = this.#parts
+    const peers = raftPeersOf(config.values)
+    const name = config.values.dLegerSelfId
+    const node = this.#drawNode()
+    const seats = [{ name, node, address: ownAddressOf(config.values), isVoter: true }]
+    const roster = { seats, votersAwaited: peers.size > 1 ? majorityOf(peers.size) : 0, removed: [] }
+    const tables = encodeChanges(encodeTablesSync(this.#tables.contents()))
+    const snapshot = { index: 1, term: 1, logEnd: this.broker.store.confirmedEnd, roster, tables }
+    this.#create({ groupId: host.random.bytes(8).toString('hex'), node }, snapshot)
+  }
+
+  /** Lets an empty store join a group. */
+  join({ features, groupId }: Pick<MemberReport, 'features' | 'groupId'>): void {
+    this.broker.store.features.adopt(features)
+    this.#create({ groupId, node: this.#drawNode() }, NO_SNAPSHOT)
+  }
+
+  /** @param leader undefined unless another member serves */
+  tick(leader: Peer | undefined): void {
+    if (leader) this.#isInDoubt = false
+    this.node?.tick()
+    if (this.node) this.#derived.tick(leader)
+  }
+
+  /**
+   * Handles a frame of another member.
+   * @throws MqError badFrame
+   */
+  frame(peer: Peer, kind: number, content: Buffer): void {
+    if (kind === FrameKind.FILE) this.#derived.take(content)
+    else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
+    else if (this.broker.settings.isSlave === false) this.#derived.respond(peer, content)
+  }
+
+  /** Called when the node serves. */
+  lead(): void {
+    this.#derived.stop()
+    const { broker } = this
+    this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
+    Object.assign(broker.settings, { isSlave: false, brokerId: MASTER_ID })
+    broker.lead(this.#isInDoubt)
+  }
+
+  /** Changes nothing from now on, and returns no result to a client. Long polls end. */
+  abandon(): void {
+    this.#isAbandoned = true
+    this.#derived.stop()
+    this.#tables.stop()
+    this.#follower.abandon()
+    this.#parts.port.closes()
+    this.#parts.grpc.closes()
+    this.#parts.kafkaPort?.abandon()
+    this.broker.longRequests.stop()
+    this.broker.refuseWaiting()
+  }
+
+  /**
+   * Closes the store. The gateway stays registered until it is closed itself.
+   * @param isLast whether the process stops
+   */
+  async close(isLast: boolean): Promise<void> {
+    const { host } = this.#parts
+    this.abandon()
+    const closed = this.node?.close(isLast).catch((error) => {
+      host.log.warn({ error: messageOf(error) }, 'could not sync the Raft log before it was closed')
+    })
+    await new Promise<void>((resolve) => {
+      const timer = host.clock.after(this.broker.store.settings.syncFlushTimeoutMs, resolve)
+      void Promise.resolve(closed).then(() => {
+        timer.cancel()
+        resolve()
+      })
+    })
+    await this.broker.close()
+  }
+
+  async #begin(found: Found, runner: StepRunner): Promise<void> {
+    const { config, folder, host } = this.#parts
+    const { broker } = this
+    noteBrokerName(host, config.values.storePathRootDir, config.values.brokerName)
+    followConfig(config, broker)
+    broker.follow()
+    if (found.kind === 'damaged') this.damage = found.reason
+    if (found.kind !== 'journal') return
+    const { name } = found.journaled.state
+    if (name !== config.values.dLegerSelfId)
+      throw new MqError(
+        'badSetting',
+        `dLegerSelfId is ${config.values.dLegerSelfId}, but this store is that of ${name}: correct dLegerSelfId or storePathRootDir`,
+      )
+    const { confirmedEnd, recovery } = broker.store
+    if (confirmedEnd < found.committedEnd)
+      this.damage = `its log ends at ${confirmedEnd}, before the committed offset ${found.committedEnd}`
+    else if ((recovery?.gapCount ?? 0) > 0) this.damage = 'its log has damaged messages'
+    if (this.damage !== undefined) return folder.markDamaged(this.damage)
+    await runner.run(broker.tableCopies.asOneChange(restoreTables(this.#tables, found.journaled)))
+    const log = this.#logOf(found.journaled)
+    await log.prepareOpen(runner)
+    await runner.run(this.#startingNode(log))
+  }
+
+  /** As a step, it does not run after a stop. */
+  *#startingNode(log: RaftLog): Steps {
+    yield
+    this.#startNode(log)
+  }
+
+  #create({ groupId, node }: { groupId: string; node: number }, snapshot: Snapshot): void {
+    const { config, folder } = this.#parts
+    const { index, term } = snapshot
+    const state = {
+      ...{ groupId, name: config.values.dLegerSelfId, node, term, vote: 0 },
+      ...{ positionMin: NO_POSITION, isInDoubt: false, unsyncedBoot: undefined },
+    }
+    folder.create(state, snapshot)
+    this.#startNode(
+      this.#logOf({ state, snapshot, entries: [], durable: index, applied: index, hasLost: false }),
+    )
+  }
+
+  #logOf(journaled: Journaled): RaftLog {
+    const { bootId, folder, host } = this.#parts
+    return new RaftLog({ ...this.#storage, bootId, folder, host }, journaled)
+  }
+
+  #startNode(log: RaftLog): void {
+    const { config, events, host, peers, turn } = this.#parts
+    const address = ownAddressOf(config.values)
+    this.#isInDoubt = log.state.isInDoubt
+    this.node = new RaftNode(
+      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events },
+      log,
+    )
+  }
+
+  get #storage(): Pick<RaftLogParts, 'store' | 'follower' | 'isLazy'> {
+    const isLazy = this.#parts.config.values.raftAckFrom === 'PAGE_CACHE'
+    return { store: this.broker.store, follower: this.#follower, isLazy }
+  }
+
+  #drawNode(): number {
+    return Math.max(this.#parts.host.random.u32(), 1)
+  }
+}
+
+/** A broker that is abandoned would warn of each write that its store refuses. The next leader does that work. */
+function quietWhen(isQuiet: () => boolean, log: Logger): Logger {
+  return {
+    debug: (fields, text) => log.debug(fields, text),
+    info: (fields, text) => log.info(fields, text),
+    warn: (fields, text) => log[isQuiet() ? 'debug' : 'warn'](fields, text),
+    error: (fields, text) => log.error(fields, text),
+  }
+}

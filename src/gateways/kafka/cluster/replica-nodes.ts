@@ -1,0 +1,156 @@
+import { crc32 } from 'node:zlib'
+import { messageOf, MqError } from '../../../base/errors.ts'
+import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
+import type { ReplicationStatus } from '../../../protocol/body/replication-status.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
+import { decodeKafkaNodes } from '../../../protocol/peer/kafka-nodes.ts'
+import { endpointText } from '../../base/written/address.ts'
+import type { RocketmqGateway } from '../../rocketmq/rocketmq-gateway.ts'
+import { LISTED_MS } from './member-nodes.ts'
+import type { NodeList, NodeSource } from './node-source.ts'
+
+const REQUEST_MS_MAX = 2000
+
+/**
+ * The first of an id's four bytes must be zero. librdkafka 2.3 to 2.10 reads the cluster id up to a zero byte, and in
+ * Metadata the id of the controller follows it.
+ */
+const ID_MAX = 2 ** 24 - 1
+
+interface Parts {
+  readonly clock: Pick<Clock, 'monoMs'>
+  /** The other brokers by id, with the time when they were last listed. The map outlasts a gateway. */
+  readonly former: Map<number, { readonly node: KafkaNode; readonly atMs: number }>
+  readonly log: Logger
+  /** The address of this broker for Kafka clients. */
+  readonly own: Endpoint
+  readonly isSlave: boolean
+  /** `host:port` of the slaves that ran when this master started. They connect only after its first clients. */
+  readonly slavesAtStart: readonly string[]
+  readonly status: () => Pick<ReplicationStatus, 'masterAddress' | 'slaves'> | undefined
+  readonly gateway: Pick<RocketmqGateway, 'invoke' | 'waitsFor'>
+}
+
+/**
+ * A master and its slaves for Kafka clients. The master asks its slaves for their addresses, and they ask it for all.
+ *
+ * Clients keep their connection to an id, also when the id gets another address. So an id follows from the address,
+ * and not from `brokerId`, which changes at a promotion. That holds for a single broker too: it may get a slave, and
+ * librdkafka does not repeat its requests to an id that has gone.
+ */
+export class ReplicaNodes implements NodeSource {
+  readonly #parts: Parts
+  #others: readonly KafkaNode[] = []
+  /** The id of the master of this slave, while it responds. */
+  #masterId = -1
+  #isAsking = false
+  /** `slavesAtStart`, until they have been asked. */
+  #unasked: readonly string[]
+  /** Brokers whose refusal has been logged. */
+  readonly #refusing = new Set<string>()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#unasked = parts.slavesAtStart
+  }
+
+  /** RocketMQ's clients do not find a master that waits for its name, but Kafka clients need no NameServer. */
+  get isLeader(): boolean {
+    return !this.#parts.isSlave && this.#parts.gateway.waitsFor === undefined
+  }
+
+  get leaderAddress(): string {
+    const { gateway, status } = this.#parts
+    return gateway.waitsFor ?? status()?.masterAddress ?? ''
+  }
+
+  get isIncomplete(): boolean {
+    return this.#unasked.length > 0 && this.isLeader
+  }
+
+  list(): NodeList {
+    const { own } = this.#parts
+    const ownId = 1 + (crc32(endpointText(own)) % ID_MAX)
+    const { isLeader } = this
+    const isInSync = isLeader || this.#others.some(({ id, isInSync }) => id === ownId && isInSync)
+    const nodes = [{ ...own, id: ownId, isInSync }, ...this.#others.filter(({ id }) => id !== ownId)]
+    const runningCount = nodes.length
+    for (const { node } of this.#parts.former.values())
+      if (!nodes.some(({ host, port }) => host === node.host && port === node.port)) nodes.push(node)
+    const downIds = isLeader ? nodes.slice(runningCount).map(({ id }) => id) : []
+    return { nodes, downIds, ownId, leaderId: isLeader ? ownId : this.#masterId }
+  }
+
+  tick(): void {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    void (this.isLeader ? this.#askSlaves() : this.#askMaster()).catch(this.#failed).then(() => {
+      this.#isAsking = false
+      this.#noteOthers()
+    })
+  }
+
+  /** `status()` can fail with a disk error. Keep the previous node list. */
+  readonly #failed = (error: unknown): void => {
+    this.#parts.log.debug({ error: messageOf(error) }, 'could not read the replication status')
+  }
+
+  #noteOthers(): void {
+    const { clock, former } = this.#parts
+    const atMs = clock.monoMs()
+    for (const node of this.#others) former.set(node.id, { node: { ...node, isInSync: false }, atMs })
+    for (const [id, each] of former) if (atMs - each.atMs >= LISTED_MS) former.delete(id)
+  }
+
+  async #askSlaves(): Promise<void> {
+    if (this.#unasked.length > 0) {
+      const found = await Promise.all(this.#unasked.map((address) => this.#askSlave(address, false)))
+      this.#others = found.flat()
+      this.#unasked = []
+      this.#noteOthers()
+    }
+    const slaves = this.#parts.status()?.slaves ?? []
+    // a RocketMQ slave has no id, and its address is only its end of the connection
+    const asked = slaves
+      .filter(({ brokerId, connectedFrom }) => connectedFrom !== undefined && brokerId > 0)
+      .map(({ address, isInSync }) => this.#askSlave(address, isInSync))
+    this.#others = (await Promise.all(asked)).flat()
+  }
+
+  async #askSlave(address: string, isInSync: boolean): Promise<KafkaNode[]> {
+    const { nodes, ownId } = await this.#ask(address)
+    return nodes.filter(({ id }) => id === ownId).map((node) => ({ ...node, isInSync }))
+  }
+
+  /** Keeps the previous node list while there is no master, so that clients can find its successor. */
+  async #askMaster(): Promise<void> {
+    const address = this.leaderAddress
+    const { leaderId, nodes, ownId } = address ? await this.#ask(address) : NO_KAFKA_NODES
+    this.#masterId = leaderId === ownId ? leaderId : -1
+    this.#others = this.#masterId < 0 ? this.#others.map((node) => ({ ...node, isInSync: false })) : nodes
+  }
+
+  /** Returns no nodes for a broker that has no Kafka port, or does not respond. */
+  async #ask(address: string): Promise<KafkaNodes> {
+    const { gateway, log } = this.#parts
+    try {
+      const request = { code: RequestCode.TERN_GET_KAFKA_NODES }
+      const { body, code, remark = '' } = await gateway.invoke(address, request, REQUEST_MS_MAX)
+      if (code === ResponseCode.SUCCESS) return decodeKafkaNodes(body)
+      if (code === ResponseCode.NO_PERMISSION && this.#refusing.size < this.#refusing.add(address).size)
+        log.warn(
+          { address, error: remark },
+          'another broker of this name refuses this one, so Kafka clients do not learn of it. Give both the same innerClientAuthenticationCredentials',
+        )
+      throw new MqError('refused', `${remark} (code ${code})`)
+    } catch (error) {
+      log.debug(
+        { address, error: messageOf(error) },
+        'a broker does not return its address for Kafka clients',
+      )
+      return NO_KAFKA_NODES
+    }
+  }
+}

@@ -1,0 +1,145 @@
+import { messageOf } from '../../../base/errors.ts'
+import type { Host } from '../../../base/host.ts'
+import { inTime } from '../../../base/in-time.ts'
+
+/** How often the brokers are listed, and the routes of the topics in use are loaded again. */
+const ROUND_MS = 10_000
+
+/** A client that asks for a topic gets an answer from a list of brokers that is at most this old. */
+const LIST_MS_MAX = 1000
+
+/** How long a client waits for the NameServers. */
+const WAIT_MS_MAX = 1000
+
+const TOPICS_MAX = 20_000
+const REQUESTS_AT_ONCE = 16
+
+/** See `ClusterQueues`. */
+interface Routes {
+  brokerNames(): Promise<readonly string[]>
+  load(
+    topic: string,
+  ): Promise<{ readonly queueDatas: readonly { readonly brokerName: string }[] } | undefined>
+}
+
+interface Parts {
+  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly brokerName: string
+  readonly routes: Routes
+  /** Whether this broker has a topic. */
+  readonly has: (topic: string) => boolean
+}
+
+interface Known {
+  isElsewhere: boolean
+  /** Whether a client has asked for it in this round. Other topics are forgotten. */
+  isUsed: boolean
+}
+
+/**
+ * Knows which topics have queues on a broker of another name. While the NameServers list no such broker, no route is
+ * requested. While they do not respond, the last result holds, and an unknown topic counts as one of this broker.
+ */
+export class SpreadTopics {
+  readonly #parts: Parts
+  readonly #known = new Map<string, Known>()
+  #hasOthers = false
+  #listed: Promise<void> = Promise.resolve()
+  #listedMs = Number.NEGATIVE_INFINITY
+  #roundMs = Number.NEGATIVE_INFINITY
+  /** Whether the last request has failed or is late. Clients do not wait for the next one. */
+  #isSilent = false
+  #isInRound = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Returns the last result. A topic without one gets it in the next round. */
+  isElsewhere(topic: string): boolean {
+    if (!this.#hasOthers) return false
+    const known = this.#known.get(topic)
+    if (known) known.isUsed = true
+    else if (this.#parts.has(topic)) this.#note(topic, false)
+    return known?.isElsewhere ?? false
+  }
+
+  /** Resolves when `isElsewhere` has a result for these topics, or the NameServers do not respond. */
+  async lookUp(topics: Iterable<string>): Promise<void> {
+    if (this.#isSilent) return
+    await inTime(this.#parts.host.clock, this.#loadUnknown(topics), WAIT_MS_MAX).catch(this.#failed)
+  }
+
+  /** Called once per second. Without clients, rounds continue until no result is left that could get old. */
+  tick(hasClients: boolean): void {
+    if (!hasClients && this.#known.size === 0 && !this.#isSilent) return
+    const nowMs = this.#parts.host.clock.monoMs()
+    if (this.#isInRound || nowMs - this.#roundMs < ROUND_MS) return
+    this.#roundMs = nowMs
+    this.#isInRound = true
+    void this.#round()
+      .catch(this.#failed)
+      .then(() => {
+        this.#isInRound = false
+      })
+  }
+
+  async #round(): Promise<void> {
+    await this.#list()
+    for (const [topic, known] of this.#known) {
+      if (!known.isUsed) this.#known.delete(topic)
+      known.isUsed = false
+    }
+    await this.#load([...this.#known.keys()])
+    this.#isSilent = false
+  }
+
+  /** A topic that this broker lacks is about to be created, so an old result is not good enough. */
+  async #loadUnknown(topics: Iterable<string>): Promise<void> {
+    await this.#list()
+    if (!this.#hasOthers) return
+    const unknown: string[] = []
+    let count = 0
+    for (const topic of topics) {
+      if (++count > TOPICS_MAX) break
+      if (!this.#known.has(topic) || !this.#parts.has(topic)) unknown.push(topic)
+    }
+    await this.#load(unknown)
+  }
+
+  #list(): Promise<void> {
+    const { brokerName, host, routes } = this.#parts
+    const nowMs = host.clock.monoMs()
+    if (nowMs - this.#listedMs < LIST_MS_MAX) return this.#listed
+    this.#listedMs = nowMs
+    this.#listed = routes.brokerNames().then((names) => {
+      this.#hasOthers = names.some((name) => name !== brokerName)
+      if (!this.#hasOthers) this.#known.clear()
+    })
+    return this.#listed
+  }
+
+  async #load(topics: readonly string[]): Promise<void> {
+    const { brokerName, routes } = this.#parts
+    const loadOne = async (topic: string): Promise<void> => {
+      const queues = (await routes.load(topic))?.queueDatas ?? []
+      this.#note(
+        topic,
+        queues.some((each) => each.brokerName !== brokerName),
+      )
+    }
+    for (let at = 0; at < topics.length; at += REQUESTS_AT_ONCE)
+      await Promise.all(topics.slice(at, at + REQUESTS_AT_ONCE).map(loadOne))
+  }
+
+  #note(topic: string, isElsewhere: boolean): void {
+    const known = this.#known.get(topic)
+    if (known) known.isElsewhere = isElsewhere
+    else if (this.#known.size < TOPICS_MAX) this.#known.set(topic, { isElsewhere, isUsed: true })
+  }
+
+  readonly #failed = (error: unknown): void => {
+    this.#isSilent = true
+    this.#parts.host.log.debug({ error: messageOf(error) }, 'no NameServer says which brokers have a topic')
+  }
+}
