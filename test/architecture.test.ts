@@ -18,10 +18,11 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   remoting: ['base', 'protocol', 'transport'],
   replication: ['base', 'protocol', 'transport', 'remoting', 'store'],
   broker: ['base', 'protocol', 'store'],
+  cluster: ['base', 'protocol', 'transport', 'store', 'auth', 'remoting', 'replication', 'broker'],
   client: ['base', 'protocol', 'transport', 'remoting'],
-  'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker'],
-  'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker'],
-  'gateways/kafka': ['base', 'protocol', 'transport', 'auth', 'broker'],
+  'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker', 'cluster'],
+  'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
+  'gateways/kafka': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
   admin: ['base', 'protocol', 'auth', 'client'],
   dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
   mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
@@ -32,7 +33,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   monitoring: ['base', 'protocol', 'transport', 'store', 'broker'],
   server: [
     ...['security', 'backup', 'alerts', 'monitoring'],
-    ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'client'],
+    ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'cluster', 'client'],
     ...['gateways/rocketmq', 'gateways/grpc', 'gateways/kafka', 'admin', 'dashboard', 'mcp', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
@@ -43,7 +44,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
  * gateway.
  */
 const otherGateways = {
-  layers: ['base', 'protocol', 'transport', 'auth', 'broker'],
+  layers: ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
   notOf: /^protocol\/(frame|body)\//,
 } as const
 
@@ -58,6 +59,7 @@ const withoutPackages = [
   'nameserver',
   'auth',
   'broker',
+  'cluster',
   'client',
   'gateways/rocketmq',
   'gateways/grpc',

@@ -1,6 +1,6 @@
+import { registeredMembers } from '../registration/registered-members.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import { registeredMembers } from '../registration/name-claim.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'

@@ -1,7 +1,7 @@
+import { registeredMembers } from '../registration/registered-members.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import { registeredMembers } from '../registration/name-claim.ts'
 import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { type PlainRefusal, SAVE_OR_DELETE } from '../../replication/master/plain-slaves.ts'

@@ -1,7 +1,7 @@
+import { registeredMembers } from '../registration/registered-members.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
-import { registeredMembers } from '../registration/name-claim.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'

@@ -21,7 +21,6 @@ import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
 import { TICK_MS } from '../../replication/raft/timing.ts'
 import { type Advertised, advertisedOf } from '../../server/config/addresses.ts'
-import { preferredLeadersOf, raftPeersOf } from '../../server/config/raft-config.ts'
 import { grpcGatewayOf } from '../../server/grpc/lazy-gateway.ts'
 import { groupPortsOf, listedAddressOf, listedDirectOf } from '../../server/raft/group-ports.ts'
 import { type GrpcLeader, MemberGrpc } from '../../server/raft/member-grpc.ts'
@@ -36,6 +35,7 @@ import { MemberBroker, type MemberParts } from './member-broker.ts'
 import { listenForMembers, meshOf } from './member-mesh.ts'
 import { memberProblem, REMOVED } from './member-problem.ts'
 import { MemberRegistration } from './member-registration.ts'
+import { preferredLeadersOf, raftPeersOf } from './raft-peers.ts'
 
 /** Pause before the broker starts again after an error. */
 const RETRY_MS = 1000

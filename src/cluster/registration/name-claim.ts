@@ -1,12 +1,11 @@
+import { registeredGroup } from './registered-members.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import {
   decodeBrokerMemberGroup,
   encodeBrokerMemberGroup,
   KEPT_OUT_NAMESPACE,
 } from '../../protocol/body/cluster-info.ts'
-import { decodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import type { HandlerFamily, Request } from '../../protocol/frame/request.ts'
@@ -340,9 +339,9 @@ export class NameClaim {
    * Returns the address registered for this broker's name and an id; 0 is the master.
    * @throws MqError if the NameServer does not respond
    */
-  memberAt(namesrv: string, brokerId: number): Promise<string | undefined> {
+  async memberAt(namesrv: string, brokerId: number): Promise<string | undefined> {
     const { brokerName } = this.#broker.settings
-    return registeredAddress(this.#client, namesrv, { brokerId, brokerName })
+    return (await registeredGroup(this.#client, namesrv, brokerName)).get(brokerId)
   }
 
   /**
@@ -403,65 +402,6 @@ export class NameClaim {
       throw error
     }
   }
-}
-
-/**
- * Returns the address that a NameServer has for a broker.
- * @throws MqError if the NameServer does not respond
- */
-async function registeredAddress(
-  client: Pick<RemotingClient, 'invoke'>,
-  namesrv: string,
-  { brokerId, brokerName }: { readonly brokerId: number; readonly brokerName: string },
-): Promise<string | undefined> {
-  return (await registeredGroup(client, namesrv, brokerName)).get(brokerId)
-}
-
-/**
- * Returns the addresses that a NameServer has for the brokers of one name, by broker id. Uses the
- * route of the topic that each broker has under its own name.
- * @throws MqError if the NameServer does not respond
- */
-async function registeredGroup(
-  client: Pick<RemotingClient, 'invoke'>,
-  namesrv: string,
-  brokerName: string,
-): Promise<ReadonlyMap<number, string>> {
-  const extFields = { topic: brokerName, acceptStandardJsonOnly: 'true' }
-  const command = { code: RequestCode.GET_ROUTEINFO_BY_TOPIC, extFields }
-  const response = await client.invoke(namesrv, command, REQUEST_TIMEOUT_MS)
-  if (response.code !== ResponseCode.SUCCESS) return new Map()
-  const { brokerDatas } = decodeTopicRouteData(response.body)
-  return brokerDatas.find((broker) => broker.brokerName === brokerName)?.brokerAddrs ?? new Map()
-}
-
-/**
- * Returns all brokers that any of these NameServers has for a name, as `[brokerId, host:port]`.
- * NameServers that do not respond are left out.
- */
-export async function registeredMembers(
-  client: Pick<RemotingClient, 'invoke'>,
-  {
-    brokerName,
-    log,
-    namesrvAddrs,
-  }: {
-    readonly brokerName: string
-    readonly log: Logger
-    readonly namesrvAddrs: readonly string[]
-  },
-): Promise<(readonly [brokerId: number, address: string])[]> {
-  const found = await Promise.all(
-    namesrvAddrs.map(async (namesrv) => {
-      try {
-        return [...(await registeredGroup(client, namesrv, brokerName))]
-      } catch (error) {
-        log.debug({ namesrv, error: messageOf(error) }, 'cannot reach NameServer')
-        return []
-      }
-    }),
-  )
-  return found.flat()
 }
 
 function capitalised(text: string): string {

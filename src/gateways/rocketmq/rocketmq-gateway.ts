@@ -1,15 +1,14 @@
+import { readableQueuesOf } from './clients/topic-queues.ts'
+import { peerHandlers } from './clients/peer-requests.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { Authority } from '../../auth/authority.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { CommandParts, RemotingCommand } from '../../protocol/frame/remoting-command.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { RequestSigner } from '../../protocol/frame/signature.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
-import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
-import { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { RemotingConnection, RequestSink } from '../../remoting/remoting-connection.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
@@ -26,17 +25,10 @@ import { reportHandlers } from './admin/report-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
 import { auditLogHandlers } from './audit/history-requests.ts'
 import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
-import {
-  BrokerRegistration,
-  type RegisteredMaster,
-  type RegistrationSettings,
-} from '../../cluster/registration/broker-registration.ts'
 import { assignmentHandlers } from './clients/assignments.ts'
 import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
-import { ClusterQueues } from './clients/cluster-queues.ts'
 import { connectionHandlers } from './clients/connections.ts'
-import { GrpcRequests } from '../grpc/cluster/own-route.ts'
 import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
@@ -52,7 +44,6 @@ import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import type { Sources } from './guard/sources.ts'
-import { NameClaim } from '../../cluster/registration/name-claim.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
 import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
@@ -78,28 +69,13 @@ const MESSAGE_BODIES: ReadonlySet<number> = new Set([
   RequestCode.TERN_IMPORT_DELAYS,
 ])
 
-/**
- * A NameServer removes the routes of a broker whose connection closes. If it was only paused, it must get
- * the registration on the new connection first.
- */
-const SILENT_KEPT_MS = 30_000
-
 /** Dependencies of the gateway. */
 export interface RocketmqGatewayParts {
   readonly turn: Turn
   readonly config: BrokerConfigPort
   /** Shared by all listeners of the process. */
   readonly budget: ConnectionBudget
-  /** Signs requests of the broker to NameServers and other brokers. */
-  readonly signer: RequestSigner | undefined
-  /** Where this broker reaches others. Default: at the addresses that clients get. */
-  readonly direct?: DirectAddresses
-  /** Default: the broker registers with no NameServer. */
-  readonly registration?: RegistrationSettings | undefined
-  /** Called when another broker has the name of this one at all NameServers. */
-  readonly onNameLost?: (holder: string) => void
-  /** Called when another broker claims this broker's name, or has it at some NameServers. */
-  readonly onNameWanted?: (address: string) => void
+  readonly cluster: Cluster
   readonly audit: AuditParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
   readonly extendedFacts?: () => Readonly<Record<string, string>>
@@ -107,28 +83,20 @@ export interface RocketmqGatewayParts {
   readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
 }
 
-/**
- * The RocketMQ gateway of a broker: handles the remoting protocol on the main port and the VIP
- * port, and registers the broker with NameServers.
- */
+/** The RocketMQ gateway of a broker: handles the remoting protocol on the main port and the VIP port. */
 export class RocketmqGateway {
   readonly channels: ClientChannels
-  readonly clusterQueues: ClusterQueues
-  readonly grpc: GrpcRequests
   readonly #broker: Broker
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
-  readonly #client: RemotingClient
-  readonly #claim: NameClaim
+  readonly #cluster: Cluster
   readonly #sources: Sources
   readonly #statics: StaticTopics
-  readonly #registrationSettings: RegistrationSettings | undefined
-  #registration: BrokerRegistration | undefined
 
   constructor(broker: Broker, parts: RocketmqGatewayParts) {
-    const { turn, budget, signer } = parts
+    const { turn, budget, cluster } = parts
     this.#broker = broker
-    this.#registrationSettings = parts.registration
+    this.#cluster = cluster
     broker.quotas.onChange(() => this.#quotasChanged())
     const { clock, net, log } = broker.host
     this.#dispatcher = new RequestDispatcher(new SparseLog(log, clock))
@@ -145,28 +113,10 @@ export class RocketmqGateway {
       budget,
       onClosed: ({ id }) => broker.connectionClosed(id),
     })
-    const dispatcher = new RequestDispatcher(log)
-    this.#client = new RemotingClient({
-      ...{ clock, net, log, turn, dispatcher, signer },
-      direct: parts.direct,
-      onClosed: (address) => this.#registration?.connectionClosed(address),
-      silentKeptMs: SILENT_KEPT_MS,
-      // a late registration on that connection may have been the last one that the NameServer got
-      onSilentClosed: (address) => this.#registration?.checkSoon(address),
-    })
-    this.#claim = new NameClaim(broker, this.#client)
-    this.#claim.onLost = parts.onNameLost ?? this.#claim.onLost
-    this.#claim.onWanted = parts.onNameWanted ?? this.#claim.onWanted
-    dispatcher.add(this.#claim.handlers())
     this.channels = new ClientChannels(parts.connections ?? this.#server.connections)
-    this.clusterQueues = new ClusterQueues(broker, this.#client)
-    this.clusterQueues.namesrvAddrs = parts.registration?.namesrvAddrs ?? []
-    this.grpc = new GrpcRequests(broker)
-    this.#statics = new StaticTopics(broker, {
-      client: this.#client,
-      routes: this.clusterQueues,
-      dispatcher: this.#dispatcher,
-    })
+    const { client, placements, registration } = cluster
+    this.#statics = new StaticTopics(broker, { client, placements, dispatcher: this.#dispatcher })
+    registration.onAnnounce = () => this.#statics.start()
     this.#sources = parts.audit.sources
     this.#audit(parts.audit)
     this.#addHandlers(parts)
@@ -212,75 +162,14 @@ export class RocketmqGateway {
     return this.#server.listen(at)
   }
 
-  /** Registers with the NameServers, now and periodically. A later call does so in the broker's new role. */
-  async announce(): Promise<void> {
-    const settings = this.#registrationSettings
-    if (!settings) return
-    this.#statics.start()
-    const parts = { client: this.#client, claim: this.#claim, settings }
-    this.#registration?.pause()
-    this.#registration = new BrokerRegistration(this.#broker, parts)
-    await this.#registration.start()
-  }
-
-  /**
-   * Stops registering, but stays registered until `close`, or until another gateway has registered in its
-   * place.
-   */
-  pauseRegistration(): void {
-    this.#registration?.pause()
-    this.#registration = undefined
-  }
-
-  /** Unregisters from the NameServers, and continues to handle requests. */
-  async unregister(): Promise<void> {
-    const registration = this.#registration
-    this.#registration = undefined
-    await registration?.stop()
-  }
-
-  /** Asks the NameServers for the master of this slave. Undefined when none is registered. */
-  async findMaster(): Promise<RegisteredMaster | undefined> {
-    return this.#registration?.findMaster()
-  }
-
-  /**
-   * Sends a request to another broker.
-   * @throws MqError connectionLost, timeout
-   */
-  invoke(
-    address: string,
-    command: Omit<CommandParts, 'opaque'>,
-    timeoutMs: number,
-  ): Promise<RemotingCommand> {
-    return this.#client.invoke(address, command, timeoutMs)
-  }
-
-  /**
-   * Why clients cannot find the broker. Undefined if at least one NameServer has it, or none is set.
-   */
-  get registrationProblem(): string | undefined {
-    return this.#claim.registrationProblem ?? this.#registration?.problem
-  }
-
-  /** See `ReplicationStatus`. */
-  get waitsFor(): string | undefined {
-    return this.#claim.waitsFor
-  }
-
-  /** Called when the broker that has taken the name of this one is gone. */
-  regainName(from: string): void {
-    this.#claim.regain(from)
-  }
-
-  /** Unregisters from the NameServers, completes waiting requests and closes all connections. */
+  /** Completes waiting requests and closes all connections. */
   async close(): Promise<void> {
     this.#statics.stop()
-    await this.#registration?.stop()
+    // clients must lose the route before the port. A Raft member stays registered until its successor is
+    if (!this.#broker.settings.isRaftMember) await this.#cluster.registration.unregister()
     this.#dispatcher.isShuttingDown = true
     this.#broker.refuseWaiting()
     await this.#server.close()
-    await this.#client.close()
   }
 
   #audit(parts: AuditParts): void {
@@ -307,6 +196,7 @@ export class RocketmqGateway {
   #addHandlers({ audit, config, extendedFacts }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const broker = this.#broker
+    const { calls, placements, registration } = this.#cluster
     const fields = sendErrorFields(broker)
     dispatcher.errorFields = {
       ...Object.fromEntries(SEND_CODES.map((code) => [code, fields])),
@@ -328,15 +218,15 @@ export class RocketmqGateway {
       lockHandlers(broker),
       batchAckHandlers(broker),
       popQueryHandlers(broker),
-      assignmentHandlers(broker, this.clusterQueues),
-      this.grpc.handlers(),
+      assignmentHandlers(broker, { queuesOf: (topic) => readableQueuesOf(broker, placements, topic) }),
+      peerHandlers(calls),
       topicHandlers(broker),
       groupHandlers(broker),
       connectionHandlers(broker, this.channels),
       consumeProgressHandlers(broker, this.channels),
       reportHandlers(broker),
-      brokerInfoHandlers(broker, this.#claim, () => this.#registration?.groupBefore, extendedFacts),
-      this.#claim.handlers(),
+      brokerInfoHandlers(broker, registration.claim, () => registration.groupBefore, extendedFacts),
+      registration.claim.handlers(),
       brokerConfigHandlers(config),
       coldReadHandlers(broker, config),
       messageHandlers(broker),

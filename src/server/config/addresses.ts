@@ -1,9 +1,9 @@
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
-import { raftPeersOf } from './raft-config.ts'
+import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import type { Config } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */

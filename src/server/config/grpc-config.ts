@@ -1,5 +1,5 @@
+import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { endpointOf } from '../../base/written/address.ts'
-import { raftPeersOf } from './raft-config.ts'
 import type { Config, SettingName } from './settings.ts'
 
 /** The gRPC settings whose defaults follow from other settings. */

@@ -1,23 +1,12 @@
+import { peerEntriesOf } from '../../cluster/raft/raft-peers.ts'
+import { followerIdOf } from '../../cluster/raft/raft-peers.ts'
+import { preferredLeadersOf } from '../../cluster/raft/raft-peers.ts'
+import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { Config } from './settings.ts'
-
-/** The members in `dLegerPeers`: `host:port` by name. */
-export function raftPeersOf({ dLegerPeers }: Pick<Config, 'dLegerPeers'>): ReadonlyMap<string, string> {
-  return new Map(entriesOf(dLegerPeers))
-}
-
-/** The names in `preferredLeaderId`, the most preferred first. */
-export function preferredLeadersOf({ preferredLeaderId = '' }: Partial<Config>): readonly string[] {
-  return listOf(preferredLeaderId)
-}
-
-/** The brokerId of a member while it is not the leader. As with DLedger, n0 has 1. */
-export function followerIdOf(name: string): number {
-  return Number(name.slice(1)) + 1
-}
 
 /**
  * Returns the settings that a member of a Raft group has, whatever is set.
@@ -25,7 +14,7 @@ export function followerIdOf(name: string): number {
  */
 export function raftIdentityOf(config: Config): Pick<Config, 'brokerId' | 'brokerRole' | 'dLegerGroup'> {
   const { brokerName, dLegerGroup, dLegerPeers, dLegerSelfId } = config
-  const entries = entriesOf(dLegerPeers)
+  const entries = peerEntriesOf(dLegerPeers)
   if (entries.length === 0 || dLegerSelfId === '')
     throw bad(
       'enableDLegerCommitLog needs dLegerPeers and dLegerSelfId, for example ' +
@@ -89,20 +78,6 @@ function checkEntries(entries: readonly (readonly [string, string])[]): void {
         throw bad(`${other} and ${name} in dLegerPeers are both at ${address}: give each member its own port`)
     }
   }
-}
-
-function entriesOf(peers: string): (readonly [name: string, address: string])[] {
-  return listOf(peers).map((entry) => [
-    entry.slice(0, entry.indexOf('-')),
-    entry.slice(entry.indexOf('-') + 1),
-  ])
-}
-
-function listOf(text: string): string[] {
-  return text
-    .split(';')
-    .map((entry) => entry.trim())
-    .filter((entry) => entry !== '')
 }
 
 function bad(message: string): MqError {

@@ -1,13 +1,13 @@
 import { availableParallelism } from 'node:os'
 import { MqError } from '../../base/errors.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
+import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
+import { shardFolder } from '../../cluster/shard-folder.ts'
 import { replicaFolder } from '../../replication/replica-folder.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
 import { otherUseOf } from '../config/grpc-config.ts'
-import { raftPeersOf } from '../config/raft-config.ts'
 import type { Config, SettingName } from '../config/settings.ts'
-import { shardFolder } from '../../cluster/shard-folder.ts'
 
 /**
  * Distance between the ports of two brokers, also on the machine of their masters. Leaves room for

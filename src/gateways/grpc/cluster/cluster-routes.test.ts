@@ -1,3 +1,7 @@
+import { GRPC_CALL, GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
+import { OwnRoute } from './own-route.ts'
+import { PeerCalls } from '../../../cluster/peer-calls.ts'
+import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
@@ -5,8 +9,6 @@ import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { BrokerSettings } from '../../../broker/broker-settings.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import type { BrokerRoute } from '../grpc-parts.ts'
-import { ClusterQueues } from '../../rocketmq/clients/cluster-queues.ts'
-import { GrpcRequests } from './own-route.ts'
 import { encodeTopicRouteData } from '../../../protocol/body/topic-route-data.ts'
 import { type CommandParts, EMPTY_BODY, type RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
 import { Request, type Response } from '../../../protocol/frame/request.ts'
@@ -18,7 +20,8 @@ const NAMESRV = 'namesrv:9876'
 
 interface Member {
   readonly test: BrokerFixture
-  readonly grpc: GrpcRequests
+  readonly grpc: OwnRoute
+  readonly calls: PeerCalls
   readonly routes: ClusterRoutes
 }
 
@@ -49,13 +52,13 @@ class Cluster {
       settings: { brokerName: host, ...settings },
     })
     this.#t.after(() => test.close())
-    const grpc = new GrpcRequests(test.broker)
+    const client = { invoke: this.#invoke }
+    const calls = new PeerCalls(this.clock, client)
+    const grpc = new OwnRoute(test.broker, calls)
     const running = { host, port: 8081 }
     grpc.ports = () => ({ addresses: [running], running })
-    const client = { invoke: this.#invoke }
-    const clusterQueues = new ClusterQueues(test.broker, client)
-    clusterQueues.namesrvAddrs = [NAMESRV]
-    const member = { test, grpc, routes: new ClusterRoutes(test.broker, { ...client, clusterQueues, grpc }) }
+    const placements = new Placements(test.host, client, [NAMESRV])
+    const member = { test, grpc, calls, routes: new ClusterRoutes(test.broker, { calls, placements }, grpc) }
     this.members.set(address, member)
     return member
   }
@@ -87,8 +90,9 @@ class Cluster {
   }
 
   async #respond(address: string, request: Request): Promise<Response> {
-    const handler = this.members.get(address)?.grpc.handlers()[request.code]
-    if (handler) return handler(request)
+    const calls = this.members.get(address)?.calls
+    if (calls && request.code === GRPC_ROUTE.code) return calls.respond(GRPC_ROUTE, request)
+    if (calls) return calls.respond(GRPC_CALL, request)
     const having = [...this.members]
       .map(([at, { test }]) => ({
         at,
@@ -263,10 +267,10 @@ describe('ClusterRoutes', () => {
   it('passes calls on in their order', async (t) => {
     const { cluster, a, b } = start(t)
     const got: string[] = []
-    b.grpc.onCall = async ({ address, body, method, queueId }) => {
+    b.calls.serve(GRPC_CALL, async ({ address, body, method, queueId }) => {
       got.push(`${method} ${address} ${queueId} ${body}`)
       return Buffer.from(`${body}!`)
-    }
+    })
     const forward = (brokerName: string, text: string): Promise<Buffer> =>
       a.routes.forward(
         { brokerName, topic: 'orders' },

@@ -1,15 +1,15 @@
+import type { OwnRoute } from './own-route.ts'
+import type { PlacedGroup, Placement } from '../../../cluster/placement.ts'
+import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { inTime } from '../../../base/in-time.ts'
-import { keepNewest } from '../../../base/newest.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { BrokerRoute, GrpcCluster } from '../grpc-parts.ts'
-import type { RocketmqGateway } from '../../rocketmq/rocketmq-gateway.ts'
 import type { GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
-import type { BrokerData, TopicRouteData } from '../../../protocol/body/topic-route-data.ts'
 import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
-import { MASTER_ID } from '../../../protocol/model/master-id.ts'
 import { checkTopic, groupOfTopic, SystemTopic } from '../../../protocol/model/names.ts'
-import { isWritable, Permission } from '../../../protocol/model/permission.ts'
+import { Permission } from '../../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../../protocol/model/topic-config.ts'
 import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
 
@@ -20,9 +20,6 @@ import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
 const FRESH_MS = 1000
 const USABLE_MS = 3000
 
-/** Maximum number of topics whose last known brokers are kept. */
-const TOPICS_MAX = 10_000
-
 /** Time for the NameServers if the brokers of a topic are known from before, and if they are not. */
 const NAMESRV_MS_MAX = 1000
 const NAMESRV_NEEDED_MS_MAX = 2500
@@ -30,7 +27,7 @@ const NAMESRV_NEEDED_MS_MAX = 2500
 /** What the NameServers and the other brokers have returned for a topic. */
 interface View {
   readonly loadedMs: number
-  readonly listed: TopicRouteData | undefined
+  readonly listed: Placement | undefined
   /** By the name of the broker. Undefined for one that has never responded. */
   readonly others: ReadonlyMap<string, OtherRoute | undefined>
   /** The last result. It holds while this broker has the same values. */
@@ -44,26 +41,26 @@ interface Made {
   readonly brokerPermission: number
 }
 
-type Requests = Pick<RocketmqGateway, 'clusterQueues' | 'grpc' | 'invoke'>
-
 /**
  * The routes of 5.x clients. The NameServers list the brokers of a topic, and each of these returns its gRPC
  * ports and its queues. The table of this broker is read at each call.
  */
 export class ClusterRoutes implements GrpcCluster {
   readonly #broker: Broker
-  readonly #requests: Requests
+  readonly #placements: Placements
+  readonly #own: OwnRoute
   readonly #others: OtherBrokers
-  /** Oldest first. */
-  readonly #views = new Map<string, View>()
+  /** A view lasts as long as the placement cache has its topic. */
+  readonly #views = new WeakMap<PlacedTopic, View>()
   readonly #loading = new Map<string, Promise<View>>()
   /** The brokers that the NameServers have listed for any topic, by name. */
-  readonly #known = new Map<string, BrokerData>()
+  readonly #known = new Map<string, PlacedGroup>()
 
-  constructor(broker: Broker, requests: Requests) {
+  constructor(broker: Broker, { calls, placements }: Pick<Cluster, 'calls' | 'placements'>, own: OwnRoute) {
     this.#broker = broker
-    this.#requests = requests
-    this.#others = new OtherBrokers(broker.host, requests)
+    this.#placements = placements
+    this.#own = own
+    this.#others = new OtherBrokers(broker.host, calls)
   }
 
   async routeOf(topic: string): Promise<readonly BrokerRoute[]> {
@@ -93,7 +90,7 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   #routesOf(topic: string, { listed, others }: View): BrokerRoute[] {
-    const own = this.#requests.grpc.routeOf(topic, false)
+    const own = this.#own.routeOf(topic, false)
     const all = new Map(others)
     if (!own.isSlave) all.set(this.#broker.settings.brokerName, own)
     if ([...all.values()].some((route) => route?.topic?.isStatic))
@@ -122,10 +119,15 @@ export class ClusterRoutes implements GrpcCluster {
         )
   }
 
+  #viewOf(topic: string): View | undefined {
+    const placed = this.#placements.find(topic)
+    return placed && this.#views.get(placed)
+  }
+
   /** Returns the cached view if it is recent, and keeps it so. */
   #usable(topic: string): View | undefined {
     const { clock, log } = this.#broker.host
-    const known = this.#views.get(topic)
+    const known = this.#viewOf(topic)
     const ageMs = known ? clock.monoMs() - known.loadedMs : USABLE_MS
     if (ageMs >= USABLE_MS) return undefined
     if (ageMs >= FRESH_MS && !this.#loading.has(topic))
@@ -144,17 +146,17 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   async #load(topic: string): Promise<View> {
-    const before = this.#views.get(topic)
-    let listed: TopicRouteData | undefined
+    const before = this.#viewOf(topic)
+    let listed: Placement | undefined
     try {
       listed = await this.#listed(topic, before ? NAMESRV_MS_MAX : NAMESRV_NEEDED_MS_MAX)
     } catch (error) {
       if (before) return this.#keep(topic, before)
       const having = [...(await this.#askUnlisted([], topic, undefined))].filter(([, route]) => route?.topic)
-      if (having.length === 0 && !this.#requests.grpc.routeOf(topic, false).topic) throw error
+      if (having.length === 0 && !this.#own.routeOf(topic, false).topic) throw error
       return this.#keep(topic, { listed, others: new Map(having) })
     }
-    const brokers = listed?.brokerDatas ?? []
+    const brokers = listed?.groups ?? []
     const [others, unlisted] = await Promise.all([
       this.#ask(brokers, topic, false),
       this.#askUnlisted(brokers, topic, before),
@@ -171,7 +173,7 @@ export class ClusterRoutes implements GrpcCluster {
    * other queues, or the topic would be created once more. So a broker stays in the routes while it responds itself.
    */
   async #askUnlisted(
-    listed: readonly BrokerData[],
+    listed: readonly PlacedGroup[],
     topic: string,
     before: View | undefined,
   ): Promise<View['others']> {
@@ -188,7 +190,7 @@ export class ClusterRoutes implements GrpcCluster {
   #needsCreation(topic: string, others: View['others']): boolean {
     const { topics } = this.#broker
     if (groupOfTopic(topic) !== undefined || topics.isSystem(topic)) return false
-    const routes = [this.#requests.grpc.routeOf(topic, false), ...others.values()]
+    const routes = [this.#own.routeOf(topic, false), ...others.values()]
     if (routes.some((route) => route?.topic?.isNew)) return true
     return !topics.get(topic) && [...others.values()].every((route) => route?.ports && !route.topic)
   }
@@ -201,19 +203,19 @@ export class ClusterRoutes implements GrpcCluster {
   ): Promise<void> {
     // a broker that was silent at the first attempt must not delay each route
     for (const [name, route] of asked) if (!route && !others.has(name)) others.set(name, route)
-    const creators = (await this.#listed(SystemTopic.AUTO_CREATE, NAMESRV_NEEDED_MS_MAX))?.brokerDatas ?? []
+    const creators = (await this.#listed(SystemTopic.AUTO_CREATE, NAMESRV_NEEDED_MS_MAX))?.groups ?? []
     const lacking = creators.filter(({ brokerName }) => {
       const route = others.get(brokerName)
       return route ? !route.topic : !others.has(brokerName)
     })
-    this.#requests.grpc.routeOf(topic, true)
+    this.#own.routeOf(topic, true)
     for (const [name, route] of await this.#ask(lacking, topic, true))
       if (!route || route.topic) others.set(name, route)
   }
 
   /** A slave asks its master like any other broker. */
   async #ask(
-    brokers: readonly BrokerData[],
+    brokers: readonly PlacedGroup[],
     topic: string,
     creates: boolean,
   ): Promise<Map<string, OtherRoute | undefined>> {
@@ -225,9 +227,9 @@ export class ClusterRoutes implements GrpcCluster {
   }
 
   /** @throws MqError busy */
-  async #listed(topic: string, limitMs: number): Promise<TopicRouteData | undefined> {
+  async #listed(topic: string, limitMs: number): Promise<Placement | undefined> {
     try {
-      return await inTime(this.#broker.host.clock, this.#requests.clusterQueues.load(topic), limitMs)
+      return await inTime(this.#broker.host.clock, this.#placements.load(topic), limitMs)
     } catch (error) {
       const text = `no NameServer returns the brokers of topic ${topic}: ${messageOf(error)}. Try again`
       throw new MqError('busy', text, { cause: error })
@@ -237,9 +239,10 @@ export class ClusterRoutes implements GrpcCluster {
   #keep(topic: string, { listed, others }: Pick<View, 'listed' | 'others'>): View {
     const { host, topics } = this.#broker
     const view = { listed, others, loadedMs: host.clock.monoMs() }
-    this.#views.delete(topic)
-    if (topics.get(topic) || [...others.values()].some((route) => route?.topic)) this.#views.set(topic, view)
-    keepNewest(this.#views, TOPICS_MAX)
+    const exists = topics.get(topic) !== undefined || [...others.values()].some((route) => route?.topic)
+    const placed = this.#placements.find(topic)
+    if (exists) this.#views.set(this.#placements.retain(topic), view)
+    else if (placed) this.#views.delete(placed)
     return view
   }
 }
@@ -247,17 +250,10 @@ export class ClusterRoutes implements GrpcCluster {
 function brokerRouteOf(
   brokerName: string,
   route: GrpcRoute | undefined,
-  listed: TopicRouteData | undefined,
+  listed: Placement | undefined,
 ): BrokerRoute | undefined {
   if (!route?.ports || !route.topic) return undefined
   const { messageType, perm, readQueueNums, writeQueueNums } = route.topic
-  const allowed = isWiped(brokerName, listed) ? perm & ~Permission.WRITE : perm
+  const allowed = listed?.isWiped(brokerName) ? perm & ~Permission.WRITE : perm
   return { brokerName, ...route.ports, readQueueNums, writeQueueNums, perm: allowed, messageType }
-}
-
-/** Whether an operator has stopped the sends to a broker at the NameServers. The broker does not know that. */
-function isWiped(name: string, listed: TopicRouteData | undefined): boolean {
-  const queues = listed?.queueDatas.find(({ brokerName }) => brokerName === name)
-  const broker = listed?.brokerDatas.find(({ brokerName }) => brokerName === name)
-  return queues !== undefined && !isWritable(queues.perm) && broker?.brokerAddrs.has(MASTER_ID) === true
 }

@@ -1,14 +1,12 @@
+import type { PlacedGroup } from '../../../cluster/placement.ts'
+import { GRPC_CALL, GRPC_ROUTE, type RouteQuery } from '../../../protocol/peer/grpc-calls.ts'
+import { type PeerCalls, PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { inTime } from '../../../base/in-time.ts'
-import { decodeGrpcRoute, type GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
-import type { BrokerData } from '../../../protocol/body/topic-route-data.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { type GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
 import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
 import { MASTER_ID } from '../../../protocol/model/master-id.ts'
-import type { RemotingClient } from '../../../remoting/remoting-client.ts'
-import { ServerList } from '../../../remoting/server-list.ts'
 
 /** Time for a broker to return its route, and to create a topic. Clients give up after 3 s. */
 const READ_MS_MAX = 1000
@@ -31,27 +29,24 @@ const WITHOUT_GRPC: GrpcRoute = { isSlave: false }
 /** The requests for 5.x clients to other brokers, which may be RocketMQ's. */
 export class OtherBrokers {
   readonly #host: Pick<Host, 'clock' | 'log'>
-  readonly #client: Pick<RemotingClient, 'invoke'>
+  readonly #calls: PeerCalls
   readonly #warnedMs = new Map<string, number>()
 
-  /** @param client signs the requests with the credentials of this broker */
-  constructor(host: Pick<Host, 'clock' | 'log'>, client: Pick<RemotingClient, 'invoke'>) {
+  constructor(host: Pick<Host, 'clock' | 'log'>, calls: PeerCalls) {
     this.#host = host
-    this.#client = client
+    this.#calls = calls
   }
 
   /**
    * Asks the master first. The NameServers may not know yet that another member of its group has taken over.
    * @returns undefined if there is no result in time
    */
-  async routeAt(broker: BrokerData, topic: string, creates: boolean): Promise<OtherRoute | undefined> {
+  async routeAt(broker: PlacedGroup, topic: string, creates: boolean): Promise<OtherRoute | undefined> {
     const { clock } = this.#host
     const addresses = [...broker.brokerAddrs].sort(([one], [other]) => one - other).map(([, each]) => each)
     if (addresses.length === 0) return WITHOUT_GRPC
-    const members = new ServerList(addresses, { clock, client: this.#client, onSkipped: () => undefined })
-    const fields = { topic, ...(creates && { create: 'true' }) }
     try {
-      const asked = members.first((address) => this.#ask(broker, address, fields))
+      const asked = this.#calls.first(addresses, (address) => this.#ask(broker, address, { topic, creates }))
       return await inTime(clock, asked, creates ? CREATE_MS_MAX : READ_MS_MAX)
     } catch (error) {
       this.#warn(broker, 'does not return its route, so 5.x clients get its last known one', messageOf(error))
@@ -63,29 +58,26 @@ export class OtherBrokers {
    * Passes a call on, and returns its response.
    * @throws MqError busy, connectionLost, timeout
    */
-  async forward(to: string, { address, body, method, queueId }: ForwardedCall): Promise<Buffer> {
-    const extFields = { method, address, queueId: String(queueId) }
-    const request = { code: RequestCode.TERN_FORWARD_GRPC_CALL, extFields, body }
-    const response = await this.#client.invoke(to, request, REQUEST_MS_MAX)
-    if (response.code === ResponseCode.SUCCESS) return response.body
-    throw new MqError(
-      'busy',
-      `the broker at ${to} cannot handle this call: ${response.remark ?? response.code}`,
-    )
+  async forward(to: string, call: ForwardedCall): Promise<Buffer> {
+    try {
+      return await this.#calls.forward(to, GRPC_CALL, call, REQUEST_MS_MAX)
+    } catch (error) {
+      if (!(error instanceof PeerRefusal)) throw error
+      throw new MqError('busy', `the broker at ${to} cannot handle this call: ${error.reason}`, { cause: error })
+    }
   }
 
-  async #ask(broker: BrokerData, address: string, extFields: Record<string, string>): Promise<OtherRoute> {
-    const request = { code: RequestCode.TERN_GET_GRPC_ROUTE, extFields }
-    const { body, code, remark = '' } = await this.#client.invoke(address, request, REQUEST_MS_MAX)
-    if (code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED)
-      return this.#leaveOut(broker, "it has no gRPC port. Update it, or use RocketMQ's proxy")
-    if (code === ResponseCode.NO_PERMISSION)
-      return this.#leaveOut(
-        broker,
-        'it refuses this broker. Give both the same innerClientAuthenticationCredentials',
-      )
-    if (code !== ResponseCode.SUCCESS) throw new MqError('refused', `${remark} (code ${code})`)
-    const route = decodeGrpcRoute(body)
+  async #ask(broker: PlacedGroup, address: string, query: RouteQuery): Promise<OtherRoute> {
+    let route: GrpcRoute
+    try {
+      route = await this.#calls.forward(address, GRPC_ROUTE, query, REQUEST_MS_MAX)
+    } catch (error) {
+      if (!(error instanceof PeerRefusal && (error.isUnsupported || error.isDenied))) throw error
+      const reason = error.isDenied
+        ? 'it refuses this broker. Give both the same innerClientAuthenticationCredentials'
+        : "it has no gRPC port. Update it, or use RocketMQ's proxy"
+      return this.#leaveOut(broker, reason)
+    }
     if (route.isSlave && broker.brokerAddrs.has(MASTER_ID))
       throw new MqError('notMaster', `${address} is a slave, and its master does not respond`)
     if (route.ports) return { ...route, source: address }
@@ -95,12 +87,12 @@ export class OtherBrokers {
     )
   }
 
-  #leaveOut(broker: BrokerData, reason: string): GrpcRoute {
+  #leaveOut(broker: PlacedGroup, reason: string): GrpcRoute {
     this.#warn(broker, `is not in the routes of 5.x clients: ${reason}`)
     return WITHOUT_GRPC
   }
 
-  #warn({ brokerName }: BrokerData, problem: string, error?: string): void {
+  #warn({ brokerName }: PlacedGroup, problem: string, error?: string): void {
     const { clock, log } = this.#host
     const text = `broker ${brokerName} ${problem}`
     if (clock.monoMs() - (this.#warnedMs.get(text) ?? Number.NEGATIVE_INFINITY) < WARNING_MS) return

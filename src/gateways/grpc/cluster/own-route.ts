@@ -1,30 +1,23 @@
+import { GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
+import type { PeerCalls } from '../../../cluster/peer-calls.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import {
-  encodeGrpcRoute,
-  type GrpcPorts,
-  type GrpcRoute,
-  type RoutedTopic,
-} from '../../../protocol/peer/grpc-route.ts'
-import type { HandlerFamily } from '../../../protocol/frame/request.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
+import { type GrpcPorts, type GrpcRoute, type RoutedTopic } from '../../../protocol/peer/grpc-route.ts'
 
 /** After this time, all brokers have created a new topic, and the NameServers know that. */
 const NEW_MS = 10_000
 
-/** What brokers request from each other for their 5.x clients. */
-export class GrpcRequests {
+/** This broker's part in the routes of 5.x clients. Other brokers request it, also while gRPC is off here. */
+export class OwnRoute {
   /** Returns undefined while this broker does not listen for gRPC. */
   ports: () => GrpcPorts | undefined = () => undefined
-  /** Handles a call that another broker passes on. Undefined without gRPC. */
-  onCall: ((call: ForwardedCall) => Promise<Buffer>) | undefined
   readonly #broker: Broker
   readonly #createdMs = new WeakMap<Topic, number>()
 
-  constructor(broker: Broker) {
+  constructor(broker: Broker, calls: PeerCalls) {
     this.#broker = broker
+    calls.serve(GRPC_ROUTE, ({ creates, topic }) => this.routeOf(topic, creates))
   }
 
   /**
@@ -38,26 +31,6 @@ export class GrpcRequests {
     const ports = this.ports()
     const topic = topics.get(name) ?? (creates && ports ? this.#create(name) : undefined)
     return { isSlave: false, ports, topic: topic && this.#routed(topic) }
-  }
-
-  handlers(): HandlerFamily {
-    return {
-      [RequestCode.TERN_GET_GRPC_ROUTE]: (request) => ({
-        body: encodeGrpcRoute(this.routeOf(request.text('topic'), request.boolean('create'))),
-      }),
-      [RequestCode.TERN_FORWARD_GRPC_CALL]: async (request) => {
-        if (!this.onCall) throw new MqError('notSupported', 'gRPC is off at this broker')
-        const [method, address] = [request.text('method'), request.text('address')]
-        return {
-          body: await this.onCall({
-            method,
-            address,
-            queueId: request.integer('queueId'),
-            body: request.body,
-          }),
-        }
-      },
-    }
   }
 
   #create(name: string): Topic | undefined {

@@ -1,14 +1,16 @@
+import type { Clock, Endpoint } from '../../../base/host.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { NodeHistory } from './node-history.ts'
+import { SpreadTopics } from './spread-topics.ts'
+import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
+import { PeerRefusal } from '../../../cluster/peer-calls.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
 import { MqError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/host.ts'
 import type { KafkaCluster } from '../kafka-parts.ts'
-import type { RocketmqGateway } from '../../rocketmq/rocketmq-gateway.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { type KafkaNode, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
 import { waitUntil } from '../../../base/wait-until.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
-import type { SpreadTopics } from './spread-topics.ts'
 
 /** A response reads the nodes for each of its topics. */
 const LIST_MS_MAX = 10
@@ -20,28 +22,52 @@ const ASK_MS = 100
 /** How long a client of a master that has just started waits for the list of its slaves. */
 const COMPLETE_MS_MAX = 1000
 
+interface Parts {
+  readonly broker: Broker
+  readonly cluster: Cluster
+  /** The address of this broker for Kafka clients. */
+  readonly own: Endpoint
+  readonly history: NodeHistory
+}
+
 /** The cluster that one gateway shows. Its role never changes: a broker in another role gets a new gateway. */
 export class BrokerCluster implements KafkaCluster {
   readonly isLeader: boolean
+  /** Called when the gateway ends. Other brokers get an empty node list until the next one begins. */
+  readonly close: () => void
   readonly #clock: Clock
   readonly #source: NodeSource
   readonly #topics: SpreadTopics
-  readonly #rocketmq: Pick<RocketmqGateway, 'invoke'>
+  readonly #cluster: Cluster
   #askedMs = Number.NEGATIVE_INFINITY
   #list: NodeList = NO_KAFKA_NODES
   #listedMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    clock: Clock,
-    source: NodeSource,
-    topics: SpreadTopics,
-    rocketmq: Pick<RocketmqGateway, 'invoke'>,
-  ) {
-    this.#rocketmq = rocketmq
-    this.isLeader = source.isLeader
-    this.#clock = clock
-    this.#source = source
-    this.#topics = topics
+  constructor({ broker, cluster, history, own }: Parts) {
+    const { host, settings, topics } = broker
+    this.isLeader = cluster.role === 'leader'
+    this.#clock = host.clock
+    this.#cluster = cluster
+    this.#source = history.sourceOf(broker, cluster, own)
+    this.#topics = new SpreadTopics({
+      host,
+      brokerName: settings.brokerName,
+      placements: cluster.placements,
+      has: (topic) => topics.get(topic) !== undefined,
+    })
+    this.close = cluster.calls.serve(KAFKA_NODES, () => this.#source.list())
+    this.#source.tick()
+  }
+
+  /** Whether the broker has another role by now, and needs a new gateway. */
+  get isOutdated(): boolean {
+    return this.isLeader !== (this.#cluster.role === 'leader')
+  }
+
+  /** Called once per second. */
+  tick(hasClients: boolean): void {
+    this.#source.tick()
+    this.#topics.tick(hasClients)
   }
 
   get nodes(): readonly KafkaNode[] {
@@ -72,18 +98,18 @@ export class BrokerCluster implements KafkaCluster {
   }
 
   /** Waits for a leader, because librdkafka's admin client does not ask again after a response without one. */
-  async forward({ address, frame, timeoutMs, user }: ForwardedKafkaCall): Promise<Buffer | undefined> {
+  async forward(call: ForwardedKafkaCall): Promise<Buffer | undefined> {
     if (this.leaderId < 0) await waitUntil(this.#clock, () => this.#findsLeader(), LEADER_MS_MAX)
     if (this.leaderId < 0) return undefined
-    const to = this.#source.leaderAddress
+    const to = this.#cluster.leaderAddress
     if (to === '') throw new MqError('notMaster', 'the address of the leader is not known')
-    const extFields = { address, user, timeoutMs: String(timeoutMs) }
-    const request = { code: RequestCode.TERN_FORWARD_KAFKA_CALL, extFields, body: frame }
-    const { body, code, remark } = await this.#rocketmq.invoke(to, request, timeoutMs)
-    if (code === ResponseCode.SUCCESS) return body
-    const advice =
-      code === ResponseCode.NO_PERMISSION ? '. Give both the same innerClientAuthenticationCredentials' : ''
-    throw new MqError('refused', `the broker at ${to} refuses this one: ${remark ?? code}${advice}`)
+    try {
+      return await this.#cluster.calls.forward(to, KAFKA_CALL, call, call.timeoutMs)
+    } catch (error) {
+      if (!(error instanceof PeerRefusal)) throw error
+      const advice = error.isDenied ? '. Give both the same innerClientAuthenticationCredentials' : ''
+      throw new MqError('refused', `the broker at ${to} refuses this one: ${error.reason}${advice}`, { cause: error })
+    }
   }
 
   #findsLeader(): boolean {

@@ -1,9 +1,9 @@
+import { followerIdOf } from '../../../cluster/raft/raft-peers.ts'
+import type { ClusterNode } from '../../../cluster/cluster-node.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
 import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
 import { endpointOf } from '../../../base/written/address.ts'
-import type { RaftStatus } from '../../../protocol/body/replication-status.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
-import type { Peer } from '../../../replication/raft/links/peer.ts'
-import { followerIdOf } from '../../../server/config/raft-config.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 
 /**
@@ -19,26 +19,17 @@ interface Parts {
   readonly log: Logger
   /** The address of this member for Kafka clients. */
   readonly own: Endpoint
-  readonly isLeader: boolean
-  readonly peers: ReadonlyMap<string, Pick<Peer, 'isHeard' | 'lastReport'>>
-  readonly status: () => Pick<RaftStatus, 'leader' | 'members' | 'name'> | undefined
+  readonly cluster: Pick<Cluster, 'nodes'>
 }
 
 /** The members of a Raft group for Kafka clients. Each reports its address to the others. Member n2 is node 2. */
 export class MemberNodes implements NodeSource {
-  readonly isLeader: boolean
   readonly #parts: Parts
   /** The last leader that had no Kafka port. */
   #warnedOf = ''
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.isLeader = parts.isLeader
-  }
-
-  get leaderAddress(): string {
-    const { leader, members = [] } = this.#parts.status() ?? {}
-    return members.find(({ name }) => name === leader)?.address ?? ''
   }
 
   /**
@@ -46,44 +37,43 @@ export class MemberNodes implements NodeSource {
    * that is cut off, and its clients must not forget the others.
    */
   list(): NodeList {
-    const { own, peers, status } = this.#parts
-    const { leader = '', members = [], name: ownName = '' } = status() ?? {}
+    const members = this.#parts.cluster.nodes()
+    const leader = members.find(({ isLeader }) => isLeader)
     const nodes = members.flatMap((member): KafkaNode[] => {
-      const { isInSync, name } = member
-      const id = nodeIdOf(name)
-      if (name === ownName) return [{ ...own, id, isInSync }]
-      const peer = peers.get(name)
-      const address = peer?.lastReport?.kafkaAddress
-      const isListed = leader === '' || name === leader || (member.role !== 'REMOVED' && this.#wasHeard(name))
+      const { isInSync, isLeader, isRemoved, isSelf, ports } = member
+      const id = idOf(member)
+      if (isSelf) return [{ ...this.#parts.own, id, isInSync }]
+      const address = ports?.kafka?.address
+      const isListed = !leader || isLeader || (!isRemoved && this.#wasHeard(member))
       return address && isListed ? [{ ...endpointOf(address), id, isInSync }] : []
     })
-    const hasLeader = leader !== '' && nodes.some(({ id }) => id === nodeIdOf(leader))
+    const leaderId = nodes.find(({ id }) => id === idOf(leader))?.id ?? -1
     const downIds = members
-      .filter(({ name, role }) => hasLeader && name !== ownName && name !== leader && role !== 'REMOVED')
-      .filter(({ name }) => !peers.get(name)?.isHeard)
-      .map(({ name }) => nodeIdOf(name))
-    return { nodes, downIds, ownId: nodeIdOf(ownName), leaderId: hasLeader ? nodeIdOf(leader) : -1 }
+      .filter(({ isHeard, isLeader, isRemoved }) => leaderId >= 0 && !isHeard && !isLeader && !isRemoved)
+      .map(idOf)
+    return { nodes, downIds, ownId: idOf(members.find(({ isSelf }) => isSelf)), leaderId }
   }
 
-  #wasHeard(name: string): boolean {
-    const { clock, heardMs, peers } = this.#parts
-    if (peers.get(name)?.isHeard) heardMs.set(name, clock.monoMs())
+  #wasHeard({ isHeard, name }: ClusterNode): boolean {
+    const { clock, heardMs } = this.#parts
+    if (isHeard) heardMs.set(name, clock.monoMs())
     return clock.monoMs() - (heardMs.get(name) ?? Number.NEGATIVE_INFINITY) < LISTED_MS
   }
 
   tick(): void {
-    const { log, peers, status } = this.#parts
-    for (const name of peers.keys()) this.#wasHeard(name)
-    const leader = status()?.leader ?? ''
-    if (peers.get(leader)?.lastReport?.kafkaAddress !== '' || leader === this.#warnedOf) return
-    this.#warnedOf = leader
+    const { cluster, log } = this.#parts
+    const others = cluster.nodes().filter(({ isSelf }) => !isSelf)
+    for (const member of others) this.#wasHeard(member)
+    const leader = others.find(({ isLeader }) => isLeader)
+    if (!leader?.ports || leader.ports.kafka?.address || leader.name === this.#warnedOf) return
+    this.#warnedOf = leader.name
     log.warn(
-      { leader },
+      { leader: leader.name },
       'the leader has no port for Kafka clients, so they must wait: set its kafkaListenPort',
     )
   }
 }
 
-function nodeIdOf(name: string): number {
-  return followerIdOf(name) - 1
+function idOf(member: ClusterNode | undefined): number {
+  return member ? followerIdOf(member.name) - 1 : -1
 }

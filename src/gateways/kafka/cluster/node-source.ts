@@ -7,10 +7,6 @@ export interface NodeList extends KafkaNodes {
 
 /** Knows the brokers of this name, for one shape of replication. */
 export interface NodeSource {
-  /** Whether this broker may accept the changes of Kafka clients. */
-  readonly isLeader: boolean
-  /** `host:port` at which the leader or master takes RocketMQ's requests. Empty if it is not known. */
-  readonly leaderAddress: string
   /** Whether `list` still lacks brokers that are known to run. */
   readonly isIncomplete?: boolean
   list(): NodeList

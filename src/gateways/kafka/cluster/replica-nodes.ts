@@ -1,13 +1,11 @@
 import { crc32 } from 'node:zlib'
-import { messageOf, MqError } from '../../../base/errors.ts'
+import { messageOf } from '../../../base/errors.ts'
 import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
-import type { ReplicationStatus } from '../../../protocol/body/replication-status.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
-import { decodeKafkaNodes } from '../../../protocol/peer/kafka-nodes.ts'
-import { endpointText } from '../../base/written/address.ts'
-import type { RocketmqGateway } from '../../rocketmq/rocketmq-gateway.ts'
+import { KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
+import { endpointText } from '../../../base/written/address.ts'
 import { LISTED_MS } from './member-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 
@@ -26,11 +24,7 @@ interface Parts {
   readonly log: Logger
   /** The address of this broker for Kafka clients. */
   readonly own: Endpoint
-  readonly isSlave: boolean
-  /** `host:port` of the slaves that ran when this master started. They connect only after its first clients. */
-  readonly slavesAtStart: readonly string[]
-  readonly status: () => Pick<ReplicationStatus, 'masterAddress' | 'slaves'> | undefined
-  readonly gateway: Pick<RocketmqGateway, 'invoke' | 'waitsFor'>
+  readonly cluster: Pick<Cluster, 'calls' | 'leaderAddress' | 'nodes' | 'role' | 'slavesAtStart'>
 }
 
 /**
@@ -53,27 +47,21 @@ export class ReplicaNodes implements NodeSource {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#unasked = parts.slavesAtStart
+    this.#unasked = parts.cluster.slavesAtStart
   }
 
-  /** RocketMQ's clients do not find a master that waits for its name, but Kafka clients need no NameServer. */
-  get isLeader(): boolean {
-    return !this.#parts.isSlave && this.#parts.gateway.waitsFor === undefined
-  }
-
-  get leaderAddress(): string {
-    const { gateway, status } = this.#parts
-    return gateway.waitsFor ?? status()?.masterAddress ?? ''
+  get #isLeader(): boolean {
+    return this.#parts.cluster.role === 'leader'
   }
 
   get isIncomplete(): boolean {
-    return this.#unasked.length > 0 && this.isLeader
+    return this.#unasked.length > 0 && this.#isLeader
   }
 
   list(): NodeList {
     const { own } = this.#parts
     const ownId = 1 + (crc32(endpointText(own)) % ID_MAX)
-    const { isLeader } = this
+    const isLeader = this.#isLeader
     const isInSync = isLeader || this.#others.some(({ id, isInSync }) => id === ownId && isInSync)
     const nodes = [{ ...own, id: ownId, isInSync }, ...this.#others.filter(({ id }) => id !== ownId)]
     const runningCount = nodes.length
@@ -86,13 +74,13 @@ export class ReplicaNodes implements NodeSource {
   tick(): void {
     if (this.#isAsking) return
     this.#isAsking = true
-    void (this.isLeader ? this.#askSlaves() : this.#askMaster()).catch(this.#failed).then(() => {
+    void (this.#isLeader ? this.#askSlaves() : this.#askMaster()).catch(this.#failed).then(() => {
       this.#isAsking = false
       this.#noteOthers()
     })
   }
 
-  /** `status()` can fail with a disk error. Keep the previous node list. */
+  /** `nodes()` can fail with a disk error. Keep the previous node list. */
   readonly #failed = (error: unknown): void => {
     this.#parts.log.debug({ error: messageOf(error) }, 'could not read the replication status')
   }
@@ -111,10 +99,9 @@ export class ReplicaNodes implements NodeSource {
       this.#unasked = []
       this.#noteOthers()
     }
-    const slaves = this.#parts.status()?.slaves ?? []
-    // a RocketMQ slave has no id, and its address is only its end of the connection
-    const asked = slaves
-      .filter(({ brokerId, connectedFrom }) => connectedFrom !== undefined && brokerId > 0)
+    const asked = this.#parts.cluster
+      .nodes()
+      .filter(({ isSelf }) => !isSelf)
       .map(({ address, isInSync }) => this.#askSlave(address, isInSync))
     this.#others = (await Promise.all(asked)).flat()
   }
@@ -126,7 +113,7 @@ export class ReplicaNodes implements NodeSource {
 
   /** Keeps the previous node list while there is no master, so that clients can find its successor. */
   async #askMaster(): Promise<void> {
-    const address = this.leaderAddress
+    const address = this.#parts.cluster.leaderAddress
     const { leaderId, nodes, ownId } = address ? await this.#ask(address) : NO_KAFKA_NODES
     this.#masterId = leaderId === ownId ? leaderId : -1
     this.#others = this.#masterId < 0 ? this.#others.map((node) => ({ ...node, isInSync: false })) : nodes
@@ -134,18 +121,16 @@ export class ReplicaNodes implements NodeSource {
 
   /** Returns no nodes for a broker that has no Kafka port, or does not respond. */
   async #ask(address: string): Promise<KafkaNodes> {
-    const { gateway, log } = this.#parts
+    const { cluster, log } = this.#parts
     try {
-      const request = { code: RequestCode.TERN_GET_KAFKA_NODES }
-      const { body, code, remark = '' } = await gateway.invoke(address, request, REQUEST_MS_MAX)
-      if (code === ResponseCode.SUCCESS) return decodeKafkaNodes(body)
-      if (code === ResponseCode.NO_PERMISSION && this.#refusing.size < this.#refusing.add(address).size)
+      return await cluster.calls.forward(address, KAFKA_NODES, undefined, REQUEST_MS_MAX)
+    } catch (error) {
+      const isDenied = error instanceof PeerRefusal && error.isDenied
+      if (isDenied && this.#refusing.size < this.#refusing.add(address).size)
         log.warn(
-          { address, error: remark },
+          { address, error: error.reason },
           'another broker of this name refuses this one, so Kafka clients do not learn of it. Give both the same innerClientAuthenticationCredentials',
         )
-      throw new MqError('refused', `${remark} (code ${code})`)
-    } catch (error) {
       log.debug(
         { address, error: messageOf(error) },
         'a broker does not return its address for Kafka clients',

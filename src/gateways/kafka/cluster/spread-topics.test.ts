@@ -1,34 +1,12 @@
+import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { MqError } from '../../../base/errors.ts'
-import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { SpreadTopics } from './spread-topics.ts'
 
-const ignore = (): void => undefined
-
 /** The NameServers of the broker `own`, which has each topic. */
-class Scene {
-  readonly clock = new VirtualClock(0)
-  readonly brokersByTopic = new Map<string, string[]>([['orders', ['own']]])
-  names = ['own']
-  isDown = false
-  routeCount = 0
-  readonly topics = new SpreadTopics({
-    host: { clock: this.clock, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
-    brokerName: 'own',
-    has: () => true,
-    routes: {
-      brokerNames: async () => {
-        if (this.isDown) throw new MqError('connectionLost', 'the NameServer is down')
-        return this.names
-      },
-      load: async (topic) => {
-        this.routeCount++
-        return { queueDatas: (this.brokersByTopic.get(topic) ?? []).map((brokerName) => ({ brokerName })) }
-      },
-    },
-  })
+class Scene extends TestNamesrv {
+  readonly topics = new SpreadTopics({ host: this.host, brokerName: 'own', has: () => true, placements: this.placements })
 
   /** Lets a round pass in which clients use `orders`. @returns whether it is refused then */
   async round(): Promise<boolean> {

@@ -1,3 +1,4 @@
+import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { inTime } from '../../../base/in-time.ts'
@@ -14,31 +15,25 @@ const WAIT_MS_MAX = 1000
 const TOPICS_MAX = 20_000
 const REQUESTS_AT_ONCE = 16
 
-/** See `ClusterQueues`. */
-interface Routes {
-  brokerNames(): Promise<readonly string[]>
-  load(
-    topic: string,
-  ): Promise<{ readonly queueDatas: readonly { readonly brokerName: string }[] } | undefined>
-}
-
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly brokerName: string
-  readonly routes: Routes
+  readonly placements: Placements
   /** Whether this broker has a topic. */
   readonly has: (topic: string) => boolean
 }
 
 interface Known {
-  isElsewhere: boolean
+  /** Its entry in the cache. Undefined until a NameServer has listed the topic. */
+  placed: PlacedTopic | undefined
   /** Whether a client has asked for it in this round. Other topics are forgotten. */
   isUsed: boolean
 }
 
 /**
- * Knows which topics have queues on a broker of another name. While the NameServers list no such broker, no route is
- * requested. While they do not respond, the last result holds, and an unknown topic counts as one of this broker.
+ * Refreshes the placements of the topics that Kafka clients use, to know which have queues on a broker of another name.
+ * While the NameServers list no such broker, no placement is requested. While they do not respond, the last result
+ * holds, and an unknown topic counts as one of this broker.
  */
 export class SpreadTopics {
   readonly #parts: Parts
@@ -60,8 +55,8 @@ export class SpreadTopics {
     if (!this.#hasOthers) return false
     const known = this.#known.get(topic)
     if (known) known.isUsed = true
-    else if (this.#parts.has(topic)) this.#note(topic, false)
-    return known?.isElsewhere ?? false
+    else if (this.#parts.has(topic)) this.#note(topic, undefined)
+    return known?.placed?.placement?.hasQueuesBeyond(this.#parts.brokerName) ?? false
   }
 
   /** Resolves when `isElsewhere` has a result for these topics, or the NameServers do not respond. */
@@ -108,11 +103,11 @@ export class SpreadTopics {
   }
 
   #list(): Promise<void> {
-    const { brokerName, host, routes } = this.#parts
+    const { brokerName, host, placements } = this.#parts
     const nowMs = host.clock.monoMs()
     if (nowMs - this.#listedMs < LIST_MS_MAX) return this.#listed
     this.#listedMs = nowMs
-    this.#listed = routes.brokerNames().then((names) => {
+    this.#listed = placements.brokerNames().then((names) => {
       this.#hasOthers = names.some((name) => name !== brokerName)
       if (!this.#hasOthers) this.#known.clear()
     })
@@ -120,22 +115,19 @@ export class SpreadTopics {
   }
 
   async #load(topics: readonly string[]): Promise<void> {
-    const { brokerName, routes } = this.#parts
+    const { placements } = this.#parts
     const loadOne = async (topic: string): Promise<void> => {
-      const queues = (await routes.load(topic))?.queueDatas ?? []
-      this.#note(
-        topic,
-        queues.some((each) => each.brokerName !== brokerName),
-      )
+      await placements.load(topic)
+      this.#note(topic, placements.find(topic))
     }
     for (let at = 0; at < topics.length; at += REQUESTS_AT_ONCE)
       await Promise.all(topics.slice(at, at + REQUESTS_AT_ONCE).map(loadOne))
   }
 
-  #note(topic: string, isElsewhere: boolean): void {
+  #note(topic: string, placed: PlacedTopic | undefined): void {
     const known = this.#known.get(topic)
-    if (known) known.isElsewhere = isElsewhere
-    else if (this.#known.size < TOPICS_MAX) this.#known.set(topic, { isElsewhere, isUsed: true })
+    if (known) known.placed = placed
+    else if (this.#known.size < TOPICS_MAX) this.#known.set(topic, { placed, isUsed: true })
   }
 
   readonly #failed = (error: unknown): void => {

@@ -1,3 +1,4 @@
+import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { BrokerFixture, TEST_START_MS, testSettings } from '../../../broker/test-kit/broker-fixture.ts'
@@ -7,7 +8,6 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { tagSubscription } from '../../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../../protocol/model/tag-expression.ts'
 import { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
-import { ClusterQueues } from '../clients/cluster-queues.ts'
 import { StaticTopics } from '../static-topics/static-topics.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 import { ask } from '../test-kit/test-request.ts'
@@ -27,8 +27,8 @@ async function setUp(
   }
   const client = { invoke: () => assert.fail('no other broker is asked') }
   const dispatcher = new RequestDispatcher(test.broker.host.log)
-  const routes = new ClusterQueues(test.broker, client)
-  const statics = new StaticTopics(test.broker, { client, dispatcher, routes })
+  const placements = new Placements(test.host, client, [])
+  const statics = new StaticTopics(test.broker, { client, dispatcher, placements })
   const family = queueOffsetHandlers(test.broker, new StartEnds(test.clock), statics)
   return async (code, more = {}) => {
     const { extFields } = await ask(family, code, { fields: { topic: 'orders', queueId: '0', ...more } })

@@ -1,12 +1,6 @@
+import type { MemberChanges } from '../../../cluster/cluster.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-
-/** Changes of a Raft group that an operator requests from its leader. They throw MqError refused or busy. */
-export interface MemberChanges {
-  /** Begins to hand the leadership to a member. */
-  transfer(name: string): void
-  remove(name: string): void
-}
 
 /** @param check throws if the sender of a request may not change the group */
 export function memberHandlers(changes: MemberChanges, check: (request: Request) => void): HandlerFamily {

@@ -1,3 +1,4 @@
+import type { Placements } from '../../../cluster/placements.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { OtherBrokers } from '../../../broker/static-topics/logical-offsets.ts'
 import type { SegmentStore } from '../../../broker/static-topics/segment-store.ts'
@@ -8,7 +9,6 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { decodeMappedTopic, type QueueMapping } from '../../../protocol/model/queue-mapping.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
-import type { ClusterQueues } from '../clients/cluster-queues.ts'
 
 /** Same as the default of RocketMQ's forwardTimeout. */
 const FORWARD_MS = 3000
@@ -25,12 +25,12 @@ interface Call {
 /** Requests to the brokers that store other segments of static topics. They may be RocketMQ's. */
 export class RemoteBrokers implements OtherBrokers {
   readonly #client: Pick<RemotingClient, 'invoke'>
-  readonly #routes: ClusterQueues
+  readonly #placements: Placements
 
   /** @param client signs the requests with the credentials of this broker */
-  constructor(client: Pick<RemotingClient, 'invoke'>, routes: ClusterQueues) {
+  constructor(client: Pick<RemotingClient, 'invoke'>, placements: Placements) {
     this.#client = client
-    this.#routes = routes
+    this.#placements = placements
   }
 
   segmentsAt(brokerName: string): SegmentStore {
@@ -70,9 +70,9 @@ export class RemoteBrokers implements OtherBrokers {
    */
   async send(id: number, request: Call): Promise<RemotingCommand> {
     const { topic } = request.fields
-    const leader = await this.#routes.leaderOf(topic, id)
+    const leader = (await this.#placements.of(topic))?.leaderOf(id)
     if (leader !== undefined) return this.#invoke(leader, RequestCode.SEND_MESSAGE, request)
-    this.#routes.outdate(topic)
+    this.#placements.outdate(topic)
     throw new MqError('refused', `no broker has registered queue ${id} of static topic ${topic}`)
   }
 
@@ -99,7 +99,7 @@ export class RemoteBrokers implements OtherBrokers {
     const entries = Object.entries({ bname: brokerName, ...fields })
     const extFields = Object.fromEntries(entries.map(([name, value]) => [name, String(value)]))
     try {
-      const address = await this.#routes.addressOf(topic, brokerName)
+      const address = (await this.#placements.of(topic))?.addressOf(brokerName)
       if (address === undefined) throw new MqError('notFound', 'it is not registered at the NameServers')
       const response = await this.#client.invoke(address, { code, extFields, body }, FORWARD_MS)
       if (response.code === ResponseCode.SUCCESS || expected.includes(response.code)) return response
@@ -109,7 +109,7 @@ export class RemoteBrokers implements OtherBrokers {
           : ''
       throw new MqError('refused', `${response.remark ?? ''} (code ${response.code})${advice}`)
     } catch (error) {
-      this.#routes.outdate(topic)
+      this.#placements.outdate(topic)
       const text = `a request to ${brokerName}, which has a segment of static topic ${topic}, has failed`
       throw new MqError('refused', `${text}: ${messageOf(error)}`, { cause: error })
     }

@@ -1,3 +1,4 @@
+import type { Placements } from '../../../cluster/placements.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PullRequest } from '../../../broker/pull/message-puller.ts'
 import { FollowingGroups } from '../../../broker/static-topics/following-groups.ts'
@@ -10,14 +11,13 @@ import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { RemotingClient } from '../../../remoting/remoting-client.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { RequestDispatcher } from '../../../remoting/request-dispatcher.ts'
-import type { ClusterQueues } from '../clients/cluster-queues.ts'
 import { LateMessages } from './late-messages.ts'
 import { LogicalPulls } from './logical-pulls.ts'
 import { RemoteBrokers } from './remote-brokers.ts'
 
 interface Parts {
   readonly client: Pick<RemotingClient, 'invoke'>
-  readonly routes: ClusterQueues
+  readonly placements: Placements
   readonly dispatcher: RequestDispatcher
 }
 
@@ -31,8 +31,8 @@ export class StaticTopics {
   readonly #dispatcher: RequestDispatcher
   readonly #pulls: LogicalPulls
 
-  constructor(broker: Broker, { client, dispatcher, routes }: Parts) {
-    const others = new RemoteBrokers(client, routes)
+  constructor(broker: Broker, { client, dispatcher, placements }: Parts) {
+    const others = new RemoteBrokers(client, placements)
     this.#broker = broker
     this.#dispatcher = dispatcher
     this.offsets = new LogicalOffsets(broker, others)

@@ -1,3 +1,4 @@
+import { Cluster } from '../../../cluster/cluster.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
 import type { Connection } from '../../../base/host.ts'
 import { AuditLog } from '../../../broker/audit/audit-log.ts'
@@ -36,10 +37,12 @@ export class TestGateway {
   readonly test: BrokerFixture
   readonly rocketmq: RocketmqGateway
   readonly #auditLog: AuditLog
+  readonly #cluster: Cluster
   readonly #connections: TestConnection[] = []
 
   private constructor(test: BrokerFixture) {
     this.test = test
+    this.#cluster = new Cluster(test.broker, { turn: test.turn })
     const budget = new ConnectionBudget(test.clock)
     // a disk of its own keeps it apart from the faults that tests plan
     const host = { ...test.host, disk: new MemoryDisk({ clock: test.clock }) }
@@ -48,7 +51,7 @@ export class TestGateway {
       turn: test.turn,
       config: NO_CONFIG,
       budget,
-      signer: undefined,
+      cluster: this.#cluster,
       audit: {
         auditLog: this.#auditLog,
         sources: new Sources(''),
@@ -76,6 +79,7 @@ export class TestGateway {
   async close(): Promise<void> {
     for (const connection of this.#connections) connection.destroy()
     await this.#within(this.rocketmq.close())
+    await this.#within(this.#cluster.close())
     await this.#within(this.#auditLog.close())
     await this.#within(this.test.close())
   }

@@ -1,9 +1,10 @@
+import { readableQueuesOf } from './topic-queues.ts'
+import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { encodeTopicRouteData } from '../../../protocol/body/topic-route-data.ts'
-import { ClusterQueues } from './cluster-queues.ts'
 
 const ROUTE = encodeTopicRouteData(
   {
@@ -31,19 +32,18 @@ const ANSWER = {
   remark: undefined,
 }
 
-describe('ClusterQueues', () => {
+describe('readableQueuesOf', () => {
   it('uses the last known routes while no NameServer responds', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     let isUp = true
-    const queues = new ClusterQueues(test.broker, {
+    const placements = new Placements(test.host, {
       invoke: async () => {
         if (isUp) return ANSWER
         throw new MqError('timeout', 'no answer')
       },
-    })
-    queues.namesrvAddrs = ['127.0.0.1:9876']
-    const count = async (): Promise<number | undefined> => (await queues.queuesOf('orders'))?.length
+    }, ['127.0.0.1:9876'])
+    const count = async (): Promise<number | undefined> => (await readableQueuesOf(test.broker, placements, 'orders'))?.length
     assert.equal(await count(), 2)
     isUp = false
     for (let round = 0; round < 3; round++) {
@@ -55,12 +55,11 @@ describe('ClusterQueues', () => {
   it('does not wait for a NameServer that does not respond', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
-    const queues = new ClusterQueues(test.broker, {
+    const placements = new Placements(test.host, {
       invoke: (address) =>
         address === '10.0.0.2:9876' ? Promise.resolve(ANSWER) : new Promise(() => undefined),
-    })
-    queues.namesrvAddrs = ['10.0.0.1:9876', '10.0.0.2:9876']
-    assert.equal((await test.clock.advanceUntilSettled(queues.queuesOf('orders'), 500))?.length, 2)
+    }, ['10.0.0.1:9876', '10.0.0.2:9876'])
+    assert.equal((await test.clock.advanceUntilSettled(readableQueuesOf(test.broker, placements, 'orders'), 500))?.length, 2)
   })
 
   it('requests a topic from the NameServers at most twice a minute, and reads its own queues from its table', async (t) => {
@@ -68,16 +67,15 @@ describe('ClusterQueues', () => {
     t.after(() => test.close())
     test.topic('orders', 1)
     let askedCount = 0
-    const queues = new ClusterQueues(test.broker, {
-      invoke: async () => {
-        askedCount++
-        return ANSWER
-      },
-    })
+    const invoke = async (): Promise<typeof ANSWER> => {
+      askedCount++
+      return ANSWER
+    }
+    let placements = new Placements(test.host, { invoke }, [])
     const names = async (): Promise<string[]> =>
-      ((await queues.queuesOf('orders')) ?? []).map(({ brokerName, queueId }) => `${brokerName}/${queueId}`)
+      ((await readableQueuesOf(test.broker, placements, 'orders')) ?? []).map(({ brokerName, queueId }) => `${brokerName}/${queueId}`)
     assert.deepEqual(await names(), ['broker-a/0'], 'without NameServers there is only this broker')
-    queues.namesrvAddrs = ['127.0.0.1:9876']
+    placements = new Placements(test.host, { invoke }, ['127.0.0.1:9876'])
     const all = ['broker-b/0', 'broker-b/1', 'broker-a/0']
     assert.deepEqual(await Promise.all([names(), names()]), [all, all])
     test.topic('orders', 2)

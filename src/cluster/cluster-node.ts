@@ -1,0 +1,55 @@
+import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
+
+/** Where the clients of one protocol reach a broker. */
+export interface NodePort {
+  /** `host:port`. Empty if the broker has no such port. */
+  readonly address: string
+  /** The same port in the brokers' network. Empty unless clients get `address` through a port mapping. */
+  readonly direct: string
+}
+
+/** A broker with the name of this one, as far as this one knows. */
+export interface ClusterNode {
+  /** `n0` in a Raft group; otherwise the same as `address`. */
+  readonly name: string
+  /** `host:port` for the requests of other brokers. Empty if it is not known. */
+  readonly address: string
+  readonly isSelf: boolean
+  /** Whether it is the master, or the leader of a Raft group. */
+  readonly isLeader: boolean
+  /** Whether it has all confirmed messages. */
+  readonly isInSync: boolean
+  /** Whether it has been in contact recently. */
+  readonly isHeard: boolean
+  /** Whether the contact has ended without a closed connection, so that clients would wait for it. */
+  readonly hasFallenSilent: boolean
+  /** Whether the roster of the Raft group has it. True for masters and slaves. */
+  readonly hasSeat: boolean
+  readonly isRemoved: boolean
+  /** By protocol. Undefined if it has not reported them: only the members of a Raft group do. */
+  readonly ports: Readonly<Record<string, NodePort>> | undefined
+}
+
+/** Returns a master with its connected slaves, or a slave with its master. */
+export function replicaNodesOf({ masterAddress, role, self, slaves }: ReplicationStatus): ClusterNode[] {
+  const nodeOf = (address: string, isLeader: boolean, isInSync: boolean, isHeard = true): ClusterNode => ({
+    name: address,
+    address,
+    isSelf: address === self.address,
+    isLeader,
+    isInSync,
+    isHeard,
+    hasFallenSilent: false,
+    hasSeat: true,
+    isRemoved: false,
+    ports: undefined,
+  })
+  return [
+    nodeOf(self.address, role !== 'SLAVE', self.isInSync),
+    ...(masterAddress === '' ? [] : [nodeOf(masterAddress, true, true, self.isInSync)]),
+    // a RocketMQ slave has no id, and its address is only its end of the connection
+    ...slaves
+      .filter(({ brokerId, connectedFrom }) => connectedFrom !== undefined && brokerId > 0)
+      .map(({ address, isInSync }) => nodeOf(address, false, isInSync)),
+  ]
+}

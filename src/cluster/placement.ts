@@ -1,0 +1,60 @@
+import type { TopicRouteData } from '../protocol/body/topic-route-data.ts'
+import { MASTER_ID } from '../protocol/model/master-id.ts'
+import { isWritable } from '../protocol/model/permission.ts'
+import { routedQueues } from '../protocol/model/queue-mapping.ts'
+
+/** The brokers of one name. */
+export interface PlacedGroup {
+  readonly brokerName: string
+  /** `host:port` by broker id. The master or leader has `MASTER_ID`. */
+  readonly brokerAddrs: ReadonlyMap<number, string>
+}
+
+/** The queues of a topic on the brokers of one name. */
+interface PlacedQueues {
+  readonly brokerName: string
+  readonly readQueueNums: number
+  readonly perm: number
+}
+
+/** Where the queues of a topic are, according to one response of a NameServer. */
+export class Placement {
+  readonly groups: readonly PlacedGroup[]
+  readonly queues: readonly PlacedQueues[]
+  readonly #topic: string
+  readonly #mappings: TopicRouteData['topicQueueMappingByBroker']
+
+  constructor(topic: string, route: TopicRouteData) {
+    this.groups = route.brokerDatas
+    this.queues = route.queueDatas
+    this.#topic = topic
+    this.#mappings = route.topicQueueMappingByBroker
+  }
+
+  /** Returns the address of the master of a name, or of a slave while there is none. */
+  addressOf(brokerName: string): string | undefined {
+    const addresses = this.#addressesOf(brokerName)
+    return addresses?.get(MASTER_ID) ?? addresses?.values().next().value
+  }
+
+  /** Returns the name of the broker that leads a queue of a static topic. */
+  leaderOf(id: number): string | undefined {
+    return routedQueues(this.#topic, this.#mappings)[id]?.leader
+  }
+
+  /** Whether a broker of another name has queues. */
+  hasQueuesBeyond(brokerName: string): boolean {
+    return this.queues.some((each) => each.brokerName !== brokerName)
+  }
+
+  /** Whether an operator has stopped the sends to a master at the NameServers. The master does not know that. */
+  isWiped(brokerName: string): boolean {
+    const queues = this.queues.find((each) => each.brokerName === brokerName)
+    const hasMaster = this.#addressesOf(brokerName)?.has(MASTER_ID) === true
+    return hasMaster && queues !== undefined && !isWritable(queues.perm)
+  }
+
+  #addressesOf(brokerName: string): PlacedGroup['brokerAddrs'] | undefined {
+    return this.groups.find((each) => each.brokerName === brokerName)?.brokerAddrs
+  }
+}

@@ -1,0 +1,70 @@
+import type { Broker } from '../../broker/broker.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import { BrokerRegistration, type RegisteredMaster, type RegistrationSettings } from './broker-registration.ts'
+import { NameClaim } from './name-claim.ts'
+
+/** A broker's entry at the NameServers. The claim to its name stays, while each role has a `BrokerRegistration`. */
+export class Registration {
+  readonly claim: NameClaim
+  /** Called before the broker registers, once for each of its roles. */
+  onAnnounce: () => void = () => undefined
+  readonly #broker: Broker
+  readonly #client: Pick<RemotingClient, 'invoke'>
+  readonly #settings: RegistrationSettings | undefined
+  #present: BrokerRegistration | undefined
+
+  /** @param settings undefined if the broker registers nowhere */
+  constructor(broker: Broker, client: Pick<RemotingClient, 'invoke'>, settings: RegistrationSettings | undefined) {
+    this.#broker = broker
+    this.#client = client
+    this.#settings = settings
+    this.claim = new NameClaim(broker, client)
+  }
+
+  /** Why clients cannot find the broker. Undefined if at least one NameServer has it, or none is set. */
+  get problem(): string | undefined {
+    return this.claim.registrationProblem ?? this.#present?.problem
+  }
+
+  /** See `ReplicationStatus`. */
+  get groupBefore(): string | undefined {
+    return this.#present?.groupBefore
+  }
+
+  /** Registers with the NameServers, now and periodically. A later call does so in the broker's new role. */
+  async announce(): Promise<void> {
+    const settings = this.#settings
+    if (!settings) return
+    this.onAnnounce()
+    this.#present?.pause()
+    this.#present = new BrokerRegistration(this.#broker, { client: this.#client, claim: this.claim, settings })
+    await this.#present.start()
+  }
+
+  /** Stops registering. The entry stays until the connections close, or another broker replaces it. */
+  pause(): void {
+    this.#present?.pause()
+    this.#present = undefined
+  }
+
+  async unregister(): Promise<void> {
+    const present = this.#present
+    this.#present = undefined
+    await present?.stop()
+  }
+
+  /** Asks the NameServers for the master of this slave. Undefined when none is registered. */
+  async findMaster(): Promise<RegisteredMaster | undefined> {
+    return this.#present?.findMaster()
+  }
+
+  /** See `BrokerRegistration.connectionClosed`. */
+  connectionClosed(address: string): void {
+    this.#present?.connectionClosed(address)
+  }
+
+  /** See `BrokerRegistration.checkSoon`. */
+  checkSoon(address: string): void {
+    this.#present?.checkSoon(address)
+  }
+}

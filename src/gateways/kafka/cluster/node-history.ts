@@ -1,0 +1,23 @@
+import type { Endpoint } from '../../../base/host.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
+import { MemberNodes } from './member-nodes.ts'
+import type { NodeSource } from './node-source.ts'
+import { ReplicaNodes } from './replica-nodes.ts'
+
+/** The brokers that a process has listed for Kafka clients. They stay listed when its broker changes the role. */
+export class NodeHistory {
+  readonly #heardMs = new Map<string, number>()
+  readonly #former = new Map<number, { node: KafkaNode; atMs: number }>()
+  readonly #sources = new WeakMap<Cluster, NodeSource>()
+
+  /** @param own the address of this broker for Kafka clients */
+  sourceOf({ host: { clock, log }, settings }: Broker, cluster: Cluster, own: Endpoint): NodeSource {
+    const parts = { clock, log, cluster, own, heardMs: this.#heardMs, former: this.#former }
+    const source =
+      this.#sources.get(cluster) ?? (settings.isRaftMember ? new MemberNodes(parts) : new ReplicaNodes(parts))
+    this.#sources.set(cluster, source)
+    return source
+  }
+}

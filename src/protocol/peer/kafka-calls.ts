@@ -1,0 +1,35 @@
+import { MqError } from '../../base/errors.ts'
+import { RequestCode } from '../frame/request-code.ts'
+import type { ForwardedKafkaCall } from '../model/forwarded-kafka-call.ts'
+import { type KafkaNodes, NO_KAFKA_NODES } from '../model/kafka-nodes.ts'
+import { decodeKafkaNodes, encodeKafkaNodes } from './kafka-nodes.ts'
+import { type PeerCall, RAW_RESULT } from './peer-call.ts'
+
+/** Requests the brokers that a master or slave lists for Kafka clients. */
+export const KAFKA_NODES: PeerCall<undefined, KafkaNodes> = {
+  code: RequestCode.TERN_GET_KAFKA_NODES,
+  encode: () => ({}),
+  decode: () => undefined,
+  encodeResult: encodeKafkaNodes,
+  decodeResult: decodeKafkaNodes,
+  unserved: () => NO_KAFKA_NODES,
+}
+
+/** Passes a client's request to the leader. The result is in Kafka's format. */
+export const KAFKA_CALL: PeerCall<ForwardedKafkaCall, Buffer> = {
+  code: RequestCode.TERN_FORWARD_KAFKA_CALL,
+  encode: ({ address, frame, timeoutMs, user }) => ({
+    extFields: { address, user, timeoutMs: String(timeoutMs) },
+    body: frame,
+  }),
+  decode: (request) => ({
+    address: request.text('address'),
+    user: request.optionalText('user') ?? '',
+    timeoutMs: request.integer('timeoutMs'),
+    frame: request.body,
+  }),
+  ...RAW_RESULT,
+  unserved: () => {
+    throw new MqError('notSupported', 'this broker has no port for Kafka clients: set kafkaListenPort')
+  },
+}
