@@ -1,12 +1,5 @@
+import type { ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
-
-/** Where the clients of one protocol reach a broker. */
-export interface NodePort {
-  /** `host:port`. Empty if the broker has no such port. */
-  readonly address: string
-  /** The same port in the brokers' network. Empty unless clients get `address` through a port mapping. */
-  readonly direct: string
-}
 
 /** A broker with the name of this one, as far as this one knows. */
 export interface ClusterNode {
@@ -27,7 +20,7 @@ export interface ClusterNode {
   readonly hasSeat: boolean
   readonly isRemoved: boolean
   /** By protocol. Undefined if it has not reported them: only the members of a Raft group do. */
-  readonly ports: Readonly<Record<string, NodePort>> | undefined
+  readonly ports: ReportedPorts | undefined
 }
 
 /** Returns a master with its connected slaves, or a slave with its master. */

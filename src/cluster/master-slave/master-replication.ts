@@ -3,18 +3,19 @@ import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
 import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
-import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
-import { NO_MASTER, NO_REPLICA } from '../../protocol/body/replication-status.ts'
+import { NO_MASTER, NO_REPLICA, type ReplicaStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import { listenFor } from '../../server/system/listening.ts'
+import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
+import { epochStatus, ownStatus } from './own-status.ts'
 import { PlainCopies } from './plain-copies.ts'
-import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
+import { type ReplicationParts, sharedParts } from './replication-parts.ts'
 import type { Rival } from './rival.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 
@@ -52,7 +53,7 @@ export class MasterReplication implements Replication {
   readonly #plainCopies: PlainCopies
   readonly #lags: LagReader
   readonly #missing = new MissingSlaves()
-  #gateway: Pick<RocketmqGateway, 'invoke'> | undefined
+  #client: Pick<RemotingClient, 'invoke'> | undefined
 
   constructor(parts: ReplicationParts, start: MasterStart) {
     this.#parts = parts
@@ -87,7 +88,7 @@ export class MasterReplication implements Replication {
   }
 
   /** Begins to accept slaves. */
-  async start(): Promise<void> {
+  async start(setup: Pick<BrokerSetup, 'listenFor'>): Promise<void> {
     const { broker, config, host, note, store } = this.#parts
     const { end } = store.log
     const epoch = host.random.bytes(8).toString('hex')
@@ -100,7 +101,7 @@ export class MasterReplication implements Replication {
     const at: Endpoint = { host: config.bindAddress, port }
     const use = { what: 'the listener for slaves', setting: 'haListenPort' } as const
     try {
-      await listenFor(use, at, () => this.#master.listen(at))
+      await setup.listenFor(use, at, () => this.#master.listen(at))
     } catch (error) {
       if (haListenPort !== 0 || this.#master.waits) throw error
       host.log.warn(
@@ -120,15 +121,15 @@ export class MasterReplication implements Replication {
   }
 
   readAtSlaves(queue: GroupQueue): Promise<readonly ReadRange[]> | undefined {
-    const gateway = this.#gateway
+    const client = this.#client
     const slaves = this.#master.slaves.flatMap(({ member }) => member?.address ?? [])
     const { log } = this.#parts.host
-    return gateway && slaves.length > 0 ? readAtSlaves({ gateway, log, slaves }, queue) : undefined
+    return client && slaves.length > 0 ? readAtSlaves({ client, log, slaves }, queue) : undefined
   }
 
   /** Called when this broker can send requests to others. */
   connected(lines: Parameters<PlainCopies['connected']>[0]): void {
-    this.#gateway = lines.gateway
+    this.#client = lines.client
     this.#plainCopies.connected(lines)
   }
 

@@ -1,7 +1,7 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 
@@ -33,7 +33,7 @@ function isOlder(one: ReplicationStatus, other: ReplicationStatus): boolean {
 interface Parts {
   readonly brokerName: string
   readonly clock: Clock
-  readonly gateway: Pick<RocketmqGateway, 'invoke'>
+  readonly client: Pick<RemotingClient, 'invoke'>
   readonly log: Logger
   readonly namesrvAddrs: readonly string[]
   readonly ownAddress: string
@@ -60,14 +60,14 @@ export class OtherSlaves {
 
   /** Called again and again while there is no master. */
   async compare(): Promise<void> {
-    const { brokerName, clock, gateway, log, namesrvAddrs, own, ownAddress } = this.#parts
+    const { brokerName, clock, client, log, namesrvAddrs, own, ownAddress } = this.#parts
     if (this.#isComparing || clock.monoMs() - this.#comparedMs < COMPARE_MS) return
     this.#isComparing = true
-    const members = await registeredMembers(gateway, { brokerName, log, namesrvAddrs })
+    const members = await registeredMembers(client, { brokerName, log, namesrvAddrs })
     const slaves = members.flatMap(([id, address]) =>
       id === MASTER_ID || address === ownAddress ? [] : address,
     )
-    const requests = new GroupRequests({ brokerName, client: gateway, log })
+    const requests = new GroupRequests({ brokerName, client, log })
     const ends = await Promise.all([...new Set(slaves)].map((slave) => countedEnd(requests, slave, own())))
     this.hasMore = ends.some((end = 0) => end > own().self.logEnd)
     this.#comparedMs = clock.monoMs()

@@ -1,7 +1,7 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { encodeKvTable } from '../../protocol/body/kv-table.ts'
 import { encodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
@@ -38,7 +38,7 @@ function slaveWith(
   { store }: TestStore,
   end: number,
   fileBytes = store.log.files.fileBytes,
-): Pick<RocketmqGateway, 'invoke'> {
+): Pick<RemotingClient, 'invoke'> {
   const data = {
     cluster: 'c',
     brokerName: 'a',
@@ -69,7 +69,7 @@ describe('PlainCopies', () => {
   ): Promise<boolean | undefined> => {
     const note = { registered: [], addRegistered: () => undefined }
     const copies = new PlainCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
-    copies.connected({ gateway: slaveWith(slave, endNow), namesrvAddrs: [NAMESRV] })
+    copies.connected({ client: slaveWith(slave, endNow), namesrvAddrs: [NAMESRV] })
     const refusal = await copies.check('10.0.0.2', end)
     if (refusal?.reason.includes('could not be compared')) return undefined
     assert.notEqual(refusal?.isDiverged, false)
@@ -102,7 +102,7 @@ describe('PlainCopies', () => {
       command.code === RequestCode.GET_BROKER_RUNTIME_INFO && timeoutMs < 5000
         ? Promise.reject(new MqError('timeout', 'no response'))
         : slave.invoke(address, command, timeoutMs)
-    copies.connected({ gateway: { invoke }, namesrvAddrs: [NAMESRV] })
+    copies.connected({ client: { invoke }, namesrvAddrs: [NAMESRV] })
     assert.match((await copies.check('10.0.0.2', 0))?.reason ?? '', /mappedFileSizeCommitLog .* is 12345/)
   })
 
@@ -110,7 +110,7 @@ describe('PlainCopies', () => {
     const note = { registered: [SLAVE], addRegistered: () => undefined }
     const copies = new PlainCopies({ store: (await logOf()).store, note, log: silentLog, brokerName: 'a' })
     const invoke = () => Promise.reject(new MqError('timeout', 'no response'))
-    copies.connected({ gateway: { invoke }, namesrvAddrs: [NAMESRV] })
+    copies.connected({ client: { invoke }, namesrvAddrs: [NAMESRV] })
     for (let attempt = 0; attempt < 3; attempt++)
       assert.match((await copies.check('10.0.0.2', 0))?.reason ?? '', /could not be compared/)
     assert.equal(await copies.check('10.0.0.2', 0), undefined)
@@ -121,7 +121,7 @@ describe('PlainCopies', () => {
     const slave = await logOf()
     const { end } = slave.store.log
     const { invoke } = slaveWith(slave, end)
-    const gateway: ReturnType<typeof slaveWith> = {
+    const client: ReturnType<typeof slaveWith> = {
       invoke: async (address, command, timeoutMs) => {
         if (address === NAMESRV) throw new MqError('timeout', 'no response')
         return invoke(address, command, timeoutMs)
@@ -129,7 +129,7 @@ describe('PlainCopies', () => {
     }
     const note = { registered: [SLAVE], addRegistered: () => undefined }
     const copies = new PlainCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
-    copies.connected({ gateway, namesrvAddrs: [NAMESRV] })
+    copies.connected({ client, namesrvAddrs: [NAMESRV] })
     assert.equal(await copies.check('10.0.0.2', end), undefined)
   })
 
@@ -138,7 +138,7 @@ describe('PlainCopies', () => {
     for (const end of [0, master.store.log.end]) {
       const note = { registered: [], addRegistered: () => undefined }
       const copies = new PlainCopies({ store: master.store, note, log: silentLog, brokerName: 'a' })
-      copies.connected({ gateway: slaveWith(master, end, 12_345), namesrvAddrs: [NAMESRV] })
+      copies.connected({ client: slaveWith(master, end, 12_345), namesrvAddrs: [NAMESRV] })
       const refusal = await copies.check('10.0.0.2', end)
       assert.match(refusal?.reason ?? '', /mappedFileSizeCommitLog of 10\.0\.0\.2:10911 is 12345/)
       assert.equal(refusal?.isDiverged, false)

@@ -1,8 +1,8 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { type PlainRefusal, SAVE_OR_DELETE } from '../../replication/master/plain-slaves.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -23,7 +23,7 @@ interface Parts {
 }
 
 interface Lines {
-  readonly gateway: Pick<RocketmqGateway, 'invoke'>
+  readonly client: Pick<RemotingClient, 'invoke'>
   readonly namesrvAddrs: readonly string[]
 }
 
@@ -63,7 +63,7 @@ export class PlainCopies {
   async check(host: string, end: number): Promise<PlainRefusal | undefined> {
     const { brokerName, log } = this.#parts
     const lines = await this.#lines
-    const requests = new GroupRequests({ brokerName, client: lines.gateway, log })
+    const requests = new GroupRequests({ brokerName, client: lines.client, log })
     try {
       const slaves = await this.#slavesWith(lines, requests, end)
       const near = slaves.filter((address) => address.slice(0, address.lastIndexOf(':')) === host)
@@ -119,9 +119,9 @@ export class PlainCopies {
   }
 
   /** Addresses of the slaves that are registered, or were before. */
-  async #registered({ gateway, namesrvAddrs }: Lines): Promise<readonly string[]> {
+  async #registered({ client, namesrvAddrs }: Lines): Promise<readonly string[]> {
     const { brokerName, log, note } = this.#parts
-    const members = await registeredMembers(gateway, { brokerName, log, namesrvAddrs })
+    const members = await registeredMembers(client, { brokerName, log, namesrvAddrs })
     const slaves = members.flatMap(([id, address]) => (id === MASTER_ID ? [] : address))
     try {
       note.addRegistered(slaves)

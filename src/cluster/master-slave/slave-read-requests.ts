@@ -1,7 +1,7 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 
@@ -9,7 +9,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 const REQUEST_MS_MAX = 1000
 
 interface Parts {
-  readonly gateway: Pick<RocketmqGateway, 'invoke'>
+  readonly client: Pick<RemotingClient, 'invoke'>
   readonly log: Logger
   /** `host:port` of the slaves. */
   readonly slaves: readonly string[]
@@ -21,14 +21,14 @@ export async function readAtSlaves(parts: Parts, queue: GroupQueue): Promise<rea
 }
 
 async function readAt(
-  { gateway, log }: Parts,
+  { client, log }: Parts,
   slave: string,
   { group, queueId, topic }: GroupQueue,
 ): Promise<readonly ReadRange[]> {
   const fields = { group, topic, queueId: String(queueId) }
   try {
     const command = { code: RequestCode.TERN_GET_SLAVE_READS, extFields: fields }
-    const { code, extFields } = await gateway.invoke(slave, command, REQUEST_MS_MAX)
+    const { code, extFields } = await client.invoke(slave, command, REQUEST_MS_MAX)
     const { from, to } = extFields
     return code === ResponseCode.SUCCESS && from && to ? [{ from: Number(from), to: Number(to) }] : []
   } catch (error) {

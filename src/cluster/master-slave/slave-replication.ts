@@ -1,7 +1,9 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { Cluster } from '../cluster.ts'
+import { epochStatus, ownStatus } from './own-status.ts'
 import { messageOf, MqError } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import { decodeKvTable } from '../../protocol/body/kv-table.ts'
 import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -14,12 +16,12 @@ import type { Refusal } from '../../replication/stream/handshake.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { CommitForwarder } from './commit-forwarder.ts'
 import { OtherSlaves } from './other-slaves.ts'
-import { epochStatus, ownStatus, type ReplicationParts, sharedParts } from './replication-parts.ts'
+import { type ReplicationParts, sharedParts } from './replication-parts.ts'
 
 const REQUEST_MS = 3000
 
 interface Lines {
-  readonly gateway: RocketmqGateway
+  readonly cluster: Cluster
   readonly namesrvAddrs: readonly string[]
 }
 
@@ -34,7 +36,7 @@ export class SlaveReplication implements Replication {
   #plainMaster: string | undefined
   /** Whether the last master that has responded was a RocketMQ broker. */
   #isMasterPlain: boolean | undefined
-  #gateway: RocketmqGateway | undefined
+  #cluster: Cluster | undefined
   #others: OtherSlaves | undefined
 
   readonly #openedMs: number
@@ -79,13 +81,13 @@ export class SlaveReplication implements Replication {
     })
   }
 
-  /** Begins to copy. Requests go through the gateway, which has connections and credentials. */
-  start({ gateway, namesrvAddrs }: Lines): void {
-    this.#gateway = gateway
+  /** Begins to copy. */
+  start({ cluster, namesrvAddrs }: Lines): void {
+    this.#cluster = cluster
     const { broker, host } = this.#parts
     const { advertised, brokerName } = broker.settings
     this.#others = new OtherSlaves({
-      ...{ brokerName, clock: host.clock, gateway, log: host.log, namesrvAddrs },
+      ...{ brokerName, clock: host.clock, client: cluster.client, log: host.log, namesrvAddrs },
       ownAddress: endpointText(advertised),
       own: () => this.status(),
     })
@@ -152,7 +154,7 @@ export class SlaveReplication implements Replication {
 
   /** Address of the present or last master; undefined if it is unknown. */
   async masterAddress(): Promise<string | undefined> {
-    return this.#slave.master?.address ?? (await this.#gateway?.findMaster())?.address
+    return this.#slave.master?.address ?? (await this.#cluster?.registration.findMaster())?.address
   }
 
   status(): ReplicationStatus {
@@ -172,7 +174,7 @@ export class SlaveReplication implements Replication {
         // a slave that may not register does not get the address of its master
         problem: isCopying
           ? ''
-          : (refusal?.reason ?? this.#gateway?.registrationProblem ?? this.#advised(problem)),
+          : (refusal?.reason ?? this.#cluster?.registration.problem ?? this.#advised(problem)),
         isDiverged: refusal?.isDiverged ?? false,
       },
       masterAddress: master?.address ?? '',
@@ -198,9 +200,9 @@ export class SlaveReplication implements Replication {
 
   async #findMaster(): Promise<MasterAddress | undefined> {
     const { haMasterAddress } = this.#parts.config
-    const found = await this.#gateway?.findMaster()
+    const found = await this.#cluster?.registration.findMaster()
     if (!found) void this.#others?.compare()
-    const problem = found ? undefined : this.#gateway?.registrationProblem
+    const problem = found ? undefined : this.#cluster?.registration.problem
     if (problem !== undefined && haMasterAddress === '') throw new MqError('connectionLost', problem)
     if (haMasterAddress === '') return found && { address: found.address, ha: endpointOf(found.haServerAddr) }
     const ha = endpointOf(haMasterAddress)
@@ -281,7 +283,7 @@ export class SlaveReplication implements Replication {
     },
     logFileBytes: (address) => {
       const { config, host } = this.#parts
-      const client = this.#gateway as RocketmqGateway
+      const { client } = this.#cluster as Cluster
       return new GroupRequests({ client, log: host.log, brokerName: config.brokerName }).logFileBytesAt(
         address,
       )
@@ -290,8 +292,8 @@ export class SlaveReplication implements Replication {
 
   #invoke(
     address: string,
-    command: Parameters<RocketmqGateway['invoke']>[1],
-  ): ReturnType<RocketmqGateway['invoke']> {
-    return (this.#gateway as RocketmqGateway).invoke(address, command, REQUEST_MS)
+    command: Parameters<RemotingClient['invoke']>[1],
+  ): ReturnType<RemotingClient['invoke']> {
+    return (this.#cluster as Cluster).client.invoke(address, command, REQUEST_MS)
   }
 }

@@ -24,7 +24,7 @@ export class BrokerRoles implements RoleChanges {
 
   constructor(parts: RoleParts) {
     this.#parts = parts
-    const { config, gateway: client, host } = parts
+    const { config, client, host } = parts
     this.#requests = new GroupRequests({ client, log: host.log, brokerName: config.values.brokerName })
     this.#promotion = new Promotion(parts, this.#requests)
     this.#change = new LongChange(host.clock)

@@ -1,12 +1,10 @@
-import type { Host, Timer } from '../../base/host.ts'
-import type { Turn } from '../../base/turn.ts'
+import type { ProcessParts } from '../process-parts.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
+import type { Timer } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { DirectAddresses } from '../../remoting/direct-addresses.ts'
 import { RemotingClient } from '../../remoting/remoting-client.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import { type Epoch, Epochs, lastWritten } from '../../replication/epochs.ts'
-import type { Auth } from '../../security/auth.ts'
-import type { Config } from '../../server/config/settings.ts'
 import { AbortFile } from '../../store/recovery/abort-file.ts'
 import type { GroupNote } from '../master-slave/group-note.ts'
 import { findRival, type Found, leaveMaster, type Rival, slaveAhead } from '../master-slave/rival.ts'
@@ -20,13 +18,8 @@ import { commitsAtSlaves } from './slave-commits.ts'
 const REUNION_MS_MAX = 15_000
 const REUNION_POLL_MS = 500
 
-interface Parts {
-  readonly host: Host
-  readonly turn: Turn
-  readonly config: Config
-  readonly signer: Auth['signer']
-  readonly direct: DirectAddresses
-  readonly namesrvAddrs: readonly string[]
+interface Parts extends Pick<ProcessParts, 'direct' | 'host' | 'namesrvAddrs' | 'signer' | 'turn'> {
+  readonly config: ClusterSettings
   readonly note: GroupNote
 }
 

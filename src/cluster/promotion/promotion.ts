@@ -1,3 +1,4 @@
+import type { Role } from '../cluster-config.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress } from '../../broker/replication/role-changes.ts'
@@ -6,7 +7,6 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { noteForShards } from '../shard-folder.ts'
-import type { Role } from '../../server/config/stored-role.ts'
 import type { OtherLog } from '../master-slave/last-record.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { countedEnd } from '../master-slave/other-slaves.ts'
@@ -238,9 +238,9 @@ export class Promotion {
    * is one of them.
    */
   async #others(): Promise<string[]> {
-    const { config, gateway, host, namesrvAddrs, ownAddress } = this.#parts
+    const { config, client, host, namesrvAddrs, ownAddress } = this.#parts
     const { brokerName } = config.values
-    const members = await registeredMembers(gateway, { brokerName, log: host.log, namesrvAddrs })
+    const members = await registeredMembers(client, { brokerName, log: host.log, namesrvAddrs })
     return [...new Set(members.map(([, address]) => address))].filter((address) => address !== ownAddress)
   }
 

@@ -1,9 +1,9 @@
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import type { ClusterConfig } from '../cluster-config.ts'
+import type { Role } from '../cluster-config.ts'
 import type { Host } from '../../base/host.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 import type { LogCut } from '../../store/copy/log-cut.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { LiveConfig } from '../../server/config/live-config.ts'
-import type { Role } from '../../server/config/stored-role.ts'
 import type { BrokerReplication } from '../master-slave/replication.ts'
 import type { Rival } from '../master-slave/rival.ts'
 
@@ -24,11 +24,11 @@ export interface Restart {
 /** What changes of the role need. */
 export interface RoleParts {
   readonly host: Host
-  readonly config: LiveConfig
+  readonly config: ClusterConfig
   readonly store: MessageStore
   readonly cut: LogCut
   readonly replication: BrokerReplication
-  readonly gateway: RocketmqGateway
+  readonly client: RemotingClient
   readonly namesrvAddrs: readonly string[]
   /** `host:port` of this broker. */
   readonly ownAddress: string

@@ -1,18 +1,12 @@
+import type { NameClaim } from '../registration/name-claim.ts'
+import type { ProcessParts } from '../process-parts.ts'
+import { Cluster } from '../cluster.ts'
 import { MqError } from '../../base/errors.ts'
-import type { Endpoint, Host } from '../../base/host.ts'
+import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { Broker } from '../../broker/broker.ts'
-import { roleHandlers } from '../../gateways/rocketmq/admin/role-requests.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
-import { advertisedOf } from '../../server/config/addresses.ts'
-import { brokerSettingsOf, followConfig, storeSettingsOf } from '../../server/config/broker-config.ts'
-import { noteBrokerName } from '../../server/config/broker-identity.ts'
-import { directGrpcOf } from '../../server/grpc/grpc-port.ts'
-import { grpcGatewayOf, type LazyGateway } from '../../server/grpc/lazy-gateway.ts'
-import { type Gateway, type GatewayKind, type GatewayParts, openPort, type SharedParts } from '../../server/system/gateway.ts'
-import { rocketmqGateway } from '../../server/system/rocketmq-gateways.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
@@ -22,7 +16,6 @@ import { type BrokerReplication, makeReplication } from '../master-slave/replica
 import type { Rival } from '../master-slave/rival.ts'
 import { SlaveReplication } from '../master-slave/slave-replication.ts'
 import { StandbyReplication } from '../master-slave/standby-replication.ts'
-import { PortReservation } from '../port-reservation.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { forgetRefusal } from '../registration/refusal-note.ts'
@@ -31,22 +24,16 @@ import { MasterSearch } from './master-search.ts'
 import { NameContest } from './name-contest.ts'
 import type { Restart } from './role-parts.ts'
 
-interface Parts extends SharedParts {
-  readonly host: Host
-  readonly processId: number
-  /** Gateways besides RocketMQ's. */
-  readonly gatewayKinds: readonly GatewayKind[]
-  readonly namesrvAddrs: readonly string[]
-  /** Port that the broker had before it was started again. */
-  readonly port: number | undefined
+interface Parts extends ProcessParts {
   /** Called when this broker must not accept messages any more because of another one. */
   readonly onRival: (rival: Rival) => void
   /** Starts the broker again after the present requests. */
   readonly restart: (how: Restart) => void
 }
 
-/** What the gateways need besides their own parts. */
-interface GatewayContext {
+/** A broker whose store is open. */
+interface Opened {
+  readonly broker: Broker
   readonly replication: BrokerReplication
   readonly cut: LogCut
   readonly note: GroupNote
@@ -65,18 +52,16 @@ export interface KnownMasters {
   readonly isDecided?: boolean
 }
 
-/** A broker from one start to the next stop, with its store, its gateways and its replication. */
+/** A broker from one start to the next stop, with its store and its replication. */
 export class RunningBroker {
   /** Set when the store is open. */
   broker: Broker | undefined
   endpoint: Endpoint | undefined
-  readonly gateways: Gateway[] = []
+  cluster: Cluster | undefined
   /** Opens the store. */
   readonly recovery: StepRunner
   readonly #parts: Parts
-  readonly #reservation = new PortReservation()
   #replication: BrokerReplication | undefined
-  #grpc: LazyGateway | undefined
   #search: MasterSearch | undefined
 
   constructor(parts: Parts) {
@@ -102,27 +87,25 @@ export class RunningBroker {
    * @param known undefined if this broker must search for another master
    */
   async start(known?: KnownMasters): Promise<void> {
-    const { auth, config, host, processId, turn } = this.#parts
+    const { config, host, ports, processId, setup, turn, users } = this.#parts
     const { values } = config
     refuseMemberStore(host.disk, values.storePathRootDir)
-    const port =
-      this.#parts.port ?? (await this.#reservation.take(host.net, values.bindAddress, values.listenPort))
-    const advertised = await advertisedOf(host, values, port)
+    const advertised = await setup.advertised(await ports.reserve())
     const note = new GroupNote(host.disk, values.storePathRootDir)
-    const storeSettings = storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId })
+    const storeSettings = setup.storeSettings()
     const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0)
     const search = known || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.rival
     const rival = other && this.#followsSettings(other, note) ? undefined : other
     if (known && !rival) forgetRefusal(host.disk, values.storePathRootDir)
     const isSlave = values.brokerRole === 'SLAVE' || rival !== undefined
-    const settings = brokerSettingsOf(values, advertised, isSlave)
+    const settings = setup.brokerSettings(advertised, isSlave)
     const cut = new LogCut(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery)
     const store = new MessageStore(host, turn, storeSettings)
     const broker = new Broker({ settings, host, turn, store, processId })
     const replication = makeReplication(
-      { host, config: values, store, broker, processId, note, users: auth.copies },
+      { host, config: values, store, broker, processId, note, users },
       { rival, isEmpty, isDecided: known?.isDecided === true, onRival: this.#parts.onRival },
     )
     broker.replication = replication
@@ -138,18 +121,14 @@ export class RunningBroker {
     this.#noteRole(note, settings, known)
     this.broker = broker
     this.#replication = replication
-    noteBrokerName(host, values.storePathRootDir, values.brokerName)
-    followConfig(config, broker)
+    setup.opened(broker)
     if (replication instanceof StandbyReplication)
       host.log.error({ master: replication.rival }, replication.problem)
     await search?.takeCommits(broker)
     await this.#search?.stop()
-    if (replication instanceof MasterReplication) await replication.start()
-    const context = { replication, cut, note, former: known?.former }
-    const gateway = await this.#openGateways({ ...this.#parts, broker }, context)
-    this.#connect(replication, gateway)
-    const slaves = search?.runningSlaves(endpointText(advertised)) ?? []
-    this.#parts.kafkaPort?.serveBroker({ broker, rocketmq: gateway }, slaves)
+    if (replication instanceof MasterReplication) await replication.start(setup)
+    const slavesAtStart = search?.runningSlaves(endpointText(advertised)) ?? []
+    await this.#serve({ broker, replication, cut, note, former: known?.former }, slavesAtStart)
   }
 
   #noteRole(note: GroupNote, settings: BrokerSettings, known: KnownMasters | undefined): void {
@@ -158,20 +137,9 @@ export class RunningBroker {
     note.began(isSlave)
     if (!isNewMaster) return
     const address = endpointText(settings.advertised)
-    const { histories, host } = this.#parts
+    const { host, leaders } = this.#parts
     const before = known?.former ?? known?.followed
-    histories.leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })
-  }
-
-  #connect(replication: BrokerReplication, gateway: RocketmqGateway): void {
-    const { config, host, namesrvAddrs, restart } = this.#parts
-    if (replication instanceof SlaveReplication) replication.start({ gateway, namesrvAddrs })
-    if (replication instanceof MasterReplication) replication.connected({ gateway, namesrvAddrs })
-    if (replication instanceof StandbyReplication) {
-      const { brokerName } = config.values
-      const requests = new GroupRequests({ client: gateway, log: host.log, brokerName })
-      replication.start(requests, () => restart({ searches: true }))
-    }
+    leaders.add({ atMs: host.clock.nowMs(), leader: address, address, before })
   }
 
   /**
@@ -180,15 +148,17 @@ export class RunningBroker {
    * @returns whether it has
    */
   async close(handTo?: string): Promise<boolean> {
-    await this.#reservation.release()
     await this.#search?.stop()
     const replication = this.#replication
     const master = replication instanceof MasterReplication ? replication : undefined
-    // a slave sends requests to its master through the gateway
+    // a slave sends requests to its master through the cluster's client
     if (!master) await replication?.stop()
-    const kafkaDrained = this.#parts.kafkaPort?.drain()
-    await Promise.all([...this.gateways.splice(0), this.#grpc].map((gateway) => gateway?.close()))
-    await kafkaDrained
+    const { ports } = this.#parts
+    ports.drain()
+    // clients must lose the route before the main port
+    await this.cluster?.registration.unregister()
+    await ports.stop()
+    await this.cluster?.close()
     await this.broker?.close()
     // slaves also need the last messages of the broker itself: otherwise, this log would have
     // messages that a slave which takes over does not have
@@ -198,8 +168,7 @@ export class RunningBroker {
   }
 
   #searchFor(note: GroupNote): MasterSearch {
-    const { auth, config, direct, host, namesrvAddrs, turn } = this.#parts
-    const { signer } = auth
+    const { config, direct, host, namesrvAddrs, signer, turn } = this.#parts
     this.#search = new MasterSearch({ host, turn, config: config.values, signer, direct, namesrvAddrs, note })
     return this.#search
   }
@@ -222,63 +191,39 @@ export class RunningBroker {
     return true
   }
 
-  /** @returns the gateway that can also send requests to other brokers */
-  async #openGateways(
-    given: GatewayParts,
-    { cut, former, note, replication }: GatewayContext,
-  ): Promise<RocketmqGateway> {
-    let contest: NameContest | undefined
-    const parts: GatewayParts = {
-      ...given,
-      onNameLost: (holder) => void contest?.lost(holder),
-      onNameWanted: (address) => void contest?.wanted(address),
-    }
-    const { auth, broker, config, mayChangeSettings } = parts
-    const { gatewayKinds, host, namesrvAddrs, restart } = this.#parts
-    const rocketmq = rocketmqGateway.make(parts)
-    const { brokerName } = config.values
-    const requests = new GroupRequests({ client: rocketmq, log: host.log, brokerName })
-    const standBy = this.#parts.onRival
-    const epochs = (): readonly string[] =>
-      replication instanceof MasterReplication ? replication.epochs : []
-    const regain = (from: string): void => rocketmq.regainName(from)
-    contest = new NameContest({ clock: host.clock, note, requests, former, epochs, standBy, regain })
-    const ownAddress = endpointText(broker.settings.advertised)
-    const { store } = broker
-    const roles = new BrokerRoles({
-      ...{ host, config, store, cut, replication, ownAddress, namesrvAddrs, restart },
-      gateway: rocketmq,
+  /** Opens the main port, registers, and begins to serve clients. */
+  async #serve(opened: Opened, slavesAtStart: readonly string[]): Promise<void> {
+    const { broker, cut, replication } = opened
+    const { config, direct, host, namesrvAddrs, ports, restart, setup, signer, turn } = this.#parts
+    const registration = setup.registration(broker)
+    const cluster = new Cluster(broker, { turn, signer, direct, registration, slavesAtStart })
+    this.cluster = cluster
+    const { client } = cluster
+    const requests = new GroupRequests({ client, log: host.log, brokerName: config.values.brokerName })
+    this.#contestName(opened, cluster.registration.claim, requests)
+    cluster.roleChanges = new BrokerRoles({
+      ...{ host, config, cut, replication, client, namesrvAddrs, restart },
+      store: broker.store,
+      ownAddress: endpointText(broker.settings.advertised),
     })
-    rocketmq.add(roleHandlers(roles, ({ peer }) => mayChangeSettings(peer)))
-    this.#serveGrpc(broker, rocketmq)
-    const others = gatewayKinds.map((kind) => [kind, kind.make(parts)] as const)
-    await this.#reservation.release()
-    for (const [kind, gateway] of [[rocketmqGateway, rocketmq] as const, ...others]) {
-      if (auth.authority) gateway.protect(auth.authority)
-      this.gateways.push(gateway)
-      for (const port of kind.ports(parts)) {
-        const endpoint = await openPort(gateway, config.values.bindAddress, port)
-        this.endpoint ??= endpoint
-      }
-    }
-    for (const gateway of this.gateways) await gateway.announce?.()
-    return rocketmq
+    ports.opened(broker, cluster)
+    this.endpoint = await ports.listen()
+    await cluster.registration.announce()
+    if (replication instanceof SlaveReplication) replication.start({ cluster, namesrvAddrs })
+    if (replication instanceof MasterReplication) replication.connected({ client, namesrvAddrs })
+    if (replication instanceof StandbyReplication) replication.start(requests, () => restart({ searches: true }))
+    ports.serve()
   }
 
-  #serveGrpc(broker: Broker, rocketmq: RocketmqGateway): void {
-    const { grpcPort } = this.#parts
-    const running = grpcPort.advertised
-    if (!running) return
-    const at = directGrpcOf(broker.settings.direct, grpcPort)
-    const direct = at && { addresses: [at], running: at }
-    const grpc = grpcGatewayOf({
-      ...this.#parts,
-      broker,
-      rocketmq,
-      ports: () => ({ addresses: [running], running, direct }),
+  #contestName({ former, note, replication }: Opened, claim: NameClaim, requests: GroupRequests): void {
+    const { host, onRival } = this.#parts
+    const contest = new NameContest({
+      ...{ clock: host.clock, note, requests, former, standBy: onRival },
+      epochs: () => (replication instanceof MasterReplication ? replication.epochs : []),
+      regain: (from) => claim.regain(from),
     })
-    this.#grpc = grpc
-    grpcPort.onConnection = (connection) => grpc.accept(connection)
+    claim.onLost = (holder) => void contest.lost(holder)
+    claim.onWanted = (address) => void contest.wanted(address)
   }
 }
 

@@ -1,3 +1,4 @@
+import type { ClusterSettings } from '../cluster-config.ts'
 import type { Host } from '../../base/host.ts'
 import { firstStep } from '../../replication/raft/founding.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
@@ -5,7 +6,6 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
-import type { Config } from '../../server/config/settings.ts'
 import type { MemberBroker } from './member-broker.ts'
 
 /** A reason to wait is logged after this time: the others need a moment to start and to connect. */
@@ -16,7 +16,7 @@ const ALONE_TICKS = ticksOf(500)
 
 interface Parts {
   readonly host: Host
-  readonly config: Config
+  readonly config: ClusterSettings
   readonly folder: RaftFolder
   readonly peers: ReadonlyMap<string, Peer>
 }

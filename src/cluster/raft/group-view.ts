@@ -1,3 +1,5 @@
+import type { ClusterNode } from '../cluster-node.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 import { followerIdOf } from './raft-peers.ts'
 import { raftPeersOf } from './raft-peers.ts'
 import type { Host } from '../../base/host.ts'
@@ -10,7 +12,6 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
-import type { Config } from '../../server/config/settings.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
@@ -23,7 +24,7 @@ const ELECTIONS_MAX = 100
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log' | 'release'>
-  readonly config: Config
+  readonly config: ClusterSettings
   readonly peers: ReadonlyMap<string, Peer>
   readonly member: () => MemberBroker | undefined
   /** Returns the report of this member. */
@@ -164,6 +165,27 @@ export class GroupView {
         members,
       },
     }
+  }
+
+  nodes(): ClusterNode[] {
+    const { member, peers, report } = this.#parts
+    const { raft } = this.status()
+    const seats = member()?.node?.roster.seats ?? []
+    return (raft?.members ?? []).map(({ address, isInSync, name, role }) => {
+      const [isSelf, peer] = [name === raft?.name, peers.get(name)]
+      return {
+        name,
+        address,
+        isSelf,
+        isLeader: name === raft?.leader,
+        isInSync,
+        isHeard: isSelf || peer?.isHeard === true,
+        hasFallenSilent: peer?.hasFallenSilent === true,
+        hasSeat: seats.some((seat) => seat.name === name),
+        isRemoved: role === 'REMOVED',
+        ports: (isSelf ? report() : peer?.lastReport)?.ports,
+      }
+    })
   }
 
   /** The members that are connected, and belong to no other group. */

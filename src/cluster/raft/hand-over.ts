@@ -1,13 +1,11 @@
+import type { ClientPorts } from '../client-ports.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 import { preferredLeadersOf } from './raft-peers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
-import type { Config } from '../../server/config/settings.ts'
-import type { KafkaPort } from '../../server/kafka/kafka-port.ts'
 import type { MemberBroker } from './member-broker.ts'
-import type { MemberGrpc } from '../../server/raft/member-grpc.ts'
 import { waitUntil } from '../../base/wait-until.ts'
 
 /** Time for the responses that are due, and then for the election of the successor. */
@@ -22,10 +20,8 @@ const PAUSE_MS = 5000
 
 interface Parts {
   readonly host: Host
-  readonly config: Config
-  readonly port: MemberPort
-  readonly grpc: MemberGrpc
-  readonly kafkaPort: Pick<KafkaPort, 'drain' | 'isDrained'> | undefined
+  readonly config: ClusterSettings
+  readonly ports: Pick<ClientPorts, 'drain' | 'isDrained'>
   readonly peers: ReadonlyMap<string, Peer>
   /** Called when this member has stopped taking requests. */
   readonly began: () => void
@@ -154,13 +150,11 @@ export class HandOver {
   }
 
   async #run({ broker, node }: MemberBroker, successor: Peer): Promise<void> {
-    const { grpc, host, kafkaPort, port } = this.#parts
+    const { host, ports } = this.#parts
     const hasEnded = (): boolean => !node?.report.isServing
-    const isIdle = (): boolean => port.isIdle && grpc.isDrained && kafkaPort?.isDrained !== false
-    grpc.drain()
-    void kafkaPort?.drain()
+    ports.drain()
     broker.refuseWaiting()
-    await waitUntil(host.clock, () => hasEnded() || isIdle(), RESPONSES_MS_MAX)
+    await waitUntil(host.clock, () => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
     await waitUntil(host.clock, hasEnded, ELECTION_MS_MAX)
     // end the node even if the transfer failed: its broker now refuses all long polls

@@ -1,14 +1,14 @@
+import type { ProcessParts } from '../process-parts.ts'
+import { Cluster, type Membership } from '../cluster.ts'
+import type { Advertised } from '../process-parts.ts'
 import { followerIdOf } from './raft-peers.ts'
 import { raftPeersOf } from './raft-peers.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Host, Logger } from '../../base/host.ts'
+import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import type { MemberPort } from '../../gateways/rocketmq/member/member-port.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
@@ -26,31 +26,20 @@ import { encodeTablesSync } from '../../replication/replica-tables.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { MessageStore } from '../../store/message-store.ts'
-import type { Advertised } from '../../server/config/addresses.ts'
-import { brokerSettingsOf, followConfig, storeSettingsOf } from '../../server/config/broker-config.ts'
-import { noteBrokerName } from '../../server/config/broker-identity.ts'
-import type { SharedParts } from '../../server/system/gateway.ts'
-import { rocketmqGateway } from '../../server/system/rocketmq-gateways.ts'
-import type { MemberGrpc } from '../../server/raft/member-grpc.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { MemberTables } from './member-tables.ts'
 
-export interface MemberParts extends SharedParts {
-  readonly host: Host
-  readonly processId: number
+export interface MemberParts extends ProcessParts {
   /** Monotonic time of the start of the member. */
   readonly bootMonoMs: number
-  readonly namesrvAddrs: readonly string[]
   /** Address for clients. */
   readonly advertised: Advertised
   readonly folder: RaftFolder
   /** See `RaftLogParts`. */
   readonly bootId: string
-  readonly port: MemberPort
-  readonly grpc: MemberGrpc
   readonly peers: ReadonlyMap<string, Peer>
   readonly replication: Replication
-  readonly handlers: HandlerFamily
+  readonly membership: Membership
   readonly events: NodeEvents
   /** Called with the log offset of a damaged message that a reader is about to skip. */
   readonly onDamage: (logOffset: number) => void
@@ -63,7 +52,7 @@ export interface MemberParts extends SharedParts {
 /** The broker of a member of a Raft group, from one opening of its store to the next close. */
 export class MemberBroker {
   readonly broker: Broker
-  readonly gateway: RocketmqGateway
+  readonly cluster: Cluster
   /** Undefined while the store belongs to no group, or is damaged. */
   node: RaftNode | undefined
   /** Why the store cannot be used. */
@@ -78,11 +67,11 @@ export class MemberBroker {
 
   /** @throws MqError; the disk's error */
   static async open(parts: MemberParts, recovery: StepRunner): Promise<MemberBroker> {
-    const { config, folder, host, processId, turn } = parts
+    const { config, folder, host, setup, turn } = parts
     const { values } = config
     config.changeRole({ brokerRole: 'SLAVE', brokerId: followerIdOf(values.dLegerSelfId) })
     // the Raft log syncs the commit log itself
-    const settings = Object.assign(storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }), {
+    const settings = Object.assign(setup.storeSettings(), {
       flushDiskType: 'ASYNC_FLUSH',
     })
     const cut = new LogCut(host.disk, values.storePathRootDir)
@@ -103,10 +92,10 @@ export class MemberBroker {
   }
 
   private constructor(parts: MemberParts, store: MessageStore) {
-    const { advertised, auth, config, handlers, host, port, processId, turn } = parts
+    const { advertised, config, host, processId, setup, turn, users } = parts
     this.#parts = parts
     const broker = new Broker({
-      settings: brokerSettingsOf(config.values, advertised),
+      settings: setup.brokerSettings(advertised, true),
       host: { ...host, log: quietWhen(() => this.#isAbandoned, host.log) },
       turn,
       store,
@@ -129,10 +118,10 @@ export class MemberBroker {
     store.damaged.text = 'found a message that is damaged on the disk of this member'
     this.#derived = new DerivedFiles(host, config.values.storePathRootDir)
     this.#follower = store.followLog()
-    this.#tables = new MemberTables(broker, auth.copies, config)
-    this.gateway = rocketmqGateway.make({ ...parts, broker }, port.server.connections)
-    this.gateway.add(handlers)
-    if (auth.authority) this.gateway.protect(auth.authority)
+    this.#tables = new MemberTables(broker, users, config)
+    const { direct, membership, signer } = parts
+    const registration = setup.registration(broker)
+    this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership })
   }
 
   /** Begins a group with what this store has. This member is its only voter at first. */
@@ -186,15 +175,13 @@ export class MemberBroker {
     this.#derived.stop()
     this.#tables.stop()
     this.#follower.abandon()
-    this.#parts.port.closes()
-    this.#parts.grpc.closes()
-    this.#parts.kafkaPort?.abandon()
+    this.#parts.ports.abort()
     this.broker.longRequests.stop()
     this.broker.refuseWaiting()
   }
 
   /**
-   * Closes the store. The gateway stays registered until it is closed itself.
+   * Closes the store. The broker stays registered until `cluster` is closed.
    * @param isLast whether the process stops
    */
   async close(isLast: boolean): Promise<void> {
@@ -214,10 +201,9 @@ export class MemberBroker {
   }
 
   async #begin(found: Found, runner: StepRunner): Promise<void> {
-    const { config, folder, host } = this.#parts
+    const { config, folder, setup } = this.#parts
     const { broker } = this
-    noteBrokerName(host, config.values.storePathRootDir, config.values.brokerName)
-    followConfig(config, broker)
+    setup.opened(broker)
     broker.follow()
     if (found.kind === 'damaged') this.damage = found.reason
     if (found.kind !== 'journal') return

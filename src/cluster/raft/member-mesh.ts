@@ -1,16 +1,14 @@
+import type { ProcessParts } from '../process-parts.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
+import { isTrusted } from '../replicas/trust.ts'
 import { raftPeersOf } from './raft-peers.ts'
-import type { Host } from '../../base/host.ts'
 import { RELEASE } from '../../base/release.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
-import type { Config } from '../../server/config/settings.ts'
-import { isTrusted } from '../master-slave/replication-parts.ts'
-import type { SharedParts } from '../../server/system/gateway.ts'
-import { listenFor } from '../../server/system/listening.ts'
 
 /** Creates the connections of a member from its settings. */
 export function meshOf(
-  { budget, config, host, turn }: SharedParts & { readonly host: Host },
+  { budget, config, host, turn }: ProcessParts,
   events: MeshEvents,
 ): Mesh {
   const { values } = config
@@ -36,12 +34,12 @@ export function meshOf(
 }
 
 /** @throws MqError portTaken, badSetting */
-export function listenForMembers(mesh: Mesh, config: Config): Promise<void> {
-  const at = { host: config.bindAddress, port: endpointOf(ownAddressOf(config)).port }
-  return listenFor({ what: 'the Raft group', setting: 'dLegerPeers' }, at, () => mesh.listen(at))
+export function listenForMembers(mesh: Mesh, { config: { values }, setup }: ProcessParts): Promise<void> {
+  const at = { host: values.bindAddress, port: endpointOf(ownAddressOf(values)).port }
+  return setup.listenFor({ what: 'the Raft group', setting: 'dLegerPeers' }, at, () => mesh.listen(at))
 }
 
 /** `host:port` of this member for the others. */
-export function ownAddressOf(config: Config): string {
+export function ownAddressOf(config: ClusterSettings): string {
   return raftPeersOf(config).get(config.dLegerSelfId) ?? ''
 }

@@ -1,6 +1,6 @@
+import type { Cluster } from '../cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import type { RocketmqGateway } from '../../gateways/rocketmq/rocketmq-gateway.ts'
 
 /** Time for the next leader to register, and longest time that a former one keeps its entry without one. */
 const SUCCESSOR_MS = 500
@@ -13,9 +13,9 @@ const KEPT_MS_MAX = 4000
  */
 export class MemberRegistration {
   readonly #host: Host
-  /** Gateways of closed brokers. A NameServer drops an entry when its connection closes. */
-  #former: RocketmqGateway[] = []
-  #present: RocketmqGateway | undefined
+  /** The connections of closed brokers. A NameServer drops an entry when its connection closes. */
+  #former: Cluster[] = []
+  #present: Cluster | undefined
   /** When this member may stop being registered as the master; undefined if it is not. */
   #keptUntilMs: number | undefined
   #isAnnounced = false
@@ -31,8 +31,8 @@ export class MemberRegistration {
     return this.#announcing
   }
 
-  opened(gateway: RocketmqGateway): void {
-    this.#present = gateway
+  opened(cluster: Cluster): void {
+    this.#present = cluster
     this.#isAnnounced = false
     this.tick()
   }
@@ -46,7 +46,7 @@ export class MemberRegistration {
   /** Called when the broker is about to be closed. */
   closes(wasLeader: boolean): void {
     if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + KEPT_MS_MAX
-    this.#present?.pauseRegistration()
+    this.#present?.registration.pause()
     if (this.#present && this.#isAnnounced) this.#former.push(this.#present)
     else if (this.#present) void this.#close([this.#present])
     this.#present = undefined
@@ -73,21 +73,21 @@ export class MemberRegistration {
 
   /** Unregisters. */
   async stop(): Promise<void> {
-    await this.#present?.unregister()
+    await this.#present?.registration.unregister()
     await this.#close(this.#former.splice(0))
   }
 
   #announce(): void {
     const former = this.#former.splice(0)
     this.#isAnnounced = true
-    this.#announcing = Promise.resolve(this.#present?.announce())
+    this.#announcing = Promise.resolve(this.#present?.registration.announce())
       .catch((error) =>
         this.#host.log.error({ error: messageOf(error) }, 'could not register with the NameServers'),
       )
       .then(() => this.#close(former))
   }
 
-  async #close(gateways: readonly RocketmqGateway[]): Promise<void> {
-    await Promise.all(gateways.map((gateway) => gateway.close()))
+  async #close(clusters: readonly Cluster[]): Promise<void> {
+    await Promise.all(clusters.map((cluster) => cluster.close()))
   }
 }

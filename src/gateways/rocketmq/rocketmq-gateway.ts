@@ -165,8 +165,6 @@ export class RocketmqGateway {
   /** Completes waiting requests and closes all connections. */
   async close(): Promise<void> {
     this.#statics.stop()
-    // clients must lose the route before the port. A Raft member stays registered until its successor is
-    if (!this.#broker.settings.isRaftMember) await this.#cluster.registration.unregister()
     this.#dispatcher.isShuttingDown = true
     this.#broker.refuseWaiting()
     await this.#server.close()

@@ -1,3 +1,4 @@
+import type { Advertised } from '../../cluster/process-parts.ts'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { messageOf, MqError } from '../../base/errors.ts'
@@ -135,13 +136,6 @@ export function advertisedHost(config: Config): string {
   )
 }
 
-/** The address of a broker for clients. */
-export interface Advertised extends Endpoint {
-  /** IP address of `host`. Ids of messages contain it, and tools connect to it. */
-  readonly ip: string
-  /** See `BrokerSettings`. */
-  readonly direct?: (Endpoint & { readonly ip: string }) | undefined
-}
 
 /**
  * Returns the address of a broker, and looks up its host name.

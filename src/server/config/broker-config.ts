@@ -1,9 +1,9 @@
+import type { Advertised } from '../../cluster/process-parts.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import { fileSharesOf } from '../system/open-files.ts'
-import type { Advertised } from './addresses.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { Config } from './settings.ts'
 

@@ -1,3 +1,4 @@
+import type { Role } from '../../cluster/cluster-config.ts'
 import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
@@ -13,7 +14,7 @@ import {
 import type { SettingSource } from './config.ts'
 import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { type Config, isSettingName, type SettingName, settingNames, settingOf } from './settings.ts'
-import type { BrokerRole, Role } from './stored-role.ts'
+import type { BrokerRole } from './stored-role.ts'
 
 /** RocketMQ's settings that cannot be changed at run time there either (configBlackList). */
 const BLACK_LIST = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']

@@ -1,12 +1,9 @@
+import type { Role } from '../../cluster/cluster-config.ts'
 import { readNewest } from '../../base/atomic-file.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { replaceAloneSync } from '../../base/lone-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { Config } from './settings.ts'
 import { isShardFolder } from '../../cluster/shard-folder.ts'
-
-/** What a broker is in its group. */
-export type Role = Pick<Config, 'brokerRole' | 'brokerId'>
 
 /** A role that an operator gave to the running broker. */
 interface StoredRole {

@@ -1,9 +1,9 @@
+import type { Advertised } from '../../cluster/process-parts.ts'
 import { isIP } from 'node:net'
 import type { Endpoint } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
-import type { Advertised } from '../config/addresses.ts'
 import { directGrpcOf, type GrpcPort } from '../grpc/grpc-port.ts'
 
 /** A member with the address of its gRPC port. */

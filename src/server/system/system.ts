@@ -1,3 +1,5 @@
+import { brokerSetupOf } from './broker-setup.ts'
+import type { ProcessParts } from '../../cluster/process-parts.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
@@ -112,7 +114,7 @@ export class System {
       if (this.#options.hasNamesrv) await this.#startNamesrv(shared)
       // first, because gRPC can do without its port
       await this.#openKafkaPort(shared)
-      const parts = { ...shared, kafkaPort: this.kafkaPort }
+      const parts = this.#processParts(shared)
       await this.#openGrpcPort()
       const isMember = this.#options.config.values.enableDLegerCommitLog
       if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
@@ -164,8 +166,7 @@ export class System {
 
   /** Why clients cannot find the broker although it runs. Undefined if they can. */
   get registrationProblem(): string | undefined {
-    return this.#present?.gateways.find(({ registrationProblem }) => registrationProblem !== undefined)
-      ?.registrationProblem
+    return this.#present?.cluster?.registration.problem
   }
 
   /** Running gateways of the broker and the NameServer. */
@@ -230,7 +231,7 @@ export class System {
   }
 
   /** Called when this broker must not accept messages any more because of another one. */
-  #standBy(parts: SharedParts, rival: Rival): void {
+  #standBy(parts: ProcessParts, rival: Rival): void {
     const standBy = (): void => {
       if (this.#running?.isMaster) this.#restart(parts, { rival })
     }
@@ -239,7 +240,7 @@ export class System {
   }
 
   /** Starts the broker again in this process. */
-  #restart(parts: SharedParts, { former, handTo, rival, role, searches }: Restart): void {
+  #restart(parts: ProcessParts, { former, handTo, rival, role, searches }: Restart): void {
     const { config, host } = this.#options
     const restart = async (): Promise<void> => {
       this.isReady = false
@@ -348,12 +349,9 @@ export class System {
     if (hasBroker && hasGrpc) await this.grpcPort.open(host, config.values, this.#tls.security?.server)
   }
 
-  async #startBroker(parts: SharedParts, known?: KnownMasters): Promise<void> {
-    const { gateways = [], host, processId } = this.#options
+  async #startBroker(parts: ProcessParts, known?: KnownMasters): Promise<void> {
     const running = new RunningBroker({
-      ...{ ...parts, host, processId, gatewayKinds: gateways },
-      namesrvAddrs: this.namesrvAddrs(),
-      port: this.brokerEndpoint?.port,
+      ...parts,
       onRival: (rival) => this.#standBy(parts, rival),
       restart: (how) => this.#restart(parts, how),
     })
@@ -362,11 +360,24 @@ export class System {
     this.brokerEndpoint ??= running.endpoint
   }
 
-  async #startMember(parts: SharedParts): Promise<void> {
-    const { host, processId } = this.#options
-    this.#member = new RunningMember({ ...parts, host, processId, namesrvAddrs: this.namesrvAddrs() })
+  async #startMember(parts: ProcessParts): Promise<void> {
+    this.#member = new RunningMember(parts)
     await this.#member.start()
     this.brokerEndpoint = this.#member.endpoint
+  }
+
+  #processParts({ auth, budget, histories, startId, turn }: SharedParts): ProcessParts {
+    const { config, host, processId } = this.#options
+    const namesrvAddrs = this.namesrvAddrs()
+    return {
+      ...{ host, turn, processId, budget, config, namesrvAddrs },
+      setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs }),
+      ports: this.listeners,
+      signer: auth.signer,
+      direct: new DirectAddresses({}),
+      users: auth.copies,
+      leaders: histories.leaders,
+    }
   }
 
   #sharedParts(auth: Auth): SharedParts {
@@ -386,9 +397,7 @@ export class System {
       grpcPort: this.grpcPort,
       kafkaPort: undefined,
       mayChangeSettings,
-      registrationHistory: { wasAccepted: false },
       startId: `${this.#options.processId}-${host.clock.nowMs()}`,
-      direct: new DirectAddresses({}),
     }
   }
 

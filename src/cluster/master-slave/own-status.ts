@@ -1,0 +1,40 @@
+import type { MessageStore } from '../../store/message-store.ts'
+import { Epochs, lastWritten } from '../../replication/epochs.ts'
+import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { endpointText } from '../../base/written/address.ts'
+
+/** Maximum number of epochs in a report. */
+const EPOCHS_REPORTED = 100
+
+/** What this broker reports of its log. */
+export function epochStatus(
+  { list }: Epochs,
+  { storedEnd }: MessageStore,
+): Pick<ReplicationStatus, 'epochs' | 'lastWritten'> {
+  return {
+    epochs: list.slice(-EPOCHS_REPORTED).map(({ id }) => id),
+    lastWritten: lastWritten(list, storedEnd)?.id,
+  }
+}
+
+/** What this broker reports of itself. */
+export function ownStatus(
+  { settings }: Broker,
+  processId: number,
+  store: MessageStore,
+): Pick<
+  ReplicaStatus,
+  'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'features'
+> {
+  const { advertised, brokerId } = settings
+  return {
+    address: endpointText(advertised),
+    brokerId,
+    processId,
+    logEnd: store.storedEnd,
+    isInSync: true,
+    release: store.features.release,
+    features: store.features.state,
+  }
+}

@@ -1,0 +1,41 @@
+import type { Host } from '../../base/host.ts'
+import { endpointText } from '../../base/written/address.ts'
+import type { BrokerSetup } from '../../cluster/process-parts.ts'
+import { advertisedOf, haAddressOf } from '../config/addresses.ts'
+import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
+import { noteBrokerName } from '../config/broker-identity.ts'
+import type { LiveConfig } from '../config/live-config.ts'
+import { listenFor } from './listening.ts'
+
+interface Parts {
+  readonly host: Host
+  readonly config: LiveConfig
+  readonly processId: number
+  /** See `ListedBroker`. */
+  readonly startId: string
+  readonly namesrvAddrs: readonly string[]
+}
+
+/** Called once per process: its brokers share the history of their registrations. */
+export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }: Parts): BrokerSetup {
+  const { values } = config
+  const history = { wasAccepted: false }
+  return {
+    advertised: (port) => advertisedOf(host, values, port),
+    storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
+    brokerSettings: (advertised, isSlave) => brokerSettingsOf(values, advertised, isSlave),
+    registration: ({ settings }) => ({
+      namesrvAddrs,
+      history,
+      startId,
+      directAddr: settings.direct && endpointText(settings.direct),
+      periodMs: values.registerNameServerPeriod,
+      haServerAddr: endpointText(haAddressOf(values, settings)),
+    }),
+    opened: (broker) => {
+      noteBrokerName(host, values.storePathRootDir, values.brokerName)
+      followConfig(config, broker)
+    },
+    listenFor,
+  }
+}
