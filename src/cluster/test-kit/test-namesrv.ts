@@ -7,8 +7,6 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import { Placements } from '../placements.ts'
 
-export { silentLog }
-
 /** A placement cache in virtual time, with a NameServer whose tables a test writes. */
 export class TestNamesrv {
   readonly clock = new VirtualClock(0)

@@ -1,13 +1,12 @@
-import { silentLog } from '../../../cluster/test-kit/test-namesrv.ts'
+import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
 import { PeerCalls } from '../../../cluster/peer-calls.ts'
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import { ReplicaNodes } from './replica-nodes.ts'
 
 for (const isSlave of [false, true])
   it(`the nodes of a ${isSlave ? 'slave' : 'master'} are asked for again after a disk error`, async () => {
-    const clock = new VirtualClock(0)
+    const { clock, log } = new TestNamesrv().host
     let readCount = 0
     const readStatus = (): never => {
       readCount++
@@ -16,7 +15,7 @@ for (const isSlave of [false, true])
     const nodes = new ReplicaNodes({
       clock,
       former: new Map(),
-      log: silentLog,
+      log,
       own: { host: '10.0.0.1', port: 9092 },
       cluster: {
         role: isSlave ? 'follower' : 'leader',
