@@ -8,8 +8,8 @@ const PARTS = {
   alerts: 'dist/alerts/alert-code.js',
   exporter: 'dist/monitoring/exporter/exporter-code.js',
   otlp: 'dist/server/http/otlp-code.js',
-  grpc: 'dist/server/grpc/gateway-code.js',
-  kafka: 'dist/server/kafka/kafka-code.js',
+  grpc: 'dist/gateways/grpc/gateway-code.js',
+  kafka: 'dist/gateways/kafka/gateway-code.js',
   dashboard: 'dist/server/dashboard/dashboard-code.js',
 }
 

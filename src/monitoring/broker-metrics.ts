@@ -5,21 +5,15 @@ import type { MessageType } from '../broker/message/message-type.ts'
 import type { Topic, TopicEvent } from '../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
+import { kafkaMetrics } from '../gateways/kafka/metrics.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import { versionName } from '../protocol/frame/client-version.ts'
 import { languageName } from '../protocol/frame/language.ts'
-import {
-  hasSystemPrefix,
-  isDlqTopic,
-  isRetryTopic,
-  poppedTopicOf,
-  SystemTopic,
-} from '../protocol/model/names.ts'
+import { hasSystemPrefix, isDlqTopic, isRetryTopic, poppedTopicOf, SystemTopic } from '../protocol/model/names.ts'
 import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
-import { kafkaMetrics } from './kafka-metrics.ts'
 import { raftMetrics } from './raft-metrics.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 

@@ -17,7 +17,7 @@ import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
-import { homeDir } from './home-dir.ts'
+import { homeDir } from '../config/home-dir.ts'
 import { addMcpCommand } from './mcp-command.ts'
 import { ask, askSecret, listenForQuit, readParts } from './standard-input.ts'
 

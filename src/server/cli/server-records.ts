@@ -11,7 +11,7 @@ import {
 } from '../../base/host/lock/lock-owner.ts'
 import type { LockWorld } from '../../base/host/lock/lock-world.ts'
 import { clientVariables } from '../config/client-variables.ts'
-import { homeDir } from './home-dir.ts'
+import { homeDir } from '../config/home-dir.ts'
 
 export type ServerPart = 'broker' | 'namesrv'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
 import { LogLockedError } from '../../base/log-locked-error.ts'
-import { listenFor } from '../system/listening.ts'
+import { listenFor } from '../config/listening.ts'
 import { startFailureText } from './start-failure.ts'
 
 const use = { what: 'the broker', setting: 'listenPort' } as const

@@ -3,7 +3,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
-import { fileSharesOf } from '../system/open-files.ts'
+import { fileSharesOf } from './open-files.ts'
 import type { LiveConfig } from './live-config.ts'
 import type { Config } from './settings.ts'
 

@@ -7,7 +7,7 @@ import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.t
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
-import { grpcDefaultsOf } from './grpc-config.ts'
+import { grpcDefaultsOf } from './ports.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { type Config, isSettingName, type SettingName } from './settings.ts'

@@ -1,14 +1,14 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Net, ServerTls } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import { ProbeWatch } from '../../gateways/grpc/probe-watch.ts'
 import { OwnCertificate } from '../../security/own-certificate.ts'
 import { securedNet } from '../../security/secured-net.ts'
 import { advertisedHost } from '../config/addresses.ts'
-import { otherUseOf } from '../config/grpc-config.ts'
+import { listenFor, type PortUse } from '../config/listening.ts'
+import { otherUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
-import { listenFor, type PortUse } from '../system/listening.ts'
 import { grpcTlsOf } from './grpc-tls.ts'
-import { ProbeWatch } from './probe-watch.ts'
 
 const MARKS_MAX = 32
 

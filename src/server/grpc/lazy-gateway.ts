@@ -9,7 +9,7 @@ import type { ForwardedCall } from '../../protocol/model/forwarded-call.ts'
 import type { SharedParts } from '../system/gateway.ts'
 
 /** The code that is loaded for the first client. */
-type GatewayCode = typeof import('./gateway-code.ts')
+type GatewayCode = typeof import('../../gateways/grpc/gateway-code.ts')
 
 interface Parts extends SharedParts, Pick<GrpcParts, 'gate'> {
   readonly broker: Broker
@@ -98,7 +98,7 @@ export class LazyGateway {
 
   async #load(): Promise<void> {
     try {
-      const code = await import('./gateway-code.ts')
+      const code = await import('../../gateways/grpc/gateway-code.ts')
       if (!this.#isOver) this.gateway = this.#make(code)
     } catch (error) {
       this.#log.error(

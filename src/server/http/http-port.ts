@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { checkPortIsFree } from '../../base/host/real/port-probe.ts'
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { listenFor, type PortUse } from '../system/listening.ts'
+import { listenFor, type PortUse } from '../config/listening.ts'
 import { acceptTls } from './http-tls.ts'
 
 export interface HttpPortOptions {

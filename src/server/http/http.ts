@@ -1,7 +1,7 @@
-import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Endpoint } from '../../base/host.ts'
+import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import { Scrapers } from '../../monitoring/scrapers.ts'
-import type { PortUse } from '../system/listening.ts'
+import type { PortUse } from '../config/listening.ts'
 import { openHttpPort } from './http-port.ts'
 import { respond, type Serving } from './routes.ts'
 

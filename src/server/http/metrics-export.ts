@@ -1,7 +1,7 @@
-import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
 import type { Host } from '../../base/host.ts'
+import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
+import type { PortUse } from '../config/listening.ts'
 import type { Config } from '../config/settings.ts'
-import type { PortUse } from '../system/listening.ts'
 import { startHttp } from './http.ts'
 import type { Serving } from './routes.ts'
 

@@ -6,7 +6,7 @@ import { shardFolder } from '../../cluster/shard-folder.ts'
 import { replicaFolder } from '../../replication/replica-folder.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
-import { otherUseOf } from '../config/grpc-config.ts'
+import { otherUseOf } from '../config/ports.ts'
 import type { Config, SettingName } from '../config/settings.ts'
 
 /**

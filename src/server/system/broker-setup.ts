@@ -5,7 +5,7 @@ import { advertisedOf, haAddressOf } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
 import type { LiveConfig } from '../config/live-config.ts'
-import { listenFor } from './listening.ts'
+import { listenFor } from '../config/listening.ts'
 
 interface Parts {
   readonly host: Host

@@ -12,7 +12,7 @@ import type { LiveConfig } from '../config/live-config.ts'
 import type { GrpcPort } from '../grpc/grpc-port.ts'
 import type { KafkaPort } from '../kafka/kafka-port.ts'
 import type { Histories } from './histories.ts'
-import { listenFor, type PortUse } from './listening.ts'
+import { listenFor, type PortUse } from '../config/listening.ts'
 
 /** Serves the clients of one protocol. */
 export interface Gateway {

@@ -30,8 +30,8 @@ import { GrpcPort } from '../grpc/grpc-port.ts'
 import type { KafkaPort } from '../kafka/kafka-port.ts'
 import { type Gateway, type GatewayKind, openPort, type SharedParts } from './gateway.ts'
 import { Histories } from './histories.ts'
-import { fileSharesOf } from './open-files.ts'
-import { makeNamesrvGateway } from './rocketmq-gateways.ts'
+import { fileSharesOf } from '../config/open-files.ts'
+import { makeNamesrvGateway } from './name-server.ts'
 
 export interface SystemOptions {
   readonly host: Host
@@ -334,7 +334,7 @@ export class System {
   async #openKafkaPort(parts: SharedParts): Promise<void> {
     const { config, hasBroker, host } = this.#options
     if (!hasBroker || config.values.kafkaListenPort < 0) return
-    const { KafkaPort } = await import('../kafka/kafka-code.ts')
+    const { KafkaPort } = await import('../../gateways/kafka/gateway-code.ts')
     this.kafkaPort = new KafkaPort({ ...parts, host })
     await this.kafkaPort.open()
   }

@@ -7,7 +7,7 @@ import type { Logger } from '#ternmq/base/host.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 // a server loads it on demand, which would take real time
-import '#ternmq/server/kafka/kafka-code.ts'
+import '#ternmq/gateways/kafka/gateway-code.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
 import { flags } from '../cluster/server-flags.ts'
 import { ServerMachine } from '../cluster/server-machine.ts'

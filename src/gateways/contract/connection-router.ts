@@ -5,7 +5,7 @@ import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
 import { PEER_LIMITS, type PeerParts } from '../../transport/peer-link.ts'
 import { Pipe } from '../../transport/pipe.ts'
-import type { LazyGateway } from '../grpc/lazy-gateway.ts'
+import type { LazyGateway } from '../../server/grpc/lazy-gateway.ts'
 
 /** Longest time for which a connection waits for a leader. Its client then tries the next member. */
 const HOLD_MS_MAX = 4000

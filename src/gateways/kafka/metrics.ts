@@ -1,5 +1,5 @@
-import { counter, gauge, type Metric, one, type Samples } from '../base/metric.ts'
-import type { Broker } from '../broker/broker.ts'
+import { counter, gauge, type Metric, one, type Samples } from '../../base/metric.ts'
+import type { Broker } from '../../broker/broker.ts'
 
 interface Source {
   readonly broker: Broker

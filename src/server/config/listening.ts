@@ -1,7 +1,7 @@
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { flagName } from '../config/config.ts'
-import type { SettingName } from '../config/settings.ts'
+import { flagName } from './config.ts'
+import type { SettingName } from './settings.ts'
 
 /** Programs that listen on a port by default or by convention. */
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([

@@ -1,8 +1,8 @@
 import type { Clock } from '../../base/host.ts'
 import { setNewest } from '../../base/newest.ts'
-import type { AnyApi } from '../../gateways/kafka/codec/api.ts'
-import { errorNameOf } from '../../gateways/kafka/codec/error-code.ts'
-import type { CallWatcher } from '../../gateways/kafka/kafka-parts.ts'
+import type { AnyApi } from './codec/api.ts'
+import { errorNameOf } from './codec/error-code.ts'
+import type { CallWatcher } from './kafka-parts.ts'
 import { markOfKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
 
 const MARKS_MAX = 32

@@ -7,7 +7,7 @@ import type { Connection } from '../../base/host.ts'
 import { Turn } from '../../base/turn.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../transport/connection-budget.ts'
 import { PEER_LIMITS } from '../../transport/peer-link.ts'
-import { type GrpcLeader, type LeaderGateway, MemberGrpc } from './member-grpc.ts'
+import { type GrpcLeader, type LeaderGateway, MemberGrpc } from './connection-router.ts'
 
 const MEMBER = { host: '10.0.0.1', port: 8081 }
 const LEADER = { host: '10.0.0.2', port: 10_912 }

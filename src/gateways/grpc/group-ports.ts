@@ -4,7 +4,7 @@ import type { Endpoint } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
-import { directGrpcOf, type GrpcPort } from '../grpc/grpc-port.ts'
+import { directGrpcOf, type GrpcPort } from '../../server/grpc/grpc-port.ts'
 
 /** A member with the address of its gRPC port. */
 interface Listed {

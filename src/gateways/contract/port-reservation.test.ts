@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
-import { SimulatedNetwork } from '../base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
+import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
+import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
+import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { PortReservation } from './port-reservation.ts'
 
 describe('PortReservation', () => {

@@ -1,4 +1,4 @@
-import type { Listener, Net } from '../base/host.ts'
+import type { Listener, Net } from '../../base/host.ts'
 
 /**
  * The port of a broker. Message ids contain it, so it must be known before the store opens. A port that the
