@@ -27,6 +27,24 @@ export const commandsWhenNeeded = {
 }
 
 /**
+ * Returns the plugin that leaves out what only a broker needs of each protocol: its service, and its features in
+ * `state/`. Commands read the rest of `protocol.ts`, and would otherwise load most of the server.
+ * @param keepsFeatures whether the bundle needs the files of the features
+ */
+export function withoutServices(keepsFeatures = false) {
+  const filter = keepsFeatures ? /^\.\/service\.js$/ : /^\.\/(service\.js$|state\/)/
+  return {
+    name: 'without-services',
+    setup(build) {
+      build.onResolve({ filter }, ({ importer }) =>
+        /gateways[\\/]\w+[\\/]protocol\.js$/.test(importer) ? { path: 'nothing', namespace: 'left-out' } : undefined,
+      )
+      build.onLoad({ filter: /^/, namespace: 'left-out' }, () => ({ contents: 'module.exports = {}' }))
+    },
+  }
+}
+
+/**
  * The plugin that leaves out the SDK's copy of a validator for JSON Schema, with five further packages. The
  * options of verbs check all input.
  */

@@ -1,6 +1,6 @@
 // Keeps code that a server does not need for its start in bundles of their own, which are loaded on first use.
 // They have no copy of a module of the server: the server's bundle passes those in. So each class exists once.
-import { readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 
 /** Entry points by the names of their bundles. The server imports them only with `import()`. */
@@ -8,8 +8,11 @@ const PARTS = {
   alerts: 'dist/alerts/alert-code.js',
   exporter: 'dist/monitoring/exporter/exporter-code.js',
   otlp: 'dist/server/http/otlp-code.js',
-  grpc: 'dist/gateways/grpc/gateway-code.js',
-  kafka: 'dist/gateways/kafka/gateway-code.js',
+  ...Object.fromEntries(
+    readdirSync('src/gateways')
+      .filter((name) => existsSync(`src/gateways/${name}/gateway-code.ts`))
+      .map((name) => [name, `dist/gateways/${name}/gateway-code.js`]),
+  ),
   dashboard: 'dist/server/dashboard/dashboard-code.js',
 }
 

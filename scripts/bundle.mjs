@@ -24,7 +24,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { COMMANDS, commandsWhenNeeded, withoutValidator } from './bundle-commands.mjs'
+import { COMMANDS, commandsWhenNeeded, withoutServices, withoutValidator } from './bundle-commands.mjs'
 import { copyAsCommonJs } from './bundle-commonjs.mjs'
 import { splitParts } from './bundle-parts.mjs'
 import { copyTypes } from './types.mjs'
@@ -81,6 +81,7 @@ async function bundleProgram(folder) {
         { name: 'server-when-needed', setup: loadServer },
         { name: 'classes-when-used', setup: loadClasses },
         commandsWhenNeeded,
+        withoutServices(),
       ],
       metafile: true,
     }),
@@ -102,6 +103,7 @@ async function bundleProgram(folder) {
       banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
       define: { 'import.meta.url': 'workerUrl' },
       external,
+      plugins: [withoutServices()],
       metafile: true,
     }),
     ...COMMANDS.map(({ entry, name }) =>
@@ -110,7 +112,7 @@ async function bundleProgram(folder) {
         entryPoints: [entry],
         outfile: `${folder}/${name}.cjs`,
         external,
-        plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator],
+        plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator, withoutServices(name === 'backup')],
         metafile: true,
       }),
     ),

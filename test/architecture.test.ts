@@ -20,9 +20,10 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   broker: ['base', 'protocol', 'store'],
   cluster: ['base', 'protocol', 'transport', 'store', 'auth', 'remoting', 'replication', 'broker'],
   client: ['base', 'protocol', 'transport', 'remoting'],
-  'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker', 'cluster'],
-  'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
-  'gateways/kafka': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
+  'gateways/contract': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
+  'gateways/rocketmq': ['base', 'protocol', 'transport', 'remoting', 'auth', 'nameserver', 'broker', 'cluster', 'gateways/contract'],
+  'gateways/grpc': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster', 'gateways/contract'],
+  'gateways/kafka': ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster', 'gateways/contract'],
   admin: ['base', 'protocol', 'auth', 'client'],
   dashboard: ['base', 'protocol', 'auth', 'client', 'admin'],
   mcp: ['base', 'protocol', 'client', 'admin', 'dashboard'],
@@ -34,6 +35,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   server: [
     ...['security', 'backup', 'alerts', 'monitoring'],
     ...['base', 'protocol', 'transport', 'store', 'auth', 'nameserver', 'remoting', 'broker', 'cluster', 'client'],
+    'gateways/contract',
     ...['gateways/rocketmq', 'gateways/grpc', 'gateways/kafka', 'admin', 'dashboard', 'mcp', 'replication'],
   ],
   testing: ['base', 'protocol', 'client', 'server'],
@@ -44,7 +46,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
  * gateway.
  */
 const otherGateways = {
-  layers: ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster'],
+  layers: ['base', 'protocol', 'transport', 'auth', 'broker', 'cluster', 'gateways/contract'],
   notOf: /^protocol\/(frame|body)\//,
 } as const
 
@@ -61,6 +63,7 @@ const withoutPackages = [
   'broker',
   'cluster',
   'client',
+  'gateways/contract',
   'gateways/rocketmq',
   'gateways/grpc',
   'gateways/kafka',
@@ -125,7 +128,7 @@ describe('the source code', () => {
 
   it('allows gateways of other protocols to import only some layers', () => {
     const gateways = sources.filter(
-      ({ layer, path }) => /^gateways\/(?!rocketmq)/.test(layer) && !isTest(path),
+      ({ layer, path }) => /^gateways\/(?!rocketmq|contract)/.test(layer) && !isTest(path),
     )
     const [line] = filesBelow('test/gateways').filter((path) => path.endsWith('/line-gateway.ts'))
     assert.ok(line)

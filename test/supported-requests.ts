@@ -1,9 +1,9 @@
+import assert from 'node:assert/strict'
 import { mqadminEntries } from '#ternmq/admin/cli/mqadmin.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { RealRandom } from '#ternmq/base/host/real/real-random.ts'
 import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
-import { NamesrvGateway } from '#ternmq/gateways/rocketmq/namesrv-gateway.ts'
 import { RocketmqGateway } from '#ternmq/gateways/rocketmq/rocketmq-gateway.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
@@ -29,9 +29,9 @@ export async function supportedRequests(): Promise<SupportedRequests> {
   const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {} })
   const system = new System({ host, config, processId: 1, hasNamesrv: true, hasBroker: true })
   await system.start()
-  const codesOf = (kind: typeof RocketmqGateway | typeof NamesrvGateway): readonly number[] =>
-    system.gateways.flatMap((gateway) => (gateway instanceof kind ? gateway.codes : []))
-  const codes = { brokerCodes: codesOf(RocketmqGateway), namesrvCodes: codesOf(NamesrvGateway) }
+  const gateway = system.listeners?.port('rocketmq').gateway
+  assert.ok(gateway instanceof RocketmqGateway && system.namesrv)
+  const codes = { brokerCodes: gateway.codes, namesrvCodes: system.namesrv.codes }
   await system.close()
   return { ...codes, mqadmin: mqadminEntries() }
 }

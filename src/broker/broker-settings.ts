@@ -20,6 +20,8 @@ export interface BrokerSettings {
   readonly advertised: Endpoint
   /** With advertisedAddress: the address in the broker's own network, with the port that it listens on. */
   readonly direct?: Endpoint | undefined
+  /** The IP address of `direct`. Default: its host. */
+  readonly directIp?: string | undefined
   /** `advertised` with an IP address instead of a host name. It is part of message ids. */
   readonly storeHost: Endpoint
   /** `Permission` bits of the whole broker. */

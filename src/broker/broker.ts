@@ -1,3 +1,4 @@
+import { type Metric } from '../base/metric.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { LongRequests } from '../base/long-requests.ts'
@@ -74,7 +75,6 @@ import { Sends } from './send/sends.ts'
 import { QueueMappings } from './static-topics/queue-mappings.ts'
 import { BrokerCounters } from './stats/broker-counters.ts'
 import { BrokerStats } from './stats/broker-stats.ts'
-import type { KafkaFigures } from './stats/kafka-figures.ts'
 import { MessageRecall } from './timer/message-recall.ts'
 import { timerDiversion } from './timer/timer-message.ts'
 import { TimerSchedule } from './timer/timer-schedule.ts'
@@ -152,8 +152,8 @@ export class Broker {
   readonly ownAlerts = new AlertTable('own')
   /** Set if the process checks for alerts. */
   alerting: Alerting | undefined
-  /** Undefined without a port for Kafka clients. */
-  kafkaFigures: KafkaFigures | undefined
+  /** The metrics of the protocols that serve this broker. */
+  gatewayMetrics: readonly Metric<undefined>[] = []
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
   /** Set by the gateway that registers the broker. */

@@ -1,7 +1,6 @@
 import type { Connection, Endpoint } from '../base/host.ts'
 import type { Broker } from '../broker/broker.ts'
-import type { ClientEnds } from '../replication/raft/links/greeting.ts'
-import type { ReportedPorts } from '../replication/raft/links/reported-ports.ts'
+import type { ClientEnds, ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 import type { Cluster } from './cluster.ts'
 
 /** Calls back when the Raft group has committed all that its leader has done so far. */

@@ -5,7 +5,6 @@ import type { MessageType } from '../broker/message/message-type.ts'
 import type { Topic, TopicEvent } from '../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'
-import { kafkaMetrics } from '../gateways/kafka/metrics.ts'
 import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import { versionName } from '../protocol/frame/client-version.ts'
@@ -293,7 +292,6 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
   ...replicationMetrics,
   ...alertMetrics,
   ...raftMetrics,
-  ...kafkaMetrics,
 ]
 
 interface Amount {

@@ -39,7 +39,7 @@ export function metricsOfProcess(source: MetricsSource): Metric<undefined>[] {
 
 /** One reading of the metrics of a broker. */
 export function metricsOfBroker(broker: Broker): Metric<undefined>[] {
-  return boundTo(brokerMetrics, new Scrape(broker))
+  return [...boundTo(brokerMetrics, new Scrape(broker)), ...broker.gatewayMetrics]
 }
 
 /** The labels of all series with RocketMQ 5's names. */

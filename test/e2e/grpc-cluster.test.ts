@@ -33,7 +33,7 @@ async function connect(
 }
 
 function addressOf(member: RaftMember): Endpoint {
-  return member.system?.grpcPort.advertised ?? assert.fail(`${member.name} has no gRPC port`)
+  return member.system?.listeners?.port('grpc').advertised ?? assert.fail(`${member.name} has no gRPC port`)
 }
 
 /** The addresses of each broker in a route. Empty if the route is refused. */

@@ -103,7 +103,7 @@ describe('the port for gRPC of a process', () => {
     const test = await TestSystem.start(t)
     const [, slave] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
     await slave.start({ grpcServerPort: '0' })
-    const address = `127.0.0.1:${slave.system?.grpcPort.advertised?.port}`
+    const address = `127.0.0.1:${slave.system?.listeners?.port('grpc').advertised?.port}`
     await greeted(t, address)
     const promote = { code: RequestCode.TERN_PROMOTE_SLAVE, extFields: { isForced: 'true' } }
     await (await test.client()).admin.ask(slave.address, promote)

@@ -7,6 +7,7 @@ import { IncrementalAlterConfigs } from '#ternmq/gateways/kafka/topics/alter-con
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DescribeConfigs, ResourceType } from '#ternmq/gateways/kafka/topics/describe-configs.ts'
 import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
+import { ClusterGateway } from '#ternmq/gateways/kafka/cluster-gateway.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
@@ -18,8 +19,9 @@ const WAIT_MS_MAX = 30_000
 
 /** Uses only the follower, as a client does that has connected to it first. */
 async function manageTopics(t: TestContext, follower: System | undefined, leader: System | undefined) {
-  await until(() => (follower?.kafkaPort?.nodes.leaderId ?? -1) >= 0, { withinMs: WAIT_MS_MAX })
-  const at = endpointOf(follower?.kafkaPort?.address ?? '')
+  const port = follower?.listeners?.port('kafka')
+  await until(() => port?.gateway instanceof ClusterGateway && port.gateway.view.leaderId >= 0, { withinMs: WAIT_MS_MAX })
+  const at = endpointOf(follower?.listeners?.port('kafka').address ?? '')
   const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(at, WAIT_MS_MAX))
   t.after(() => client.close())
   await until(

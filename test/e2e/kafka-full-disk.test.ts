@@ -25,7 +25,7 @@ interface Machine {
 
 async function openTransaction(t: TestContext, { system }: Machine): Promise<TestProducer> {
   system?.broker?.topics.put(topicConfig('out', {}))
-  const at = endpointOf(system?.kafkaPort?.address ?? '')
+  const at = endpointOf(system?.listeners?.port('kafka').address ?? '')
   const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(at, WAIT_MS_MAX))
   t.after(() => client.close())
   const producer = new TestProducer(

@@ -31,7 +31,7 @@ interface Claim {
 }
 
 async function clientOf(t: TestContext, { system }: Running): Promise<TestKafkaClient> {
-  const at = endpointOf(system?.kafkaPort?.address ?? '')
+  const at = endpointOf(system?.listeners?.port('kafka').address ?? '')
   const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(at, WAIT_MS_MAX))
   t.after(() => client.close())
   return client

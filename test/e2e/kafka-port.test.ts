@@ -39,7 +39,7 @@ interface Row {
 }
 
 function addressOf({ system }: Running): string {
-  return system?.kafkaPort?.address ?? assert.fail('it has no port for Kafka clients')
+  return system?.listeners?.port('kafka').address || assert.fail('it has no port for Kafka clients')
 }
 
 async function clientOf(t: TestContext, to: Running | string): Promise<TestKafkaClient> {
@@ -110,7 +110,7 @@ describe('the port for Kafka clients of a single broker', () => {
     const forSlaves = String(Number(broker.settings.listenPort) + 1)
     await assert.rejects(broker.start({ kafkaListenPort: forSlaves }), /is the port for slaves/)
     await broker.start()
-    assert.equal(broker.system?.kafkaPort, undefined)
+    assert.equal(broker.system?.listeners?.port('kafka').endpoint, undefined)
     const { admin } = await test.client()
     const { body } = await admin.ask(broker.address, { code: RequestCode.TERN_GET_KAFKA_NODES })
     assert.deepEqual(decodeKafkaNodes(body).nodes, [])
@@ -123,7 +123,7 @@ describe('the port for Kafka clients of a single broker', () => {
     assert.match((await kafkaRows(cli))[0]?.finding ?? '', /connects from here and leads to this broker/)
     await broker.stop()
     await broker.start({ ...KAFKA, advertisedKafkaAddress: test.namesrv })
-    const { brokers } = (await metadataAt(t, `127.0.0.1:${broker.system?.kafkaPort?.endpoint?.port}`)) ?? {}
+    const { brokers } = (await metadataAt(t, `127.0.0.1:${broker.system?.listeners?.port('kafka').endpoint?.port}`)) ?? {}
     assert.deepEqual(
       brokers?.map(({ host, port }) => ({ host, port })),
       [endpointOf(test.namesrv)],

@@ -1,10 +1,9 @@
 import { MqError, messageOf } from '#ternmq/base/errors.ts'
-import type { Endpoint } from '#ternmq/base/host.ts'
-import type { Turn } from '#ternmq/base/turn.ts'
+import type { Connection } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { PLAIN_PULL } from '#ternmq/broker/pull/message-puller.ts'
 import { messagesOf, type PullWaiter } from '#ternmq/broker/pull/pulls.ts'
-import type { ConnectionBudget } from '#ternmq/transport/connection-budget.ts'
+import type { Gateway, GatewayContext } from '#ternmq/gateways/contract/gateway.ts'
 import { ConnectionServer } from '#ternmq/transport/connection-server.ts'
 import { PeerConnection } from '#ternmq/transport/peer-connection.ts'
 import type { PeerLink } from '#ternmq/transport/peer-link.ts'
@@ -17,11 +16,11 @@ import type { PeerLink } from '#ternmq/transport/peer-link.ts'
  *     receive <group> <topic>                   message <topic> <queueId> <offset> <text>; none after a minute (one at a time)
  *     ack <group> <topic> <queueId> <offset>    acked
  */
-export class LineGateway {
+export class LineGateway implements Gateway {
   readonly broker: Broker
   readonly #server: ConnectionServer<LineConnection>
 
-  constructor({ broker, budget, turn }: { broker: Broker; budget: ConnectionBudget; turn: Turn }) {
+  constructor({ broker, budget, turn }: GatewayContext) {
     this.broker = broker
     this.#server = new ConnectionServer({
       ...broker.host,
@@ -31,19 +30,24 @@ export class LineGateway {
       onClosed: ({ id }) => broker.connectionClosed(id),
       serve: (link) => new LineConnection(this, link),
     })
+    this.#server.watch()
   }
 
-  listen(at: Endpoint): Promise<Endpoint> {
-    return this.#server.listen(at)
+  get connectionCount(): number {
+    return this.#server.connections.size
   }
 
-  protect(): void {
-    throw new MqError('badSetting', 'the line protocol has no login')
+  accept(connection: Connection): void {
+    this.#server.accept(connection)
   }
 
-  close(): Promise<void> {
-    this.broker.refuseWaiting()
+  drain(): Promise<void> {
     return this.#server.close()
+  }
+
+  abort(): void {
+    for (const connection of this.#server.connections.values()) connection.destroy()
+    void this.drain()
   }
 }
 

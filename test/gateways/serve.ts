@@ -5,7 +5,7 @@ import { realHost } from '#ternmq/base/host/real/real-host.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
-import { LineKind } from './line-client.ts'
+import { lineProtocol } from './line-protocol.ts'
 
 const { values } = parseArgs({
   options: {
@@ -22,14 +22,14 @@ const print = (fields: object, text: string): void => {
 const log: Logger = { debug: () => undefined, info: print, warn: print, error: print }
 const host = realHost(log)
 const flags = {
+  linePort: values['line-port'],
   namesrvPort: values['namesrv-port'],
   listenPort: values['listen-port'],
   storePathRootDir: values['store-path-root-dir'],
 }
-const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {} })
-const line = new LineKind(Number(values['line-port']))
-const parts = { hasNamesrv: true, hasBroker: true, gateways: [line] }
+const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {}, moreProtocols: [lineProtocol] })
+const parts = { hasNamesrv: true, hasBroker: true }
 const system = new System({ host, config, processId: process.pid, ...parts })
 await system.start()
-print({ namesrv: system.namesrvEndpoint, broker: system.brokerEndpoint, line: line.endpoint }, 'ready')
+print({ namesrv: system.namesrvEndpoint, broker: system.brokerEndpoint, line: system.listeners?.port('line').endpoint }, 'ready')
 process.once('SIGTERM', () => void system.close().then(() => process.exit()))

@@ -5,18 +5,18 @@ import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
-import { type LineClient, LineKind } from './line-client.ts'
+import { connectLine, type LineClient } from './line-client.ts'
+import { lineProtocol } from './line-protocol.ts'
 
 /** Starts a broker with both gateways, a topic, and one client per gateway. */
 async function start(t: TestContext, queueCount = 1) {
-  const kind = new LineKind()
-  const system = await TestSystem.start(t, { gateways: [kind] })
+  const system = await TestSystem.start(t, { moreProtocols: [lineProtocol], settings: { linePort: '0' } })
   const client = await system.client()
   await client.admin.createTopic({ topic: 'orders', queueCount })
   await untilTopic(client, 'orders')
-  const line = await kind.connect()
+  const line = await connectLine(system.addressOf('line'))
   t.after(() => line.close())
-  return { kind, system, client, line }
+  return { system, client, line }
 }
 
 /** Parses `message <topic> <queueId> <offset> <text>`. */
@@ -72,12 +72,12 @@ describe('two gateways of one broker', () => {
   })
 
   it('keep the locks and waiting requests of other clients when a connection closes', async (t) => {
-    const { client, kind, line, system } = await start(t, 2)
+    const { client, line, system } = await start(t, 2)
     const texts: string[] = []
     const consumer = client.consumer({ group: 'g', topic: 'orders', from: 'earliest', ordered: true })
     void consumer.run(({ text }) => void texts.push(text))
     await until(() => queuesOf(consumer).length === 2)
-    const [other, pending] = [await kind.connect(), line.ask('receive', 'g', 'orders')]
+    const [other, pending] = [await connectLine(system.addressOf('line')), line.ask('receive', 'g', 'orders')]
     const waiting = other.ask('receive', 'lines', 'orders')
     await until(() => queuesOf(consumer).length === 1)
     const [kept] = queuesOf(consumer)

@@ -6,6 +6,7 @@ import { MemoryDisk } from '#ternmq/base/host/simulated/memory-disk.ts'
 import type { Host } from '#ternmq/base/host.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
+import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { freePorts } from './free-ports.ts'
@@ -18,6 +19,8 @@ export class GroupBroker {
   system: System | undefined
   /** The release that it plays, from its next start on. */
   release = RELEASE
+  /** Protocols besides the built-in ones, from its next start on. */
+  moreProtocols: readonly Protocol[] = []
   readonly settings: Readonly<Record<string, string>>
 
   constructor(settings: Readonly<Record<string, string>>) {
@@ -45,7 +48,8 @@ export class GroupBroker {
       memoryBytes: 8 * 1024 ** 3,
     }
     const flags = { ...this.settings, ...changed }
-    const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {} })
+    const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
+    const config = await loadConfig(host, { ...line, moreProtocols: this.moreProtocols })
     const hasNamesrv = this.settings.namesrvPort !== undefined
     this.system = new System({ host, config, processId: 1, hasNamesrv, hasBroker: true })
     await this.system.start()

@@ -8,6 +8,7 @@ import type { Clock, Connection, Disk, Host, Net } from '#ternmq/base/host.ts'
 import { RELEASE } from '#ternmq/base/release.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import type { ReplicationStatus } from '#ternmq/protocol/body/replication-status.ts'
+import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { writeSparse } from '#ternmq/store/test-kit/test-archive.ts'
@@ -24,6 +25,8 @@ export class RaftMember {
   system: System | undefined
   /** The release that it plays, from its next start on. */
   release = RELEASE
+  /** Protocols besides the built-in ones, from its next start on. */
+  moreProtocols: readonly Protocol[] = []
   /** How far its wall clock is ahead, from its next start on. */
   aheadMs = 0
   /** Replaces the machine's clock and `aheadMs`, from its next start on. */
@@ -81,7 +84,8 @@ export class RaftMember {
       memoryBytes: 8 * 1024 ** 3,
     }
     const flags = { ...this.settings, ...changed }
-    const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {} })
+    const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
+    const config = await loadConfig(host, { ...line, moreProtocols: this.moreProtocols })
     const system = new System({ host, config, processId: 1, hasNamesrv: false, hasBroker: true })
     await system.start()
     this.system = system

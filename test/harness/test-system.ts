@@ -11,7 +11,7 @@ import type { Clock, Disk, Endpoint, Host } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { type Client, type ConnectOptions, connect } from '#ternmq/client/index.ts'
 import { loadConfig } from '#ternmq/server/config/load-config.ts'
-import type { GatewayKind } from '#ternmq/server/system/gateway.ts'
+import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
 import { System } from '#ternmq/server/system/system.ts'
 import { eventually } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
@@ -36,8 +36,8 @@ export class FaultLog {
 export interface TestSystemOptions {
   /** Uses a temporary directory instead of a disk in memory. */
   readonly onDisk?: boolean
-  /** Gateways of the broker in addition to RocketMQ's. */
-  readonly gateways?: readonly GatewayKind[]
+  /** Protocols besides the built-in ones. */
+  readonly moreProtocols?: readonly Protocol[]
   /** Clock of the brokers. Default: that of this machine. */
   readonly clock?: Clock
   /** Settings of the broker, by name. */
@@ -63,7 +63,7 @@ export class TestSystem {
   namesrv = ''
   readonly #host: Host
   readonly #settings: Readonly<Record<string, string>>
-  readonly #gateways: readonly GatewayKind[]
+  readonly #moreProtocols: readonly Protocol[]
   #namesrvSystem: System | undefined
   #brokerSystem: System | undefined
   #brokerPort = 0
@@ -73,9 +73,9 @@ export class TestSystem {
   private constructor(
     disk: Disk,
     settings: Readonly<Record<string, string>>,
-    { clock, gateways }: { clock: Clock; gateways: readonly GatewayKind[] },
+    { clock, moreProtocols }: { clock: Clock; moreProtocols: readonly Protocol[] },
   ) {
-    this.#gateways = gateways
+    this.#moreProtocols = moreProtocols
     const { log } = this
     const net = new RealNet(log)
     this.#host = { clock, disk, log, net, random: new RealRandom(), memoryBytes: 8 * 1024 ** 3 }
@@ -88,7 +88,7 @@ export class TestSystem {
    */
   static async start(
     t: TestContext,
-    { clock = new RealClock(), gateways = [], onDisk = false, settings = {} }: TestSystemOptions = {},
+    { clock = new RealClock(), moreProtocols = [], onDisk = false, settings = {} }: TestSystemOptions = {},
   ): Promise<TestSystem> {
     const dir = onDisk ? mkdtempSync(join(tmpdir(), 'ternmq-e2e-')) : '/store'
     const disk = onDisk ? new RealDisk() : new MemoryDisk({ clock: new RealClock() })
@@ -102,7 +102,7 @@ export class TestSystem {
         maxIndexNum: '4000',
         ...settings,
       },
-      { clock, gateways },
+      { clock, moreProtocols },
     )
     t.after(async () => {
       await Promise.all(system.clients.map((client) => client.close({ drainMs: 1000 })))
@@ -189,7 +189,7 @@ export class TestSystem {
     return {
       broker: system.broker as Broker,
       port: this.#slavePort,
-      grpcAddress: system.grpcPort.advertised,
+      grpcAddress: system.listeners?.port('grpc').advertised,
       stop,
     }
   }
@@ -200,12 +200,17 @@ export class TestSystem {
 
   /** Undefined without the setting grpcServerPort. */
   get grpcAddress(): Endpoint | undefined {
-    return this.#brokerSystem?.grpcPort.advertised
+    return this.#brokerSystem?.listeners?.port('grpc').advertised
   }
 
   /** Undefined without the setting kafkaListenPort. */
   get kafkaAddress(): Endpoint | undefined {
-    return this.#brokerSystem?.kafkaPort?.endpoint
+    return this.#brokerSystem?.listeners?.port('kafka').endpoint
+  }
+
+  /** Returns `host:port` for the clients of a protocol. Empty if it is off. */
+  addressOf(protocol: string): string {
+    return this.#brokerSystem?.listeners?.port(protocol).address ?? ''
   }
 
   /** The core of the running broker. */
@@ -222,13 +227,12 @@ export class TestSystem {
   async #startPart(settings: Record<string, string>, part: 'namesrv' | 'broker'): Promise<System> {
     const flags = { ...this.#settings, ...settings }
     const line = { flags, file: undefined, isInsecureOpen: false, environment: {} }
-    const config = await loadConfig(this.#host, line)
+    const config = await loadConfig(this.#host, { ...line, moreProtocols: this.#moreProtocols })
     const isBroker = part === 'broker'
     const parts = { hasNamesrv: !isBroker, hasBroker: isBroker }
-    const gateways = this.#gateways
     // a NameServer would drop its brokers as silent when a test advances the clock
     const host = isBroker ? this.#host : { ...this.#host, clock: new RealClock() }
-    const system = new System({ host, config, processId: process.pid, gateways, ...parts })
+    const system = new System({ host, config, processId: process.pid, ...parts })
     await system.start()
     return system
   }

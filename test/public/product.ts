@@ -55,6 +55,7 @@ export interface HttpObservation {
   readonly contentTypes: ReadonlyMap<string, string>
   /** Response of `/metrics`. */
   readonly metricsText: string
+  readonly gatewayMetrics: readonly { readonly name: string; readonly labels: readonly string[] }[]
 }
 
 /** Starts a broker in memory with its HTTP server, sends a request to each route, and stops it. */
@@ -81,7 +82,8 @@ async function askAll(serving: Parameters<typeof startHttp>[0]): Promise<HttpObs
   try {
     const contentTypes = new Map<string, string>()
     for (const { url } of routes) contentTypes.set(url, (await ask(url)).headers.get('content-type') ?? '')
-    return { routes, contentTypes, metricsText: (await metricsPage(serving.broker)).text }
+    const gatewayMetrics = serving.broker?.gatewayMetrics ?? []
+    return { routes, contentTypes, gatewayMetrics, metricsText: (await metricsPage(serving.broker)).text }
   } finally {
     await server.close()
   }

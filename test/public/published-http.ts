@@ -44,12 +44,12 @@ function apiRoutes(): Entry[] {
 }
 
 /** Metrics with type, unit and labels, including those without values. */
-export async function publishedMetrics({ metricsText }: HttpObservation): Promise<Entry[]> {
+export async function publishedMetrics({ gatewayMetrics, metricsText }: HttpObservation): Promise<Entry[]> {
   const [, sharedText = ''] = /^process_cpu_seconds_total\{(.*)\}/m.exec(metricsText) ?? []
   const shared = [...sharedText.matchAll(/(\w+)="/g)].map(([, label]) => label)
   const ofPage = [...metricsText.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name = '', type]) => {
     // the page does not show the labels of a metric without values
-    const labels = [...processMetrics, ...brokerMetrics].find((each) => each.name === name)?.labels ?? []
+    const labels = [...processMetrics, ...brokerMetrics, ...gatewayMetrics].find((each) => each.name === name)?.labels ?? []
     const unit = /_(bytes|seconds|milliseconds)(?=_|$)/.exec(name)?.[1]
     const facts = [String(type), ...(unit ? [unit] : [])]
     return received(name, [...facts, ...[...shared, ...labels].map((label) => `label ${label}`)])

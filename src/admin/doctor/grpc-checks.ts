@@ -1,5 +1,5 @@
+import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../protocol/model/port-facts.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { GRPC_ADDRESS_INFO, GRPC_MARKS_INFO, GRPC_OFF_INFO } from '../../protocol/body/cluster-info.ts'
 import { decodeGrpcRoute } from '../../protocol/peer/grpc-route.ts'
 import { encodeGrpcProbe } from '../../protocol/bytes/grpc-probe.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'

@@ -1,5 +1,5 @@
+import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/body/cluster-info.ts'
 import { PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'

@@ -1,12 +1,8 @@
+import { GRPC_ADDRESS_INFO, GRPC_OFF_INFO } from '../../protocol/model/port-facts.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { RELEASE_0_2 } from '../../base/release.ts'
 import { releaseText } from '../../protocol/body/client-kind.ts'
-import {
-  CLIENTS_INFO,
-  GRPC_ADDRESS_INFO,
-  GRPC_OFF_INFO,
-  TERNMQ_VERSION_INFO,
-} from '../../protocol/body/cluster-info.ts'
+import {CLIENTS_INFO, TERNMQ_VERSION_INFO} from '../../protocol/body/cluster-info.ts'
 import { type BrokerAddress, type BrokerChoice, isForbidden } from '../cluster/cluster.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { hasLeader } from '../cluster/raft-leader.ts'

@@ -1,3 +1,6 @@
+import { type RemoteLeader } from '../../cluster/client-ports.ts'
+import { type Gateway, type GatewayContext, type GatewayFactory } from './gateway.ts'
+import { GatewaySlot } from './gateway-slot.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
@@ -7,7 +10,7 @@ import type { Connection } from '../../base/host.ts'
 import { Turn } from '../../base/turn.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../transport/connection-budget.ts'
 import { PEER_LIMITS } from '../../transport/peer-link.ts'
-import { type GrpcLeader, type LeaderGateway, MemberGrpc } from './connection-router.ts'
+import { ConnectionRouter } from './connection-router.ts'
 
 const MEMBER = { host: '10.0.0.1', port: 8081 }
 const LEADER = { host: '10.0.0.2', port: 10_912 }
@@ -38,38 +41,49 @@ class Side {
 class Fixture {
   readonly clock = new VirtualClock(0)
   readonly budget = new ConnectionBudget(this.clock, { ...CONNECTION_CAPS, totalMax: 2 })
-  readonly member: MemberGrpc
+  readonly member: ConnectionRouter
+  readonly slot: GatewaySlot
+  readonly errors: string[] = []
+  load = async (): Promise<GatewayFactory> => () => this.gateway
+  isRelayed = false
   /** The connections that the own gateway and the other member have got. */
   readonly own: Side[] = []
   readonly passed: Side[] = []
-  isPatient = true
+  waitsForLeader = true
   readonly #network = new SimulatedNetwork(this.clock, new SeededRandom(1), { slowShare: 0 })
 
   constructor() {
     const { budget, clock } = this
     const nothing = (): void => undefined
-    const log = { debug: nothing, info: nothing, warn: nothing, error: nothing }
-    const isPatient = (): boolean => this.isPatient
-    this.member = new MemberGrpc({ host: { clock, log }, turn: new Turn(clock), budget, isPatient })
-    void this.#network.net(MEMBER.host).listen(MEMBER, (connection) => this.member.accept(connection))
+    const log = { debug: nothing, info: nothing, warn: nothing, error: (_: object, text: string) => void this.errors.push(text) }
+    const protocol = { name: 'test', title: 'Test', listener: { what: 'a test', portSetting: 'testPort' } }
+    const slot = new GatewaySlot({ log, title: protocol.title, load: () => this.load() })
+    this.slot = slot
+    this.member = new ConnectionRouter({ host: { clock, log }, turn: new Turn(clock), budget, protocol, slot, group: this })
+    void this.#network.net(MEMBER.host).listen(MEMBER, (connection) => this.member.accept(connection, this.isRelayed))
     void this.#network.net(LEADER.host).listen(LEADER, (connection) => this.passed.push(new Side(connection)))
   }
 
-  get gateway(): LeaderGateway {
+  get gateway(): Gateway {
     return {
       connectionCount: 0,
       accept: (connection) => void this.own.push(new Side(connection)),
-      abandon: () => {
+      abort: () => {
         for (const { connection } of this.own) connection.destroy()
       },
       drain: async () => undefined,
-      close: async () => undefined,
     }
   }
 
-  leader(hasGrpc = true): GrpcLeader & { isHeard: boolean } {
+  leader(servesRelayed = true): RemoteLeader & { isHeard: boolean } {
     const net = this.#network.net(MEMBER.host)
-    return { isHeard: true, hasGrpc, connectGrpc: (_, done) => void net.connect(LEADER, 1000).then(done) }
+    const ports = { test: { address: '', directAddress: '', servesRelayed } }
+    return { isHeard: true, sinceMs: 0, ports, connect: (_, done) => void net.connect(LEADER, 1000).then(done) }
+  }
+
+  lead(): void {
+    this.slot.serve({} as GatewayContext)
+    this.member.route('self')
   }
 
   /** Connects a client that sends a text at once. */
@@ -87,16 +101,15 @@ class Fixture {
   }
 }
 
-describe('MemberGrpc', () => {
+describe('ConnectionRouter', () => {
   it('holds connections until this member leads, and closes them with its broker', async () => {
     const test = new Fixture()
     const client = await test.client()
     assert.deepEqual([test.member.connectionCount, test.budget.count], [1, 1])
-    test.member.leads(test.gateway)
-    test.member.route('self')
+    test.lead()
     await test.pass()
     assert.deepEqual([test.own[0]?.text, test.budget.count], ['hello', 0])
-    test.member.closes()
+    test.slot.abort()
     await test.pass()
     assert.equal(client.isClosed, true)
   })
@@ -111,7 +124,7 @@ describe('MemberGrpc', () => {
     await test.pass(4000)
     await test.pass()
     assert.ok(clients.every(({ isClosed }) => isClosed))
-    test.isPatient = false
+    test.waitsForLeader = false
     assert.equal((await test.client()).isClosed, true)
     assert.equal(test.budget.count, 0)
   })
@@ -149,10 +162,41 @@ describe('MemberGrpc', () => {
     assert.ok([second, ...test.passed].every(({ isClosed }) => isClosed))
   })
 
-  it('sends nothing to a leader without gRPC', async () => {
+  it('sends nothing to a leader without the protocol', async () => {
     const test = new Fixture()
     test.member.route(test.leader(false))
     assert.deepEqual([(await test.client()).isClosed, test.passed], [true, []])
+  })
+
+  it('never passes a relayed connection on again', async () => {
+    const test = new Fixture()
+    test.isRelayed = true
+    test.member.route(test.leader())
+    assert.deepEqual([(await test.client()).isClosed, test.passed, test.budget.count], [true, [], 0])
+  })
+
+  it('loads the gateway for the first client, and again for the next one after a failure', async () => {
+    const test = new Fixture()
+    const { load } = test
+    test.load = () => Promise.reject(new Error('no file'))
+    test.lead()
+    await test.pass()
+    assert.equal(test.errors.length, 0)
+    assert.deepEqual([(await test.client()).isClosed, test.errors.length], [true, 1])
+    test.load = load
+    await test.client()
+    assert.equal(test.own[0]?.text, 'hello')
+  })
+
+  it('creates no gateway for a role that ends while the code loads, and passes its clients on', async () => {
+    const test = new Fixture()
+    test.load = () => new Promise((resolve) => test.clock.after(500, () => resolve(() => test.gateway)))
+    test.lead()
+    await test.client()
+    test.slot.abort()
+    test.member.route(test.leader())
+    await test.pass(1000)
+    assert.deepEqual([test.slot.gateway, test.own, test.passed[0]?.text], [undefined, [], 'hello'])
   })
 
   for (const reader of ['client', 'leader'] as const)

@@ -1,127 +1,86 @@
 import type { Connection, Host } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
+import type { Leader, RemoteLeader } from '../../cluster/client-ports.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { HeldConnection } from '../../transport/held-connection.ts'
 import { PEER_LIMITS, type PeerParts } from '../../transport/peer-link.ts'
 import { Pipe } from '../../transport/pipe.ts'
-import type { LazyGateway } from '../../server/grpc/lazy-gateway.ts'
+import type { GatewaySlot } from './gateway-slot.ts'
+import type { Protocol } from './protocol.ts'
+import type { GroupState, Router } from './service.ts'
 
-/** Longest time for which a connection waits for a leader. Its client then tries the next member. */
-const HOLD_MS_MAX = 4000
-
-/** The leader, if it is another member. */
-export interface GrpcLeader {
-  /** Whether it has sent something lately. */
-  readonly isHeard: boolean
-  /** False if its gRPC is disabled, or its release has none. */
-  readonly hasGrpc: boolean
-  /**
-   * Opens a connection on which it serves a 5.x client.
-   * @param done gets undefined if that fails
-   */
-  connectGrpc(client: Connection, done: (connection: Connection | undefined) => void): void
-}
-
-/** The gateway of one leadership. */
-export type LeaderGateway = Pick<LazyGateway, 'abandon' | 'accept' | 'close' | 'connectionCount' | 'drain'>
+/** After this time, a client is better off with another broker. */
+const WAIT_MS_MAX = 4000
 
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log'>
   readonly turn: Turn
   readonly budget: ConnectionBudget
-  /** Whether connections wait for a leader. They do not if there has been none for a while. */
-  readonly isPatient: () => boolean
+  readonly protocol: Pick<Protocol, 'listener' | 'name' | 'title'>
+  readonly slot: GatewaySlot
+  /** Set if connections belong to the leader of a Raft group. */
+  readonly group: Pick<GroupState, 'waitsForLeader'> | undefined
 }
 
 interface Held {
   readonly connection: HeldConnection
   readonly sinceMs: number
-  /** Whether a connection to the leader is being opened for it. */
-  isCalling: boolean
+  /** Whether another member has passed it on. It is never passed on again. */
+  readonly isRelayed: boolean
+  /** Whether a gateway is being loaded for it, or a connection to the leader is being opened. */
+  isPending: boolean
 }
 
 /**
- * The 5.x clients of a member of a Raft group. A connection belongs to one leadership: the leader serves it, and
- * any other member passes its bytes to the leader. Without a leader, new connections are not read, so that the
- * calls of their clients wait.
+ * Gives each connection to the gateway of the present role, or pipes it to the leader. While there is neither, new
+ * connections are not read, so that the calls of their clients wait.
  */
-export class MemberGrpc {
+export class ConnectionRouter implements Router {
   readonly #parts: Parts
   readonly #peerParts: PeerParts
-  /** Held connections. Like `#pipes`, they count in the budget. */
+  /** Like `#pipes`, they count in the budget. */
   readonly #held = new Set<Held>()
-  readonly #pipes = new Map<Pipe, GrpcLeader>()
-  #gateway: LeaderGateway | undefined
-  #leader: 'self' | GrpcLeader | undefined
+  readonly #pipes = new Map<Pipe, RemoteLeader>()
+  #leader: Leader
   #isClosed = false
 
   constructor(parts: Parts) {
-    const { budget, host, turn } = parts
+    const { budget, group, host, turn } = parts
     this.#parts = parts
+    this.#leader = group ? undefined : 'self'
     const log = new SparseLog(host.log, host.clock)
     this.#peerParts = { clock: host.clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, budget }
   }
 
   get connectionCount(): number {
-    return this.#held.size + this.#pipes.size + (this.#gateway?.connectionCount ?? 0)
+    return this.#held.size + this.#pipes.size
   }
 
-  /** Whether no client of this leader is left. */
-  get isDrained(): boolean {
-    return (this.#gateway?.connectionCount ?? 0) === 0
-  }
-
-  /** Takes a connection of the gRPC port, which has not been started. */
-  accept(connection: Connection): void {
+  accept(connection: Connection, isRelayed: boolean): void {
+    const { host, slot } = this.#parts
     if (this.#isClosed) connection.destroy()
-    else if (this.#leader === 'self' && this.#gateway) this.#gateway.accept(connection)
-    else this.#hold(connection)
+    else if (this.#leader !== 'self' || !slot.gateway) this.#hold(connection, isRelayed)
+    // a relayed connection would deliver its first bytes during `start`
+    else slot.gateway.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
   }
 
-  /** Takes a connection on which another member passes on a client. It is never passed on again. */
-  acceptRelayed(connection: Connection): void {
-    if (this.#leader === 'self' && this.#gateway)
-      this.#gateway.accept(new HeldConnection(connection, this.#parts.host.clock))
-    else connection.destroy()
-  }
-
-  /** Called when the broker of this member begins to lead. */
-  leads(gateway: LeaderGateway): void {
-    this.#gateway = gateway
-  }
-
-  /** Called at a hand-over. The clients of this leader get their responses, and connect again. */
-  drain(): void {
-    void this.#gateway?.drain()
-  }
-
-  /** Called before the broker of this member is closed. No call gets a response from it any more. */
-  closes(): void {
-    this.#gateway?.abandon()
-    this.#gateway = undefined
-  }
-
-  /** Gives new connections to this leader from now on. */
-  route(leader: 'self' | GrpcLeader | undefined): void {
-    if (leader === this.#leader) return
+  route(leader: Leader): void {
+    if (!this.#parts.group) return
     this.#leader = leader
     this.#endFormerPipes()
-    this.#settleAll()
+    this.tick()
   }
 
-  /** Called several times per second. */
   tick(): void {
     if (this.#leader === undefined) this.#endFormerPipes()
-    this.#settleAll()
+    for (const held of this.#held) this.#settle(held)
   }
 
-  /** Closes all connections. Calls that this member serves itself get their responses first. */
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true
     for (const held of this.#held) this.#drop(held)
     for (const pipe of this.#pipes.keys()) pipe.end()
-    await this.#gateway?.close()
   }
 
   /** A leader that hands over still responds to the calls under way, and then closes its connections itself. */
@@ -130,56 +89,69 @@ export class MemberGrpc {
     for (const [pipe, leader] of this.#pipes) if (present ? leader !== present : !leader.isHeard) pipe.end()
   }
 
-  #hold(connection: Connection): void {
+  #hold(given: Connection, isRelayed: boolean): void {
     const { clock, log } = this.#peerParts
-    const reason = this.#parts.budget.admit(connection.remote.host)
+    const reason = this.#parts.budget.admit(given.remote.host)
     if (reason !== undefined) {
-      log.warn({ peer: connection.remote, reason }, 'too many connections; rejected new ones')
-      connection.destroy()
+      log.warn({ peer: given.remote, reason }, 'too many connections; rejected new ones')
+      given.destroy()
       return
     }
-    const held = {
-      connection: new HeldConnection(connection, clock),
-      sinceMs: clock.monoMs(),
-      isCalling: false,
-    }
+    const connection = new HeldConnection(given, clock)
+    const held = { connection, sinceMs: clock.monoMs(), isRelayed, isPending: false }
     this.#held.add(held)
     this.#settle(held)
   }
 
-  #settleAll(): void {
-    for (const held of this.#held) this.#settle(held)
+  #settle(held: Held): void {
+    const { group, host, protocol, slot } = this.#parts
+    const leader = this.#leader
+    const isLate = host.clock.monoMs() - held.sinceMs >= (protocol.listener.waitMsMax ?? WAIT_MS_MAX)
+    if (leader === 'self' && slot.hasRole) this.#serve(held)
+    else if (held.connection.isClosed || held.isRelayed || isLate) this.#drop(held)
+    else if (leader !== undefined && leader !== 'self') this.#proxy(held, leader)
+    else if (group && !group.waitsForLeader) this.#drop(held)
   }
 
-  #settle(held: Held): void {
-    const { clock, log } = this.#peerParts
-    const leader = this.#leader
-    if (leader === 'self' && this.#gateway) {
+  #serve(held: Held): void {
+    const { slot } = this.#parts
+    if (slot.gateway) {
       this.#forget(held)
-      this.#gateway.accept(held.connection)
-    } else if (held.connection.isClosed || clock.monoMs() - held.sinceMs >= HOLD_MS_MAX) this.#drop(held)
-    else if (leader === undefined || leader === 'self') {
-      if (!this.#parts.isPatient()) this.#drop(held)
-    } else if (!leader.hasGrpc) {
-      log.warn(
-        {},
-        'closed the connection of a 5.x client: the leader has no gRPC. Update it, or set its grpcServerMode',
-      )
-      this.#drop(held)
-    } else if (!held.isCalling) this.#call(held, leader)
+      slot.gateway.accept(held.connection)
+    } else if (!held.isPending) void this.#load(held)
+  }
+
+  async #load(held: Held): Promise<void> {
+    const { slot } = this.#parts
+    held.isPending = true
+    await slot.demand()
+    held.isPending = false
+    if (!this.#held.has(held)) return
+    if (slot.hasRole && !slot.gateway) this.#drop(held)
+    else this.#settle(held)
   }
 
   /** After a failure, the next tick tries again. */
-  #call(held: Held, leader: GrpcLeader): void {
-    held.isCalling = true
-    leader.connectGrpc(held.connection, (upstream) => {
-      held.isCalling = false
-      if (upstream && leader === this.#leader && this.#held.delete(held)) this.#pipe(held, upstream, leader)
-      else upstream?.destroy()
-    })
+  #proxy(held: Held, leader: RemoteLeader): void {
+    const { listener, name, title } = this.#parts.protocol
+    if (!leader.ports[name]?.servesRelayed) {
+      this.#peerParts.log.warn(
+        {},
+        `closed the connection of a client: the leader has no ${title}. Update it, or set its ${listener.modeSetting ?? listener.portSetting}`,
+      )
+      this.#drop(held)
+    } else if (!held.isPending) {
+      const { local, remote } = held.connection
+      held.isPending = true
+      leader.connect({ local, remote, protocol: name }, (upstream) => {
+        held.isPending = false
+        if (upstream && leader === this.#leader && this.#held.delete(held)) this.#pipe(held, upstream, leader)
+        else upstream?.destroy()
+      })
+    }
   }
 
-  #pipe({ connection }: Held, upstream: Connection, leader: GrpcLeader): void {
+  #pipe({ connection }: Held, upstream: Connection, leader: RemoteLeader): void {
     const { budget } = this.#parts
     const onClosed = (): void => {
       this.#pipes.delete(pipe)

@@ -1,47 +1,32 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { RELEASE } from '../../base/release.ts'
-import type { FrameLink } from '../../replication/raft/links/frame-link.ts'
-import type { MemberReport } from '../../replication/raft/links/member-report.ts'
-import { Peer } from '../../replication/raft/links/peer.ts'
-import { ticksOf } from '../../replication/raft/timing.ts'
 import { groupPortsOf, listedAddressOf } from './group-ports.ts'
 
-const OWN = { name: 'n1', address: { host: '10.0.0.2', port: 8081 } }
+type Member = Parameters<typeof groupPortsOf>[0][number]
 
-/** A connected member. `close` ends its connection. */
-function peerOf(name: string, grpcAddress: string): Peer & { close(): void } {
-  const peer = new Peer(name, '')
-  const link = { isHeard: true, destroy: (): void => peer.unlink(link) } as FrameLink
-  peer.link(link, { name, address: '', instance: '', shared: {}, release: RELEASE })
-  peer.take({ grpcAddress } as MemberReport)
-  return Object.assign(peer, { close: () => link.destroy() })
+function memberOf(name: string, address: string, state: Partial<Member> = {}): Member {
+  const ports = { grpc: { address, directAddress: '', servesRelayed: true } }
+  return { name, ports, isSelf: false, isHeard: true, hasSeat: true, hasFallenSilent: false, ...state }
 }
 
-function hostsOf(
-  peers: readonly Peer[],
-  own: Parameters<typeof groupPortsOf>[0] = OWN,
-): string[] | undefined {
-  return groupPortsOf(own, peers)?.addresses.map(({ host }) => host)
+function hostsOf(others: readonly Member[], own = '10.0.0.2:8081'): string[] | undefined {
+  return groupPortsOf([...others, memberOf('n1', own, { isSelf: true })])?.addresses.map(({ host }) => host)
 }
 
 describe('groupPortsOf', () => {
-  it('lists the members by name, also one that has ended, but none that has fallen silent', () => {
-    const peers = [peerOf('n2', '10.0.0.3:8081'), peerOf('n0', '10.0.0.1:8081')]
-    peers[0]?.close()
-    assert.deepEqual(hostsOf(peers), ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
-    for (let tick = 0; tick < ticksOf(4000); tick++) for (const peer of peers) peer.tick()
-    assert.deepEqual(hostsOf(peers), ['10.0.0.2', '10.0.0.3'])
-    peers[1]?.take({ grpcAddress: '10.0.0.1:8081' } as MemberReport)
-    assert.equal(hostsOf(peers)?.length, 3)
+  it('lists the members by name, also one that has ended, but none that has fallen silent or has no seat', () => {
+    const ended = memberOf('n2', '10.0.0.3:8081', { isHeard: false })
+    assert.deepEqual(hostsOf([ended, memberOf('n0', '10.0.0.1:8081')]), ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
+    for (const state of [{ hasFallenSilent: true }, { hasSeat: false }])
+      assert.deepEqual(hostsOf([ended, memberOf('n0', '10.0.0.1:8081', state)]), ['10.0.0.2', '10.0.0.3'])
   })
 
   it('lists several addresses only if they are IP addresses of one family', () => {
-    const peers = [peerOf('n0', '[fd00::1]:8081'), peerOf('n2', 'mq3:8081'), peerOf('n3', '')]
-    assert.deepEqual(hostsOf(peers), ['10.0.0.2'])
-    assert.deepEqual(hostsOf(peers, { name: 'n1', address: { host: 'mq2', port: 8081 } }), ['mq2'])
-    assert.deepEqual(hostsOf(peers, { name: 'n1', address: undefined }), ['fd00::1'])
-    assert.equal(hostsOf([], { name: 'n1', address: undefined }), undefined)
+    const others = [memberOf('n0', '[fd00::1]:8081'), memberOf('n2', 'mq3:8081'), memberOf('n3', '')]
+    assert.deepEqual(hostsOf(others), ['10.0.0.2'])
+    assert.deepEqual(hostsOf(others, 'mq2:8081'), ['mq2'])
+    assert.deepEqual(hostsOf(others, ''), ['fd00::1'])
+    assert.equal(hostsOf([], ''), undefined)
   })
 })
 

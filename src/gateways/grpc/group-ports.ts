@@ -1,10 +1,12 @@
-import type { Advertised } from '../../cluster/process-parts.ts'
-import { isIP } from 'node:net'
+import { type PortState } from '../contract/service.ts'
+import { type ClusterNode } from '../../cluster/cluster-node.ts'
+import { type Advertised } from '../../cluster/process-parts.ts'
+import { isIP } from '../../base/host/ip-version.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
-import type { Peer } from '../../replication/raft/links/peer.ts'
-import { directGrpcOf, type GrpcPort } from '../../server/grpc/grpc-port.ts'
+
+type Member = Pick<ClusterNode, 'hasFallenSilent' | 'hasSeat' | 'isHeard' | 'isSelf' | 'name' | 'ports'>
 
 /** A member with the address of its gRPC port. */
 interface Listed {
@@ -21,7 +23,7 @@ interface Listed {
  */
 export function listedAddressOf(
   { direct, host, ip }: Advertised,
-  { advertised }: Pick<GrpcPort, 'advertised'>,
+  { advertised }: Pick<PortState, 'advertised'>,
 ): Endpoint | undefined {
   if (advertised?.host === 'localhost' && (direct || host !== 'localhost'))
     return { ...advertised, host: '127.0.0.1' }
@@ -29,10 +31,18 @@ export function listedAddressOf(
   return { host: isLoopback(ip) && !isLoopback(host) ? host : ip, port: advertised.port }
 }
 
+/**
+ * The gRPC address of a broker in its own network. Undefined if it has none besides the one that clients get.
+ * @param direct see `BrokerSettings`
+ */
+export function directGrpcOf(direct: Endpoint | undefined, { endpoint }: Pick<PortState, 'endpoint'>): Endpoint | undefined {
+  return direct && endpoint && !isLoopback(direct.host) ? { host: direct.host, port: endpoint.port } : undefined
+}
+
 /** Returns the gRPC address in the members' network. Undefined if clients get that address anyway. */
 export function listedDirectOf(
   { direct }: Advertised,
-  port: Pick<GrpcPort, 'endpoint'>,
+  port: Pick<PortState, 'endpoint'>,
 ): Endpoint | undefined {
   return direct && listedAddressOf(direct, { advertised: directGrpcOf(direct, port) })
 }
@@ -40,21 +50,16 @@ export function listedDirectOf(
 /**
  * The gRPC ports of a group, as its leader sees them. Clients open new connections when the list changes. So a
  * member whose process has ended stays in it, and one that has fallen silent does not: clients would wait for it.
- * @param own the leader
- * @param peers the other members that have a seat
  */
-export function groupPortsOf(
-  own: Omit<Listed, 'isRunning'> & { readonly direct?: Endpoint | undefined },
-  peers: readonly Peer[],
-): GrpcPorts | undefined {
-  const others = peers.filter(({ hasFallenSilent }) => !hasFallenSilent)
-  const portsBy = (address: Endpoint | undefined, field: AddressField): GrpcPorts | undefined =>
-    portsOf([{ name: own.name, address, isRunning: true }, ...others.map((peer) => listedOf(peer, field))])
-  const [ports, direct] = [portsBy(own.address, 'grpcAddress'), portsBy(own.direct, 'directGrpcAddress')]
+export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
+  const others = nodes.filter(({ hasFallenSilent, hasSeat, isSelf }) => !isSelf && hasSeat && !hasFallenSilent)
+  const members = [...nodes.filter(({ isSelf }) => isSelf), ...others]
+  const portsBy = (field: AddressField): GrpcPorts | undefined => portsOf(members.map((each) => listedOf(each, field)))
+  const [ports, direct] = [portsBy('address'), portsBy('directAddress')]
   return ports && { ...ports, ...(direct && { direct }) }
 }
 
-type AddressField = 'grpcAddress' | 'directGrpcAddress'
+type AddressField = 'address' | 'directAddress'
 
 function portsOf(members: Listed[]): GrpcPorts | undefined {
   const running = members.find(({ address, isRunning }) => address && isRunning)?.address
@@ -67,10 +72,7 @@ function portsOf(members: Listed[]): GrpcPorts | undefined {
   return { addresses, running }
 }
 
-function listedOf({ isHeard, lastReport, name }: Peer, field: AddressField): Listed {
-  return {
-    name,
-    address: lastReport?.[field] ? endpointOf(lastReport[field]) : undefined,
-    isRunning: isHeard,
-  }
+function listedOf({ isHeard, isSelf, name, ports }: Member, field: AddressField): Listed {
+  const address = ports?.grpc?.[field]
+  return { name, address: address ? endpointOf(address) : undefined, isRunning: isSelf || isHeard }
 }

@@ -219,7 +219,7 @@ describe('the end of a gateway', () => {
       entries: [{ ...got?.systemProperties }],
     })
     await grpc.until(() => held.length > 0)
-    grpc.gateway.abandon()
+    grpc.gateway.abort()
     held.shift()?.()
     assert.deepEqual((await grpc.settled(ack.ended)).responses, [])
   })

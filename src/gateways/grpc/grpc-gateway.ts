@@ -1,3 +1,4 @@
+import { type Gateway } from '../contract/gateway.ts'
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -13,12 +14,11 @@ import { ReceiveCalls } from './receive/receive.ts'
 import { Routes } from './routes.ts'
 import { SendCalls } from './send/send.ts'
 
-/** Serves the 5.x clients of a broker. Its owner listens, and passes the connections in. */
-export class GrpcGateway {
+/** Serves the 5.x clients of a broker. */
+export class GrpcGateway implements Gateway {
   readonly #server: ConnectionServer<GrpcConnection>
   readonly #dispatcher: Dispatcher
   readonly #renewal: ReceiptRenewal
-  #isOver = false
 
   constructor(broker: Broker, given: GrpcParts) {
     const { authority, budget, cluster, settings, turn } = given
@@ -73,8 +73,7 @@ export class GrpcGateway {
 
   /** Serves a connection that has not been started, if the budget admits it. */
   accept(connection: Connection): void {
-    if (this.#isOver) connection.destroy()
-    else this.#server.accept(connection)
+    this.#server.accept(connection)
   }
 
   /** Handles a call that another broker has checked. Its errors are part of the response. */
@@ -82,24 +81,15 @@ export class GrpcGateway {
     return this.#dispatcher.forwarded(call)
   }
 
-  /**
-   * Asks the present clients to connect again, ends their long polls, and closes each connection when its
-   * calls have their responses. New connections are still served.
-   */
-  drain(): Promise<void> {
-    return this.#server.finishAll()
-  }
-
-  /** Closes all connections at once. No call gets a response any more. */
-  abandon(): void {
-    for (const connection of this.#server.connections.values()) connection.destroy()
-    void this.close()
-  }
-
-  /** Same as `drain`, but for good. */
-  close(): Promise<void> {
-    this.#isOver = true
+  /** Asks the clients to connect again. Messages that an ended long poll has not delivered become visible soon. */
+  async drain(): Promise<void> {
+    await this.#server.close()
     this.#renewal.stop()
-    return this.#server.close()
+  }
+
+  abort(): void {
+    for (const connection of this.#server.connections.values()) connection.destroy()
+    this.#renewal.stop()
+    void this.#server.close()
   }
 }

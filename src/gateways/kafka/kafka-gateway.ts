@@ -1,3 +1,4 @@
+import { type Gateway } from '../contract/gateway.ts'
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -13,8 +14,8 @@ import type { KafkaParts } from './kafka-parts.ts'
 /** Kafka's connections.max.idle.ms. Its clients close their own idle connections a minute earlier. */
 const IDLE_MS_MAX = 600_000
 
-/** Serves the Kafka clients of a broker. Its owner listens, and passes the connections in. */
-export class KafkaGateway {
+/** Serves the Kafka clients of a broker. */
+export class KafkaGateway implements Gateway {
   readonly #server: ConnectionServer<KafkaConnection>
   readonly #features: readonly Feature[]
   /** Handles a call that a follower has passed on. See `handleForwarded`. */
@@ -50,8 +51,7 @@ export class KafkaGateway {
 
   /** Serves a connection that has not been started, if the budget admits it. */
   accept(connection: Connection): void {
-    if (this.#isOver) connection.destroy()
-    else this.#server.accept(connection)
+    this.#server.accept(connection)
   }
 
   /** Closes the present connections when they have their responses, so that their clients ask another broker. */
@@ -60,13 +60,13 @@ export class KafkaGateway {
   }
 
   /** Closes all connections at once. No call gets a response any more. */
-  abandon(): void {
+  abort(): void {
     for (const connection of this.#server.connections.values()) connection.destroy()
-    void this.close()
+    void this.drain()
   }
 
   /** Ends the waiting calls, and closes each connection when the others have their responses. */
-  close(): Promise<void> {
+  drain(): Promise<void> {
     if (!this.#isOver) for (const feature of this.#features) feature.stop?.()
     this.#isOver = true
     return this.#server.close()

@@ -1,21 +1,23 @@
+import { type MemberPort } from './member/member-port.ts'
+import { type BrokerConfigPort } from '../contract/management.ts'
+import { type Gateway } from '../contract/gateway.ts'
 import { readableQueuesOf } from './clients/topic-queues.ts'
 import { peerHandlers } from './clients/peer-requests.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { Authority } from '../../auth/authority.ts'
-import type { Endpoint } from '../../base/host.ts'
+import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
-import type { RemotingConnection, RequestSink } from '../../remoting/remoting-connection.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { brokerInfoHandlers } from './admin/broker-info.ts'
 import { coldReadHandlers } from './admin/cold-read-requests.ts'
-import { type BrokerConfigPort, brokerConfigHandlers } from './admin/config-requests.ts'
+import { brokerConfigHandlers } from './admin/config-requests.ts'
 import { groupHandlers } from './admin/groups.ts'
 import { importHandlers } from './admin/import-requests.ts'
 import { messageHandlers } from './admin/messages.ts'
@@ -79,12 +81,12 @@ export interface RocketmqGatewayParts {
   readonly audit: AuditParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
   readonly extendedFacts?: () => Readonly<Record<string, string>>
-  /** The connections of a `MemberPort` that listens instead of this gateway, and passes requests to `requests`. */
-  readonly connections?: ReadonlyMap<number, RemotingConnection> | undefined
+  /** Set at a Raft member. It has the connections instead of this gateway, and passes their requests in. */
+  readonly memberPort?: MemberPort | undefined
 }
 
 /** The RocketMQ gateway of a broker: handles the remoting protocol on the main port and the VIP port. */
-export class RocketmqGateway {
+export class RocketmqGateway implements Gateway {
   readonly channels: ClientChannels
   readonly #broker: Broker
   readonly #dispatcher: RequestDispatcher
@@ -92,6 +94,7 @@ export class RocketmqGateway {
   readonly #cluster: Cluster
   readonly #sources: Sources
   readonly #statics: StaticTopics
+  readonly #memberPort: MemberPort | undefined
 
   constructor(broker: Broker, parts: RocketmqGatewayParts) {
     const { turn, budget, cluster } = parts
@@ -100,7 +103,7 @@ export class RocketmqGateway {
     broker.quotas.onChange(() => this.#quotasChanged())
     const { clock, net, log } = broker.host
     this.#dispatcher = new RequestDispatcher(new SparseLog(log, clock))
-    if (broker.settings.isSlave && !parts.connections) this.#dispatcher.role = new SlaveGuard(broker)
+    if (broker.settings.isSlave && !parts.memberPort) this.#dispatcher.role = new SlaveGuard(broker)
     this.#dispatcher.longRequests = broker.longRequests
     this.#dispatcher.bodyBytesMax = (code) =>
       MESSAGE_BODIES.has(code) ? Number.POSITIVE_INFINITY : CLIENT_BODY_BYTES_MAX
@@ -113,13 +116,16 @@ export class RocketmqGateway {
       budget,
       onClosed: ({ id }) => broker.connectionClosed(id),
     })
-    this.channels = new ClientChannels(parts.connections ?? this.#server.connections)
+    this.channels = new ClientChannels(parts.memberPort?.server.connections ?? this.#server.connections)
     const { client, placements, registration } = cluster
     this.#statics = new StaticTopics(broker, { client, placements, dispatcher: this.#dispatcher })
     registration.onAnnounce = () => this.#statics.start()
     this.#sources = parts.audit.sources
     this.#audit(parts.audit)
     this.#addHandlers(parts)
+    this.#memberPort = parts.memberPort
+    this.#memberPort?.opened({ requests: this.#dispatcher, connectionClosed: (id) => broker.connectionClosed(id) })
+    if (!this.#memberPort) this.#server.watch()
     this.#quotasChanged()
   }
 
@@ -144,30 +150,33 @@ export class RocketmqGateway {
     })
   }
 
-  get requests(): RequestSink {
-    return this.#dispatcher
-  }
-
   /** Request codes that have a handler. */
   get codes(): number[] {
     return this.#dispatcher.codes
   }
 
-  /**
-   * Starts to listen.
-   * @returns the address with the actual port
-   * @throws MqError portTaken
-   */
-  async listen(at: Endpoint): Promise<Endpoint> {
-    return this.#server.listen(at)
+  get connectionCount(): number {
+    return this.#server.connections.size
+  }
+
+  accept(connection: Connection): void {
+    this.#server.accept(connection)
   }
 
   /** Completes waiting requests and closes all connections. */
-  async close(): Promise<void> {
+  async drain(): Promise<void> {
     this.#statics.stop()
     this.#dispatcher.isShuttingDown = true
     this.#broker.refuseWaiting()
     await this.#server.close()
+  }
+
+  abort(): void {
+    this.#statics.stop()
+    this.#memberPort?.closes()
+    for (const connection of this.#server.connections.values()) connection.destroy()
+    this.#dispatcher.isShuttingDown = true
+    if (!this.#memberPort) void this.#server.close()
   }
 
   #audit(parts: AuditParts): void {

@@ -21,21 +21,6 @@ export const EXTENDED_INFO = 'extended'
 /** Prefix of keys in the runtime info of a TernMQ broker: `clients:grpc:GO` has the number of such clients. */
 export const CLIENTS_INFO = 'clients:'
 
-/** Key in the runtime info of a TernMQ broker: `host:port` for 5.x clients. Missing if gRPC is off. */
-export const GRPC_ADDRESS_INFO = 'grpcAddress'
-
-/** Key in the runtime info of a TernMQ broker: the marks of the last probes at its port for gRPC, joined by spaces. */
-export const GRPC_MARKS_INFO = 'grpcProbeMarks'
-
-/** Key in the runtime info of a TernMQ broker: `host:port` for Kafka clients. Missing if it has no such port. */
-export const KAFKA_ADDRESS_INFO = 'kafkaAddress'
-
-/** Like `GRPC_MARKS_INFO`, for the Kafka port. */
-export const KAFKA_MARKS_INFO = 'kafkaProbeMarks'
-
-/** Key in the runtime info of a TernMQ broker: some topics that it refuses to Kafka clients, joined by spaces. */
-export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
-
 /** Key in the runtime info of a TernMQ broker: `host:port` that it registers. */
 export const ADVERTISED_INFO = 'advertisedAddress'
 
@@ -47,9 +32,6 @@ export const PERMISSION_INFO = 'brokerPermission'
 
 /** Key in the runtime info of a TernMQ broker: its release. */
 export const TERNMQ_VERSION_INFO = 'ternmqVersion'
-
-/** Key in the runtime info of a TernMQ broker: why gRPC is off. */
-export const GRPC_OFF_INFO = 'grpcOffReason'
 
 /**
  * NameServer namespace for brokers that cannot register because another broker has the same name.

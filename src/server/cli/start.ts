@@ -1,3 +1,5 @@
+import { type StartedPort } from './startup-banner.ts'
+import { hasMainPort, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { pino } from 'pino'
@@ -37,7 +39,7 @@ import { ProcessStop } from './process-stop.ts'
 import { recordsDirOf, ServerRecords } from './server-records.ts'
 import { ServerStreams } from './server-streams.ts'
 import { startFailureText } from './start-failure.ts'
-import { reportStart } from './start-report.ts'
+import { endpointsOf, reportStart } from './start-report.ts'
 
 /** After the store was lost, time to send responses that refuse messages. */
 const REFUSALS_MS = 100
@@ -168,7 +170,7 @@ async function startParts(all: Starting): Promise<void> {
     hasNamesrv,
     hasBroker,
     hasOwnBrokers: parts.hasBroker,
-    hasGrpc: true,
+    hasDefaultPorts: true,
     hasAlerts: true,
     siblings,
     onFailed,
@@ -254,7 +256,7 @@ function handshakesOf({ clock, log }: Host, { tls }: System): TlsHandshakes | un
 
 /** Tells the user or the supervisor what has been started. */
 async function announceStart(
-  { config: { values }, log, output, running }: Starting,
+  { config: { protocols, values }, log, output, running }: Starting,
   system: System,
   plans: readonly BrokerPlan[],
 ): Promise<void> {
@@ -264,29 +266,22 @@ async function announceStart(
   const { brokerEndpoint: broker, namesrvEndpoint: namesrv } = system
   const http = running.http?.endpoint
   const startMs = Math.round(process.uptime() * 1000)
-  const { advertised, endpoint: grpc, offReason } = system.grpcPort
-  const grpcAddress = advertised ? endpointText(advertised) : ''
-  const grpcEndpoints = running.supervisor?.grpcAddresses.join(';') ?? grpcAddress
-  const grpcOffReason = broker && offReason
-  const kafka = system.kafkaPort?.endpoint
-  const kafkaAddress = system.kafkaPort?.address ?? ''
-  const servers = {
-    advertised: advertisedText(values, system, plans),
-    namesrv,
-    broker,
-    http,
-    grpc,
-    grpcEndpoints,
-    grpcOffReason,
-    kafka,
-    kafkaServers: running.supervisor?.kafkaAddresses.join(',') ?? kafkaAddress,
-    members,
-  }
+  const ports = protocols
+    .filter((protocol) => !hasMainPort(protocol))
+    .map((protocol) => startedPort(protocol, system, running))
+  const servers = { advertised: advertisedText(values, system, plans), namesrv, broker, http, ports, members }
   const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
-  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, grpc, kafka, http }, 'listening')
+  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, ...endpointsOf(ports), http }, 'listening')
   else reportStart(started, log, output)
-  if (process.connected) process.send?.({ grpcAddress, kafkaAddress } satisfies BrokerStarted)
+  const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
+  if (process.connected) process.send?.({ addresses } satisfies BrokerStarted)
+}
+
+function startedPort(protocol: Protocol, { listeners }: System, { supervisor }: Running): StartedPort {
+  const { address = '', endpoint, offReason } = listeners?.port(protocol.name) ?? {}
+  const addresses = supervisor?.addressesOf(protocol.name).join(protocol.listener.shown?.separator) ?? address
+  return { protocol, endpoint, addresses, offReason }
 }
 
 /** The addresses that clients get. For several brokers, only if the settings name them. */
@@ -324,14 +319,17 @@ function recordServer({ config: { values }, log, parts: { hasBroker, hasNamesrv 
 }
 
 /** Warns about settings with which clients cannot find the server. */
-function warnOfPorts({ config: { sources, values }, log, parts }: Starting): void {
+function warnOfPorts({ config: { protocols, sources, values }, log, parts }: Starting): void {
   if (parts.hasBroker && !parts.hasNamesrv && values.namesrvAddr === '')
     log.warn({}, 'no NameServer is set, so clients cannot find this broker: add -n host:9876')
-  if (values.advertisedKafkaAddress !== '' && sources.get('kafkaListenPort') === 'default')
-    log.warn(
-      {},
-      'advertisedKafkaAddress has no effect, so Kafka clients cannot connect: set kafkaListenPort too',
-    )
+  for (const { clients, listener } of protocols) {
+    const { address, port } = listenerValues(listener, values)
+    if (address !== '' && port < 0 && sources.get(listener.portSetting) === 'default')
+      log.warn(
+        {},
+        `${listener.addressSetting} has no effect, so ${clients} cannot connect: set ${listener.portSetting} too`,
+      )
+  }
   if (!parts.hasBroker && sources.get('listenPort') !== 'default' && sources.get('namesrvPort') === 'default')
     log.warn(
       {},

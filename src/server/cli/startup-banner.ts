@@ -1,3 +1,4 @@
+import { type Protocol } from '../../gateways/contract/protocol.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
 import { RELEASE } from '../../base/release.ts'
@@ -7,6 +8,16 @@ import { dialText } from '../config/addresses.ts'
 import type { Config } from '../config/settings.ts'
 import type { BrokerPlan } from '../system/broker-plans.ts'
 
+/** The port of a protocol after the start. */
+export interface StartedPort {
+  readonly protocol: Protocol
+  /** Where this process listens. */
+  readonly endpoint: Endpoint | undefined
+  /** `host:port` of each broker, joined as its clients expect. Empty if there is none. */
+  readonly addresses: string
+  readonly offReason: string | undefined
+}
+
 /** What has been started. */
 export interface Started {
   readonly config: Config
@@ -15,15 +26,8 @@ export interface Started {
   readonly http: Endpoint | undefined
   /** `host:port` that clients get for each broker, joined by `;`. */
   readonly advertised?: string | undefined
-  /** The port for 5.x clients. */
-  readonly grpc?: Endpoint | undefined
-  /** What they connect to: `host:port` of each broker, joined by `;`. Empty if there is none. */
-  readonly grpcEndpoints?: string
-  readonly grpcOffReason?: string | undefined
-  /** The port for Kafka clients. */
-  readonly kafka?: Endpoint | undefined
-  /** `bootstrap.servers` for Kafka clients. Empty without a Kafka port. */
-  readonly kafkaServers?: string
+  /** The protocols besides that of the main port. */
+  readonly ports: readonly StartedPort[]
   /** The members of `--replicas`. Default: none. */
   readonly members?: readonly BrokerPlan[]
   /** Time from the start of the process to the open ports. */
@@ -38,10 +42,8 @@ export function startupBanner({
   broker,
   config,
   registrationProblem,
-  grpcEndpoints,
-  grpcOffReason,
   http,
-  kafkaServers,
+  ports,
   members = [],
   namesrv,
   startMs,
@@ -52,9 +54,7 @@ export function startupBanner({
   pushAll(rows, members.map(memberRow))
   if (advertised && advertised !== (broker && endpointText(broker)))
     rows.push(['advertised', `${advertised} (clients get this from the NameServer, and must reach it)`])
-  if (grpcEndpoints) rows.push(['gRPC', `${grpcEndpoints} (for 5.x clients)`])
-  else if (grpcOffReason) rows.push(['gRPC', `off: ${grpcOffReason}`])
-  if (kafkaServers) rows.push(['Kafka', `${kafkaServers} (bootstrap.servers)`])
+  pushAll(rows, ports.flatMap(portRows))
   const dashboard = dashboardAddress({ config, http })
   if (dashboard) rows.push(['dashboard', dashboard])
   if (http) rows.push(['HTTP', `http://${endpointText(http)}/healthz, /readyz, /metrics`])
@@ -76,6 +76,12 @@ export function dashboardAddress({ config, http }: Pick<Started, 'config' | 'htt
   const hasTls = tlsServerCertPath !== '' && tlsServerMode !== 'disabled'
   const isHttps = tlsServerMode === 'enforcing' || (hasTls && !isLoopback(http.host))
   return `${isHttps ? 'https' : 'http'}://${dialText(http, config)}`
+}
+
+function portRows({ addresses, offReason, protocol }: StartedPort): (readonly [string, string])[] {
+  const { clients, listener, title } = protocol
+  if (addresses !== '') return [[title, `${addresses} (${listener.shown?.hint ?? `for ${clients}`})`]]
+  return offReason ? [[title, `off: ${offReason}`]] : []
 }
 
 function brokerRows(broker: Endpoint, config: Config): (readonly [string, string])[] {

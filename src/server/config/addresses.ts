@@ -1,4 +1,6 @@
 import type { Advertised } from '../../cluster/process-parts.ts'
+import { protocols } from '../protocols.ts'
+import { listenerValues } from '../../gateways/contract/protocol.ts'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { messageOf, MqError } from '../../base/errors.ts'
@@ -9,16 +11,6 @@ import type { Config } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
 const LOOKUP_MS_MAX = 3000
-
-const PORT_NAMES = [
-  'listenPort',
-  'haListenPort',
-  'namesrvDirectPort',
-  'httpPort',
-  'grpcServerPort',
-  'kafkaListenPort',
-] as const
-type PortName = (typeof PORT_NAMES)[number]
 
 /** Warns if any client counts as a load balancer. */
 export function warnOfOpenProxyRange({ proxyProtocolAddresses }: Config, log: Logger): void {
@@ -36,21 +28,14 @@ export function isOpenToOthers(config: Config): boolean {
   return !isLoopback(bindAddress) || (proxyProtocolAddresses !== '' && outerSettingOf(config) !== undefined)
 }
 
-const ADDRESS_NAMES = [
-  'advertisedAddress',
-  'advertisedGrpcAddress',
-  'advertisedKafkaAddress',
-  'brokerIP1',
-] as const
-type AddressName = (typeof ADDRESS_NAMES)[number]
-
 /** The first setting that names a host beyond loopback, as `brokerIP1 10.0.0.1`. */
-export function outerSettingOf(config: Pick<Config, AddressName>): string | undefined {
-  const name = ADDRESS_NAMES.find(
-    (each) =>
-      config[each] !== '' && !isLoopback(each === 'brokerIP1' ? config[each] : endpointOf(config[each]).host),
-  )
-  return name && `${name} ${config[name]}`
+export function outerSettingOf(config: Config): string | undefined {
+  for (const { listener } of protocols) {
+    const { address } = listenerValues(listener, config)
+    if (address !== '' && !isLoopback(endpointOf(address).host)) return `${listener.addressSetting} ${address}`
+  }
+  const { brokerIP1 } = config
+  return brokerIP1 === '' || isLoopback(brokerIP1) ? undefined : `brokerIP1 ${brokerIP1}`
 }
 
 /**
@@ -77,23 +62,6 @@ export function checkBindAddress(config: Config, isInsecureOpen: boolean): void 
       `clients would connect to ${outer}, but bindAddress ${bindAddress} can only be reached from this machine. ` +
         'Set bindAddress too',
     )
-  }
-}
-
-/**
- * Refuses the same port for two listeners of a broker. Otherwise the second one would report that
- * another program uses it.
- * @throws MqError badSetting
- */
-export function checkPorts(config: Config, isSet: (name: PortName) => boolean): void {
-  const names = new Map<number, PortName>()
-  for (const name of PORT_NAMES) {
-    const port = config[name]
-    if (port <= 0 || !isSet(name)) continue
-    const other = names.get(port)
-    if (other)
-      throw new MqError('badSetting', `${other} and ${name} are both ${port}: choose another port for one`)
-    names.set(port, name)
   }
 }
 

@@ -46,6 +46,7 @@ export function brokerSettingsOf(
     },
     advertised,
     direct: direct && { host: direct.host, port: direct.port },
+    directIp: direct?.ip,
     storeHost,
     get brokerPermission() {
       return config.brokerPermission

@@ -1,3 +1,4 @@
+import { type SettingTable } from '../../gateways/contract/protocol.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { firstFew } from '../../base/written/first-few.ts'
@@ -20,7 +21,7 @@ import {
   isSettingName,
   type SettingName,
   securityNames,
-  settingNames,
+  namesOf,
   settingOf,
 } from './settings.ts'
 
@@ -29,6 +30,8 @@ export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'defa
 
 /** Given settings by their source, as texts. */
 export interface GivenSettings {
+  /** The settings that exist. Default: those of the server and its built-in protocols. */
+  readonly table?: SettingTable
   /** Paths of the two files, for errors. */
   readonly paths: Readonly<Record<'run time' | 'file', string>>
   readonly flags: Readonly<Record<string, string>>
@@ -65,7 +68,7 @@ export function readConfig(
   const inFile = (name: string): string => `in ${placeInFile(name, given)}`
   refuseForeign(given.file, inFile)
   const unknown = [...Object.keys(given.file), ...(given.empty ?? [])].filter(
-    (name) => !isSettingName(name) && !isNamesrvSetting(name),
+    (name) => !isSettingName(name, given.table) && !isNamesrvSetting(name),
   )
   checkNamesrvKeys(given)
   refuseMisspelt(unknown, inFile)
@@ -75,11 +78,11 @@ export function readConfig(
       `ignored unknown settings in ${given.paths.file}: ${firstFew(unknown, withSuggestion).join(', ')}`,
     )
   for (const name of Object.keys(given.flags)) {
-    if (!isSettingName(name)) throw new MqError('badSetting', `unknown setting ${name}`)
+    if (!isSettingName(name, given.table)) throw new MqError('badSetting', `unknown setting ${name}`)
   }
   const config: Partial<Record<SettingName, unknown>> = {}
   const found = new Map<SettingName, SettingSource>()
-  for (const name of settingNames) {
+  for (const name of namesOf(given.table)) {
     const { source, value } = readSetting(name, given, log)
     found.set(name, source)
     config[name] = value
@@ -123,7 +126,7 @@ function warnOfRepeated(given: GivenSettings, log: Logger): void {
 
 /** RocketMQ writes such a change into the file, so people expect that a later edit of the file counts. */
 function warnOfChange(name: SettingName, value: unknown, given: GivenSettings, log: Logger): void {
-  const [changed, written] = [settingOf(name).print(value), given.file[name]]
+  const [changed, written] = [settingOf(name, given.table).print(value), given.file[name]]
   if (written === undefined || unquoted(written.trim()).toLowerCase() === changed.toLowerCase()) return
   log.warn(
     { name },
@@ -154,7 +157,7 @@ export function readSetting<Name extends SettingName>(
     ['file', given.file],
   ]
   const [source, values] = sources.find(([, texts]) => texts[name] !== undefined) ?? ['default']
-  const setting = settingOf(name)
+  const setting = settingOf(name, given.table)
   const text = values?.[name]
   if (text === undefined) return { source, value: setting.fallback as Config[Name] }
   try {
@@ -181,7 +184,7 @@ interface TextSource {
  * @throws MqError badSetting
  */
 function meantText(name: SettingName, parsed: string, from: TextSource): string {
-  const isPath = settingOf(name).isPath ?? false
+  const isPath = settingOf(name, from.given.table).isPath ?? false
   const { backslashes } = from.given
   const isWindows = isWindowsOf(from.given)
   const source = isPath && from.source === 'file' ? backslashes?.[name] : undefined
@@ -216,7 +219,7 @@ function meantSecret(name: SettingName, text: string, { given, source, log }: Te
     if (source === 'file' && given.backslashes?.[name] !== undefined)
       warn('has a single \\, which is not a part of the secret: write \\\\, or remove it')
   }
-  return settingOf(name).keepsQuotes ? text : plain
+  return settingOf(name, given.table).keepsQuotes ? text : plain
 }
 
 function isWindowsOf({ isWindows = process.platform === 'win32' }: GivenSettings): boolean {
@@ -235,11 +238,11 @@ function oddFolder(name: SettingName, text: string, { given, source }: TextSourc
     return 'only one folder is allowed. storePathCommitLog accepts several'
   const { isThere = () => false } = given
   const [before = ''] = text.split('#')
-  if (settingOf(name).isPath && before !== text && !isThere(text) && /[^/]$/.test(before) && isThere(before))
+  if (settingOf(name, given.table).isPath && before !== text && !isThere(text) && /[^/]$/.test(before) && isThere(before))
     return `${before} exists, so this looks like a comment. Comments must be on their own line`
   // Java reads a properties file in this encoding
   const inJava = Buffer.from(text).toString('latin1')
-  const isMoved = settingOf(name).isPath && source === 'file' && inJava !== text
+  const isMoved = settingOf(name, given.table).isPath && source === 'file' && inJava !== text
   if (!isMoved || isThere(text) || !isThere(inJava)) return undefined
   return `RocketMQ reads the file as ISO 8859-1 and has used the folder "${inJava}". Rename that folder`
 }
@@ -307,6 +310,7 @@ function environmentNames(name: SettingName): string[] {
 export function environmentSettings(
   environment: Readonly<Record<string, string | undefined>>,
   log: Logger,
+  table?: SettingTable,
 ): Record<string, string> {
   const found: Record<string, string> = {}
   const given = Object.keys(environment).filter(
@@ -316,7 +320,7 @@ export function environmentSettings(
   )
   if (given.length === 0) return found
   const known = new Set<string>(Object.values(clientVariables))
-  for (const name of settingNames) {
+  for (const name of namesOf(table)) {
     for (const variable of environmentNames(name)) {
       known.add(variable)
       const value = environment[variable]

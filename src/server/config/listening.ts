@@ -1,3 +1,4 @@
+import { protocols } from '../protocols.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { flagName } from './config.ts'
@@ -5,9 +6,8 @@ import type { SettingName } from './settings.ts'
 
 /** Programs that listen on a port by default or by convention. */
 const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
-  [8081, "another TernMQ (its grpcServerPort) or RocketMQ's proxy"],
+  ...protocols.flatMap(({ listener: { usual } }) => (usual ? [[usual.port, usual.holders] as const] : [])),
   [8082, "another TernMQ (its httpPort) or RocketMQ's dashboard"],
-  [9092, 'another TernMQ or Kafka'],
   [10912, 'another TernMQ or RocketMQ (its haListenPort)'],
 ])
 
@@ -15,13 +15,11 @@ const KNOWN_USERS: ReadonlyMap<number, string> = new Map([
 export interface PortUse {
   /** Name in errors: `the NameServer`. */
   readonly what: string
-  /** `port` is the flag of `ternmq dashboard` and `ternmq mcp`. */
-  readonly setting: SettingName | 'port'
+  /** Name of a setting, or `port` for the flag of `ternmq dashboard` and `ternmq mcp`. */
+  readonly setting: string
   /** Default: bindAddress. */
   readonly addressSetting?: SettingName
 }
-
-export const KAFKA_PORT: PortUse = { what: 'the listener for Kafka clients', setting: 'kafkaListenPort' }
 
 /**
  * Listens, and adds the setting to change to errors.

@@ -1,4 +1,6 @@
 import type { Role } from '../../cluster/cluster-config.ts'
+import { protocols } from '../protocols.ts'
+import { type Protocol, type SettingTable } from '../../gateways/contract/protocol.ts'
 import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
@@ -13,7 +15,7 @@ import {
 } from '../../protocol/model/unused-settings.ts'
 import type { SettingSource } from './config.ts'
 import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
-import { type Config, isSettingName, type SettingName, settingNames, settingOf } from './settings.ts'
+import { type Config, isSettingName, type SettingName, namesOf, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'
 
 /** RocketMQ's settings that cannot be changed at run time there either (configBlackList). */
@@ -26,8 +28,11 @@ const BLACK_LIST = ['configBlackList', 'brokerConfigPath', 'rocketmqHome']
  */
 export class LiveConfig {
   readonly values: Config
+  readonly protocols: readonly Protocol[]
+  /** The settings of the server and of `protocols`. */
+  readonly table: SettingTable
   /** Where each value came from at the start. */
-  readonly sources: ReadonlyMap<SettingName, SettingSource>
+  readonly sources: ReadonlyMap<string, SettingSource>
   /** Called with the new values before a requested change. It can refuse the change by an error. */
   onRequest: (values: Partial<Config>) => void = () => undefined
   /** Called for each setting that has changed. */
@@ -47,6 +52,8 @@ export class LiveConfig {
 
   constructor(parts: {
     config: Config
+    /** Default: the built-in ones. */
+    protocols?: readonly Protocol[]
     sources: ReadonlyMap<SettingName, SettingSource>
     disk: Disk
     clock: Clock
@@ -60,6 +67,8 @@ export class LiveConfig {
     role?: BrokerRole | undefined
   }) {
     this.values = { ...parts.config }
+    this.protocols = parts.protocols ?? protocols
+    this.table = settingsWith(this.protocols)
     this.sources = parts.sources
     this.#disk = parts.disk
     this.#clock = parts.clock
@@ -110,17 +119,22 @@ export class LiveConfig {
     for (const [name, value] of Object.entries(this.otherKeys)) {
       if (!maybeSecret(name)) properties[name] = value
     }
-    for (const name of settingNames) {
-      const setting = settingOf(name)
+    for (const name of namesOf(this.table)) {
+      const setting = settingOf(name, this.table)
       if (!setting.isSecret) properties[name] = setting.print(this.values[name])
     }
     return properties
   }
 
+  /** Whether a name is that of a setting, and no secret. */
+  isShown(name: string): boolean {
+    return isSettingName(name, this.table) && !settingOf(name, this.table).isSecret
+  }
+
   /** Like `properties`, for tools: with the unknown keys of changes, and the list of all keys without effect. */
   shown(): Record<string, string> {
     const properties = this.properties()
-    const unused = [...Object.entries(properties), ...this.#unused].filter(([name]) => !isSettingName(name))
+    const unused = [...Object.entries(properties), ...this.#unused].filter(([name]) => !isSettingName(name, this.table))
     return { ...properties, ...shownUnused(unused) }
   }
 
@@ -136,11 +150,11 @@ export class LiveConfig {
     const unknown = new Map<string, string>()
     for (const [name, text] of texts) {
       if (BLACK_LIST.includes(name)) throw new MqError('noPermission', `${name} can only be set at the start`)
-      if (!isSettingName(name)) {
+      if (!isSettingName(name, this.table)) {
         unknown.set(name, text)
         continue
       }
-      const setting = settingOf(name)
+      const setting = settingOf(name, this.table)
       if (!setting.isDynamic) throw new MqError('noPermission', `${name} can only be set at the start`)
       const value = setting.parse(name, text)
       parsed.set(name, value)
@@ -165,12 +179,12 @@ export class LiveConfig {
    * @throws MqError badSetting; the error of the disk
    */
   take(given: object): void {
-    const changed = dynamicOf(given)
+    const changed = dynamicOf(given, this.table)
     const parsed = new Map<SettingName, unknown>()
-    for (const name of settingNames) {
+    for (const name of namesOf(this.table)) {
       const text = changed[name]
       if (text === this.#changed[name]) continue
-      parsed.set(name, text === undefined ? this.#unchanged(name) : settingOf(name).parse(name, text))
+      parsed.set(name, text === undefined ? this.#unchanged(name) : settingOf(name, this.table).parse(name, text))
     }
     const unused = unusedIn(given)
     if (parsed.size > 0 || JSON.stringify([...unused]) !== JSON.stringify([...this.#unused]))
@@ -201,17 +215,18 @@ export class LiveConfig {
 export function readDynamicSettings(
   disk: Disk,
   path: string,
+  table?: SettingTable,
 ): { changed: Record<string, string>; unused: UnusedSettings } {
   const found = readNewest(disk, path, (content): unknown => JSON.parse(content.toString()))
   const content: object = Object(found?.value)
-  return { changed: dynamicOf(content), unused: unusedIn(content) }
+  return { changed: dynamicOf(content, table), unused: unusedIn(content) }
 }
 
-function dynamicOf(given: object): Record<string, string> {
+function dynamicOf(given: object, table: SettingTable | undefined): Record<string, string> {
   const settings: Record<string, string> = {}
   for (const [name, value] of Object.entries(given)) {
     // a setting that can no longer be changed at run time, or no longer exists, is ignored here
-    if (typeof value === 'string' && isSettingName(name) && settingOf(name).isDynamic) settings[name] = value
+    if (typeof value === 'string' && isSettingName(name, table) && settingOf(name, table).isDynamic) settings[name] = value
   }
   return settings
 }

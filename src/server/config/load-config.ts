@@ -1,16 +1,18 @@
+import { protocols as builtIn } from '../protocols.ts'
+import { type Protocol } from '../../gateways/contract/protocol.ts'
 import type { Host, Logger } from '../../base/host.ts'
 import { ODD_PATH_USED } from '../../base/written/odd-text.ts'
 import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
-import { checkBindAddress, checkPorts, isOpenToOthers, warnOfOpenProxyRange } from './addresses.ts'
+import { checkBindAddress, isOpenToOthers, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
-import { grpcDefaultsOf } from './ports.ts'
+import { checkPorts, portDefaultsOf } from './ports.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
-import { type Config, isSettingName, type SettingName } from './settings.ts'
+import { type Config, isSettingName, settingsWith } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
 
@@ -18,6 +20,8 @@ import { BrokerRole } from './stored-role.ts'
 export interface CommandLine {
   /** Settings by name. */
   readonly flags: Readonly<Record<string, string>>
+  /** Protocols besides the built-in ones. Default: none. */
+  readonly moreProtocols?: readonly Protocol[] | undefined
   /** The file of `-c`. */
   readonly file: string | undefined
   /** Keys of that file that count as not given. Default: none. */
@@ -54,9 +58,12 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { texts, ...written } = await fileOf(line)
   const kept = Object.entries(texts).filter(([name]) => !line.leftOut?.includes(name))
   const file = { ...Object.fromEntries(kept), ...formerNullFolders(disk, written.empty) }
+  const protocols = [...builtIn, ...(line.moreProtocols ?? [])]
+  const table = settingsWith(protocols)
   const given: GivenSettings = {
+    table,
     flags: flagsOf(line),
-    environment: environmentSettings(line.environment, host.log),
+    environment: environmentSettings(line.environment, host.log, table),
     runTime: {},
     file,
     ...written,
@@ -68,21 +75,21 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   // files there may have the format of a newer version
   checkStoreFormat(host, rootDir)
   const path = `${rootDir}/config/dynamic.json`
-  const { changed: runTime, unused } = readDynamicSettings(disk, path)
+  const { changed: runTime, unused } = readDynamicSettings(disk, path, table)
   const paths = { ...given.paths, 'run time': path }
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)
   warnAboutNamesrv(line, config.namesrvAddr, file.namesrvAddr, host.log)
-  const isSet = (name: SettingName): boolean => sources.get(name) !== 'default'
-  const grpc = grpcDefaultsOf(config, isSet)
+  const isSet = (name: string): boolean => isSettingName(name, table) && sources.get(name) !== 'default'
+  const ports = portDefaultsOf(protocols, config, isSet)
   checkBindAddress(config, line.isInsecureOpen)
-  checkPorts(config, (name) => (name === 'grpcServerPort' ? grpc.grpcServerMode === 'required' : isSet(name)))
+  checkPorts(protocols, { ...config, ...ports }, isSet)
   checkMetricsTarget(config)
   warnOfOpenProxyRange(config, host.log)
   const isOpen = isOpenToOthers(config)
   const mayCreate = config.autoCreateTopicEnable && (!isOpen || isSet('autoCreateTopicEnable'))
   if (isOpen && !mayCreate)
     host.log.info({}, 'autoCreateTopicEnable is off because other machines can reach the broker')
-  const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name)))
+  const unknown = Object.fromEntries(Object.entries(file).filter(([name]) => !isSettingName(name, table)))
   const brokerName = brokerNameFor({
     disk,
     config,
@@ -99,10 +106,11 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const { identity, role } = line.hasBroker === false ? NO_ROLE : roleOf(host, { ...config, brokerName })
   return new LiveConfig({
     config: {
-      ...{ ...config, ...sizes, ...grpc },
+      ...{ ...config, ...sizes, ...ports },
       ...{ bindAddress, autoCreateTopicEnable: mayCreate, brokerName, acceptOddPaths },
       ...identity,
     },
+    protocols,
     sources,
     disk,
     clock,

@@ -1,19 +1,52 @@
-import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
+import { protocols } from '../protocols.ts'
+import { hasMainPort, type ListenerSpec, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
+import { MqError } from '../../base/errors.ts'
 import { endpointOf } from '../../base/written/address.ts'
-import type { Config, SettingName } from './settings.ts'
+import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
+import type { Config } from './settings.ts'
 
-/** The gRPC settings whose defaults follow from other settings. */
-export function grpcDefaultsOf(
-  { grpcServerMode, grpcServerPort, listenPort }: Config,
-  isSet: (name: SettingName) => boolean,
-): Pick<Config, 'grpcServerMode' | 'grpcServerPort'> {
-  if (!isSet('grpcServerPort'))
-    return { grpcServerMode, grpcServerPort: listenPort === 0 ? 0 : grpcServerPort }
-  return { grpcServerMode: isSet('grpcServerMode') ? grpcServerMode : 'required', grpcServerPort }
+type IsSet = (name: string) => boolean
+
+/** The listeners of the built-in protocols, without that of the main port. */
+export const otherListeners: readonly ListenerSpec[] = protocols
+  .filter((protocol) => !hasMainPort(protocol))
+  .map(({ listener }) => listener)
+
+/** A port that is open by default is required if it is set. Otherwise, it is any free port if listenPort is. */
+export function portDefaultsOf(list: readonly Protocol[], { listenPort }: Config, isSet: IsSet): object {
+  const defaults: Record<string, number | string> = {}
+  for (const { listener } of list) {
+    const { modeSetting, portSetting } = listener
+    if (modeSetting === undefined) continue
+    if (!isSet(portSetting) && listenPort === 0) defaults[portSetting] = 0
+    if (isSet(portSetting) && !isSet(modeSetting)) defaults[modeSetting] = 'required'
+  }
+  return defaults
 }
 
 /**
- * What else a broker needs a port for. It opens most of these later than those for gRPC and Kafka, and the one for
+ * Refuses the same port for two listeners of a broker. Otherwise the second one would report that
+ * another program uses it.
+ * @throws MqError badSetting
+ */
+export function checkPorts(list: readonly Protocol[], config: Config, isSet: IsSet): void {
+  const names = new Map<number, string>()
+  const claim = (name: string, port: number): void => {
+    const other = names.get(port)
+    if (other && port > 0)
+      throw new MqError('badSetting', `${other} and ${name} are both ${port}: choose another port for one`)
+    names.set(port, name)
+  }
+  for (const name of ['listenPort', 'haListenPort', 'namesrvDirectPort', 'httpPort'] as const)
+    if (isSet(name)) claim(name, config[name])
+  for (const protocol of list) {
+    const { mode, port } = listenerValues(protocol.listener, config)
+    if (mode === 'required' && !hasMainPort(protocol)) claim(protocol.listener.portSetting, port)
+  }
+}
+
+/**
+ * What else a broker needs a port for. It opens most of these later than those of other protocols, and the one for
  * slaves perhaps only after a change of its role.
  * @returns undefined if it does not need the port
  */

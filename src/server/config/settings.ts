@@ -1,23 +1,15 @@
 import { alertSettings } from '../../alerts/alert-settings.ts'
-import {
-  addresses,
-  dialedAddress,
-  dynamic,
-  flag,
-  integer,
-  path,
-  type Setting,
-  secret,
-  text,
-  word,
-} from '../../base/setting.ts'
+import { MqError } from '../../base/errors.ts'
+import { addresses, dynamic, flag, integer, path, secret, type Setting, text, word } from '../../base/setting.ts'
 import { HOST } from '../../base/written/address.ts'
 import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
+import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
 import { metricsSettings } from '../../monitoring/metrics-settings.ts'
 import { messageRequestModes } from '../../protocol/body/message-request-mode.ts'
 import { addressRanges, securitySettings } from '../../security/security-settings.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels } from '../../store/consume-queue/delay-levels.ts'
+import { protocols } from '../protocols.ts'
 
 const MIB = 1024 * 1024
 const GIB = 1024 * MIB
@@ -54,6 +46,11 @@ const hosts = {
   expected: 'names or addresses without ports, joined by commas',
 }
 
+/** The settings for the addresses and ports of all protocols. */
+const listenerNames = protocols.flatMap(({ listener }) =>
+  [listener.addressSetting, listener.portSetting, listener.modeSetting].filter((each) => each !== undefined),
+)
+
 /**
  * Every setting of TernMQ. A setting that RocketMQ has too keeps its name, so broker.conf files
  * work unchanged. Names that only TernMQ has end with their unit. Order of precedence: flag,
@@ -80,18 +77,7 @@ export const settings = {
     'address to listen on. Addresses other than loopback require authentication or --insecure-open',
     address,
   ),
-  advertisedAddress: dialedAddress(
-    'host:port that clients get for this broker, if a container or NAT maps its port. Empty: brokerIP1 and listenPort',
-    'localhost:20911',
-  ),
-  advertisedGrpcAddress: dialedAddress(
-    'host:port that 5.x clients get for this broker. Empty: the host that other clients get, and grpcServerPort',
-    'localhost:28081',
-  ),
-  advertisedKafkaAddress: dialedAddress(
-    'host:port that Kafka clients get for this broker. Empty: the host that other clients get, and kafkaListenPort',
-    'localhost:29092',
-  ),
+  ...protocolSettings((name) => listenerNames.includes(name)),
   brokerIP1: text(
     '',
     'address that other brokers use to connect, and clients too unless advertisedAddress is set. Empty: bindAddress',
@@ -102,7 +88,6 @@ export const settings = {
     'address that slaves use to connect to this master. Empty: that of other brokers',
     address,
   ),
-  listenPort: integer(10_911, port, 'port of the broker. 0: any free port'),
   namesrvPort: integer(9876, port, 'port of the NameServer. 0: any free port'),
   namesrvDirectPort: integer(
     0,
@@ -113,21 +98,6 @@ export const settings = {
     8082,
     port,
     'port of the dashboard, its API, /healthz, /readyz and /metrics. 0: any free port',
-  ),
-  grpcServerPort: integer(
-    8081,
-    port,
-    'port of the broker for 5.x clients, which use gRPC. 0: any free port, which is the default if listenPort is 0',
-  ),
-  grpcServerMode: word(
-    'optional',
-    ['disabled', 'optional', 'required'],
-    'optional: if grpcServerPort is in use, the broker starts without gRPC. required: the start fails, which is the default if grpcServerPort is set',
-  ),
-  kafkaListenPort: integer(
-    -1,
-    { ...port, min: -1 },
-    'port of the broker for Kafka clients, usually 9092. 0: any free port. -1: none',
   ),
   namesrvAddr: addresses('NameServers to register the broker with', Number.POSITIVE_INFINITY),
   kvConfigPath: path(
@@ -464,49 +434,7 @@ export const settings = {
   transactionCheckMax: dynamic(
     integer(15, { min: 1, max: 10_000 }, 'checks after which a transactional message is parked'),
   ),
-  // 5.x clients
-  enableTopicMessageTypeCheck: dynamic(
-    flag(true, 'refuse a message of a 5.x client if its topic has another message.type'),
-  ),
-  defaultInvisibleTimeMills: dynamic(
-    integer(
-      60_000,
-      { min: 1000, max: 43_200_000, unit: 'ms' },
-      'time for which a message of a 5.x push consumer is invisible, until the broker renews its receipt',
-    ),
-  ),
-  minInvisibleTimeMillsForRecv: dynamic(
-    integer(
-      10_000,
-      { min: 1, max: 43_200_000, unit: 'ms' },
-      'shortest invisible time that a simple consumer may request',
-    ),
-  ),
-  maxDelayTimeMills: dynamic(
-    integer(
-      86_400_000,
-      { min: 1, max: 100 * 366 * 86_400_000, unit: 'ms' },
-      'longest delay of a message of a 5.x client. timerMaxDelaySec applies too',
-    ),
-  ),
-  // Kafka clients
-  kafkaInitialRebalanceDelayMs: dynamic(
-    integer(
-      100,
-      { min: 0, max: 300_000, unit: 'ms' },
-      'how long an empty group of Kafka clients waits for more members after each new one',
-    ),
-  ),
-  kafkaNumPartitions: dynamic(
-    integer(1, { min: 1, max: 65_536 }, 'partitions of a topic that a Kafka client creates without a number'),
-  ),
-  kafkaTransactionTimeoutMsMax: dynamic(
-    integer(
-      900_000,
-      { min: 1, max: 2 ** 31 - 1, unit: 'ms' },
-      'highest transaction.timeout.ms of a Kafka producer',
-    ),
-  ),
+  ...protocolSettings((name) => !listenerNames.includes(name)),
   // authentication and authorization
   ...securitySettings,
   // dashboard
@@ -602,28 +530,29 @@ export const settings = {
   ),
 }
 
-export type SettingName = keyof typeof settings
+/** The intersection of the settings of several protocols. */
+type SettingsOf<List> = List extends readonly [{ readonly settings: infer First }, ...infer Rest]
+  ? First & SettingsOf<Rest>
+  : unknown
+
+type Settings = typeof settings & SettingsOf<typeof protocols>
+
+export type SettingName = keyof Settings
 
 /** A value for every setting. */
-export type Config = { readonly [Name in SettingName]: (typeof settings)[Name]['fallback'] }
+export type Config = { readonly [Name in SettingName]: Settings[Name]['fallback'] }
 
-export const settingNames = Object.keys(settings) as SettingName[]
+export const settingNames = namesOf(settings)
 
 /** Settings that most operators need: `--help` shows these, `--help-all` all. */
 export const mainSettings: ReadonlySet<SettingName> = new Set([
   'brokerClusterName',
   'brokerName',
   'bindAddress',
-  'advertisedAddress',
-  'advertisedGrpcAddress',
-  'advertisedKafkaAddress',
+  ...listenerNames.filter((each) => isSettingName(each)),
   'brokerIP1',
-  'listenPort',
   'namesrvPort',
   'httpPort',
-  'grpcServerPort',
-  'grpcServerMode',
-  'kafkaListenPort',
   'storePathRootDir',
   'flushDiskType',
   'maxMessageSize',
@@ -648,8 +577,12 @@ export const settingHeadings: Readonly<Partial<Record<SettingName, string>>> = {
   autoCreateTopicEnable: 'Topics and groups',
   longPollingEnable: 'Delivery',
   rejectTransactionMessage: 'Transactions',
-  enableTopicMessageTypeCheck: '5.x clients',
-  kafkaInitialRebalanceDelayMs: 'Kafka clients',
+  ...Object.fromEntries(
+    protocols.flatMap((protocol) => {
+      const first = Object.keys(protocol.settings).find((each) => !listenerNames.includes(each))
+      return first === undefined ? [] : [[first, protocol.clients]]
+    }),
+  ),
   authenticationEnabled: 'Authentication and authorization',
   tlsServerMode: 'TLS',
   dashboardMode: 'Dashboard',
@@ -665,13 +598,37 @@ export const securityNames: readonly SettingName[] = [
   'haSecret',
 ]
 
-export function isSettingName(name: string): name is SettingName {
-  return Object.hasOwn(settings, name)
+/**
+ * Returns the settings of a server with these protocols.
+ * @throws MqError internal if two settings have one name
+ */
+export function settingsWith(list: readonly Protocol[]): SettingTable {
+  const table: Record<string, SettingTable[string]> = { ...settings }
+  for (const protocol of list)
+    for (const [each, setting] of Object.entries(protocol.settings)) {
+      table[each] ??= setting
+      if (table[each] !== setting)
+        throw new MqError('internal', `setting ${each} of protocol ${protocol.name} exists already`)
+    }
+  return table
+}
+
+export function namesOf(table: SettingTable = settings): SettingName[] {
+  return Object.keys(table) as SettingName[]
+}
+
+export function isSettingName(name: string, table: SettingTable = settings): name is SettingName {
+  return Object.hasOwn(table, name)
 }
 
 /** A setting by name, without its type. */
-export function settingOf(name: SettingName): Setting<unknown> {
-  return settings[name] as Setting<unknown>
+export function settingOf(name: SettingName, table: SettingTable = settings): Setting<unknown> {
+  return table[name] as Setting<unknown>
+}
+
+function protocolSettings(isWanted: (name: string) => boolean): object {
+  const all = protocols.flatMap((protocol: Protocol) => Object.entries(protocol.settings))
+  return Object.fromEntries(all.filter(([each]) => isWanted(each)))
 }
 
 /** RocketMQ has -1 for a broker whose group decides, as with DLedger. */

@@ -1,5 +1,3 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Socket } from 'node:net'
 import type { Authority } from '../../auth/authority.ts'
 import type { Host } from '../../base/host.ts'
 import type { Caller } from '../../dashboard/api/api-request.ts'
@@ -17,10 +15,3 @@ export interface DashboardSource {
   readonly access: (caller?: Caller) => ClusterAccess
 }
 
-/** The dashboard at the HTTP port. */
-export interface ServedDashboard {
-  respond(request: IncomingMessage, response: ServerResponse): Promise<void>
-  /** Whether a verb runs for this connection. */
-  isBusy(socket: Socket): boolean
-  close(): void
-}

@@ -1,4 +1,5 @@
-import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
+import { type ServedDashboard } from '../http/served-dashboard.ts'
+import type { DashboardSource } from './dashboard-source.ts'
 
 /** Loads the code of the dashboard for its first request. Undefined if `dashboardMode` turns it off. */
 export function lazyDashboard(source: DashboardSource): ServedDashboard | undefined {

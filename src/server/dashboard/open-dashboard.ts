@@ -1,3 +1,4 @@
+import { type ServedDashboard } from '../http/served-dashboard.ts'
 import { readFile } from 'node:fs/promises'
 import { errnoOf } from '../../base/errors.ts'
 import { RELEASE } from '../../base/release.ts'
@@ -6,7 +7,7 @@ import { type CallRunner, Dashboard, type DashboardParts } from '../../dashboard
 import type { Reply } from '../../dashboard/exchange.ts'
 import { placeOf } from '../http/http-port.ts'
 import { rulesOf } from './access-rules.ts'
-import type { DashboardSource, ServedDashboard } from './dashboard-source.ts'
+import type { DashboardSource } from './dashboard-source.ts'
 import { exchangeOf } from './node-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
 

@@ -1,11 +1,10 @@
+import { protocols } from '../protocols.ts'
+import { listenerValues, type NamedPort, namedPorts } from '../../gateways/contract/protocol.ts'
 import { isOpenToOthers, outerSettingOf } from '../config/addresses.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
-import { GRPC_PORT } from '../grpc/grpc-port.ts'
 import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
-import type { GatewayPort } from '../system/gateway.ts'
-import { KAFKA_PORT, listenFor } from '../config/listening.ts'
-import { brokerPorts } from '../system/name-server.ts'
+import { listenFor } from '../config/listening.ts'
 import type { Examination } from './examination.ts'
 
 const OPEN = 'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'
@@ -56,12 +55,13 @@ export async function checkPorts(
   if (free.length > 0) examination.report('ports', `free: ${free.join(', ')}`)
 }
 
-function portsOf(config: Config, isNamesrv: boolean): GatewayPort[] {
+function portsOf(config: Config, isNamesrv: boolean): NamedPort[] {
   const { brokerRole, enableDLegerCommitLog, haListenPort, listenPort, namesrvPort } = config
   if (isNamesrv) return [{ what: 'the NameServer', setting: 'namesrvPort', port: namesrvPort }]
-  const ports = brokerPorts(listenPort, listenPort)
-  if (config.grpcServerMode === 'required') ports.push({ ...GRPC_PORT, port: config.grpcServerPort })
-  if (config.kafkaListenPort > 0) ports.push({ ...KAFKA_PORT, port: config.kafkaListenPort })
+  const ports = protocols.flatMap(({ listener }) => {
+    const { mode, port } = listenerValues(listener, config)
+    return mode === 'required' ? namedPorts(listener, port) : []
+  })
   if (enableDLegerCommitLog) {
     const port = Number(ownAddressOf(config).split(':').at(-1))
     return [...ports, { what: 'the Raft group', setting: 'dLegerPeers', port }]

@@ -1,3 +1,4 @@
+import { protocols } from '../protocols.ts'
 import { hostname } from 'node:os'
 import { basename } from 'node:path'
 import type { Host } from '../../base/host.ts'
@@ -76,12 +77,10 @@ export async function checkSettings(
   const {
     bindAddress,
     brokerIP1 = '',
-    advertisedAddress,
-    advertisedGrpcAddress,
-    advertisedKafkaAddress,
     proxyProtocolAddresses,
     storePathRootDir,
   } = written.texts
+  const addresses = protocols.map(({ listener }) => written.texts[listener.addressSetting ?? ''])
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
     // reported with the network
@@ -89,7 +88,7 @@ export async function checkSettings(
       proxyProtocolAddresses === undefined &&
       [
         brokerIP1,
-        ...[advertisedAddress, advertisedGrpcAddress, advertisedKafkaAddress].map((each = '') =>
+        ...addresses.map((each = '') =>
           each.replace(/^\[|\]?:\d+$/g, ''),
         ),
       ].some((host) => host !== '' && !isLoopback(host)) && { bindAddress: '0.0.0.0' }),

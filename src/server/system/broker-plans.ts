@@ -1,3 +1,4 @@
+import { type ListenerSpec, type ListenerValues, listenerValues } from '../../gateways/contract/protocol.ts'
 import { availableParallelism } from 'node:os'
 import { MqError } from '../../base/errors.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
@@ -6,17 +7,14 @@ import { shardFolder } from '../../cluster/shard-folder.ts'
 import { replicaFolder } from '../../replication/replica-folder.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
-import { otherUseOf } from '../config/ports.ts'
-import type { Config, SettingName } from '../config/settings.ts'
+import { otherListeners, otherUseOf } from '../config/ports.ts'
+import type { Config } from '../config/settings.ts'
 
 /**
  * Distance between the ports of two brokers, also on the machine of their masters. Leaves room for
- * the VIP port of each, and for its port for slaves or other members, and for gRPC.
+ * the VIP port of each, and for its port for slaves or other members, and for other protocols.
  */
 const PORT_DISTANCE = 10
-
-/** From the port of a broker to its port for gRPC. The ports after 8081 are those for HTTP. */
-const GRPC_DISTANCE = 2
 
 const SHARDS_MAX = 256
 const REPLICAS_MAX = 9
@@ -40,7 +38,16 @@ export interface BrokerPlan {
 /** Settings for the place of a store. */
 type Place = Pick<Config, 'storePathRootDir' | 'storePathCommitLog' | 'readOnlyCommitLogStorePaths'>
 
-type OwnSettings = Partial<Record<SettingName, string>> & Place
+type Texts = Readonly<Record<string, string>>
+
+type OwnSettings = Texts & Place
+
+/** A broker by its number among all brokers, its shard, and its number in its Raft group. */
+interface Position {
+  readonly index: number
+  readonly shard: number
+  readonly member: number
+}
 
 /**
  * Number of shards for `--shards`: a number, or `auto` for one per core.
@@ -77,23 +84,22 @@ export function brokerPlans(
       ? [{ shard, member: undefined, settings: shardSettings(config, shard) }]
       : memberPlans(config, shards === undefined ? undefined : shard, memberPorts[shard] ?? []),
   )
-  if (config.grpcServerMode !== 'optional') return plans
-  // the brokers start at the same time, and gRPC must not take a port from one that starts later
-  return plans.map((plan) =>
-    plans.some((other) => needsPort(config, other, Number(plan.settings.grpcServerPort)))
-      ? {
-          ...plan,
-          settings: {
-            ...plan.settings,
-            grpcServerPort: '0',
-            ...(plan.settings.advertisedGrpcAddress && { advertisedGrpcAddress: '' }),
-          },
-        }
-      : plan,
-  )
+  return plans.map((plan) => {
+    const settings = { ...plan.settings }
+    // the brokers start at the same time, and an optional port must not be one that a later broker needs
+    for (const { addressSetting = '', portSetting } of listenersIn('optional', config)) {
+      if (!plans.some((other) => needsPort(config, other, Number(settings[portSetting])))) continue
+      Object.assign(settings, { [portSetting]: '0' }, settings[addressSetting] && { [addressSetting]: '' })
+    }
+    return { ...plan, settings }
+  })
 }
 
-/** Whether a broker needs this port for something else than gRPC. */
+function listenersIn(mode: ListenerValues['mode'], config: Config): ListenerSpec[] {
+  return otherListeners.filter((listener) => listenerValues(listener, config).mode === mode)
+}
+
+/** Whether a broker cannot start without this port. */
 function needsPort(config: Config, { member, settings }: BrokerPlan, port: number): boolean {
   const own: Config = {
     ...config,
@@ -102,8 +108,9 @@ function needsPort(config: Config, { member, settings }: BrokerPlan, port: numbe
     dLegerPeers: settings.dLegerPeers ?? '',
     ...(member !== undefined && { enableDLegerCommitLog: true, dLegerSelfId: member }),
   }
+  const required = listenersIn('required', config).map(({ portSetting }) => settings[portSetting])
   return (
-    [settings.httpPort, settings.kafkaListenPort].includes(String(port)) ||
+    [settings.httpPort, ...required].includes(String(port)) ||
     otherUseOf(own, port) !== undefined
   )
 }
@@ -140,8 +147,7 @@ export function shardSettings(config: Config, index: number): OwnSettings {
   const peers = [...raftPeersOf(config)].map(([name, address]) => `${name}-${addressOf(address, index)}`)
   return {
     brokerName: `${brokerName}-${index}`,
-    ...portsOf(config, index),
-    ...kafkaPortsOf(config, index, 0),
+    ...portsOf(config, { index, shard: index, member: 0 }),
     haListenPort: portOf(haListenPort, PORT_DISTANCE * index),
     haMasterAddress: haMasterAddress && addressOf(haMasterAddress, index),
     ...(enableDLegerCommitLog && {
@@ -169,8 +175,7 @@ function memberPlans(config: Config, shard: number | undefined, ports: readonly 
     member: name,
     settings: {
       brokerName,
-      ...portsOf(config, index),
-      ...kafkaPortsOf(config, shard ?? 0, number),
+      ...portsOf(config, { index, shard: shard ?? 0, member: number }),
       enableDLegerCommitLog: 'true',
       dLegerGroup: brokerName,
       dLegerPeers: members.map((each) => `${each.name}-${each.address}`).join(';'),
@@ -182,45 +187,56 @@ function memberPlans(config: Config, shard: number | undefined, ports: readonly 
   }))
 }
 
-function portsOf(config: Config, index: number): Partial<Record<SettingName, string>> {
-  const { grpcServerMode, grpcServerPort, httpPort, listenPort } = config
-  const hasNamedPort = index === 0 || grpcServerPort === 0
+function portsOf(config: Config, position: Position): Texts {
+  const { advertisedAddress, httpPort, listenPort } = config
+  const { index } = position
+  const others = otherListeners.map((listener) =>
+    listener.brokerDistance === undefined
+      ? portOfFirstShard(listener, config, position)
+      : portOfEachBroker(listener, config, index),
+  )
   return {
     listenPort: portOf(listenPort, PORT_DISTANCE * index),
+    ...(index > 0 && { advertisedAddress: advertisedAddress && addressOf(advertisedAddress, index) }),
     httpPort: portOf(httpPort, 1 + index),
     ...(config.metricsExporterType === 'PROM' && {
       metricsPromExporterPort: portOf(config.metricsPromExporterPort, index),
     }),
-    grpcServerPort: hasNamedPort
-      ? String(grpcServerPort)
-      : portOf(listenPort, PORT_DISTANCE * index + GRPC_DISTANCE),
-    grpcServerMode,
-    ...(index > 0 && advertisedPortsOf(config, index)),
+    ...Object.fromEntries(others.flatMap((texts) => Object.entries(texts))),
   }
 }
 
-/** Kafka clients use one broker name, so only the first shard serves them. Its members have consecutive ports. */
-function kafkaPortsOf(config: Config, shard: number, member: number): Partial<Record<SettingName, string>> {
-  const { advertisedKafkaAddress, kafkaListenPort } = config
-  if (kafkaListenPort < 0) return {}
-  if (shard > 0) return { kafkaListenPort: '-1' }
-  const given = advertisedKafkaAddress === '' ? undefined : endpointOf(advertisedKafkaAddress)
-  return {
-    kafkaListenPort: portOf(kafkaListenPort, member),
-    ...(given && { advertisedKafkaAddress: endpointText({ ...given, port: given.port + member }) }),
-  }
+/** The members of the first shard have consecutive ports. */
+function portOfFirstShard(listener: ListenerSpec, config: Config, { member, shard }: Position): Texts {
+  const { address, mode, port } = listenerValues(listener, config)
+  if (port < 0) return {}
+  if (shard > 0) return textsOf(listener, listener.modeSetting ? { mode: 'disabled' } : { port: '-1' })
+  const given = address === '' ? undefined : endpointOf(address)
+  const moved = given && endpointText({ ...given, port: given.port + member })
+  return textsOf(listener, { port: portOf(port, member), mode, address: moved })
 }
 
 /** The ports of the later brokers follow `listenPort`, so they are mapped by the same distance as that. */
-function advertisedPortsOf(config: Config, index: number): Partial<Record<SettingName, string>> {
-  const { advertisedAddress, advertisedGrpcAddress, grpcServerPort, listenPort } = config
-  if (advertisedAddress === '' && advertisedGrpcAddress === '') return {}
+function portOfEachBroker(listener: ListenerSpec, config: Config, index: number): Texts {
+  const { advertisedAddress, listenPort } = config
+  const { address, mode, port } = listenerValues(listener, config)
+  const distance = PORT_DISTANCE * index + (listener.brokerDistance ?? 0)
+  const own = index === 0 || port <= 0 ? String(port) : portOf(listenPort, distance)
+  if (index === 0 || (address === '' && advertisedAddress === '')) return textsOf(listener, { port: own, mode })
   const first = advertisedAddress === '' ? listenPort : endpointOf(advertisedAddress).port
-  const { host } = endpointOf(advertisedGrpcAddress || advertisedAddress)
-  const port = first + PORT_DISTANCE * index + GRPC_DISTANCE
+  const mapped = endpointText({ host: endpointOf(address || advertisedAddress).host, port: first + distance })
+  return textsOf(listener, { port: own, mode, address: Number(own) > 0 ? mapped : '' })
+}
+
+/** Returns the given values by the names of their settings, as far as a listener has these. */
+function textsOf(
+  { addressSetting, modeSetting, portSetting }: ListenerSpec,
+  { address, mode, port }: Partial<Record<keyof ListenerValues, string | undefined>>,
+): Texts {
   return {
-    advertisedAddress: advertisedAddress && addressOf(advertisedAddress, index),
-    advertisedGrpcAddress: listenPort === 0 || grpcServerPort === 0 ? '' : endpointText({ host, port }),
+    ...(port !== undefined && { [portSetting]: port }),
+    ...(modeSetting && mode !== undefined && { [modeSetting]: mode }),
+    ...(addressSetting && address !== undefined && { [addressSetting]: address }),
   }
 }
 

@@ -12,10 +12,15 @@ import { RealRandom } from '../../base/host/real/real-random.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { testPem, testPemPath } from '../../base/host/test-pem.ts'
+import { Turn } from '../../base/turn.ts'
+import type { Management } from '../../gateways/contract/management.ts'
+import { Port } from '../../gateways/contract/port.ts'
+import { grpc as protocol } from '../../gateways/grpc/protocol.ts'
 import { encodeGrpcProbe } from '../../protocol/bytes/grpc-probe.ts'
 import { TlsFiles } from '../../security/tls-files.ts'
+import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import { loadConfig } from '../config/load-config.ts'
-import { GrpcPort } from '../grpc/grpc-port.ts'
+import { ClientSockets } from './client-sockets.ts'
 
 type Flags = Readonly<Record<string, string>>
 
@@ -44,11 +49,13 @@ async function opened(t: TestContext, given: Flags, net?: Net) {
     isInsecureOpen: false,
     environment: {},
   })
-  const grpc = new GrpcPort()
-  t.after(() => grpc.close())
-  await grpc.open(host, values, new TlsFiles(values, host, keyFiles()).security?.server)
+  const sockets = new ClientSockets(host, values, new TlsFiles(values, host, keyFiles()).security?.server)
+  const parts = { host, sockets, settings: values, turn: new Turn(clock), budget: new ConnectionBudget(clock) }
+  const grpc = new Port(protocol, { ...parts, management: {} as Management }, undefined)
+  t.after(() => grpc.stopListening())
+  if (grpc.values.mode !== 'disabled') await grpc.open()
   const accepted: Connection[] = []
-  grpc.onConnection = (connection) => {
+  grpc.router.accept = (connection) => {
     accepted.push(connection)
     connection.start({ data: (chunk) => connection.write(Buffer.from(chunk)), drained() {}, closed() {} })
   }
@@ -104,7 +111,7 @@ describe('the port for gRPC', () => {
       await once(socket, 'data')
     }
     assert.equal(await echo(t, connect(port, '127.0.0.1')), 'word')
-    assert.deepEqual(grpc.marks, ['0123456789abcdef'])
+    assert.equal(grpc.service.facts?.().grpcProbeMarks, '0123456789abcdef')
   })
 
   it('does not take a port that the broker needs later', async (t) => {
@@ -128,7 +135,7 @@ describe('TLS at the port for gRPC', () => {
     assert.equal(await echo(t, secure(port, { ca, servername: 'localhost' })), 'word')
     assert.equal(await echo(t, secure(port, {})), 'closed')
     assert.equal(logged.filter((line) => line.includes('clients cannot verify')).length, 1)
-    await grpc.close()
+    await grpc.stopListening()
     assert.ok(String(readFile(disk, OWN_FILE)).startsWith(ca))
   })
 
@@ -171,7 +178,7 @@ describe('TLS at the port for gRPC', () => {
   it('keeps the data of a plain client in order until the connection is started', async (t) => {
     const { grpc, port } = await opened(t, {})
     const waiting = new Promise<Connection>((resolve) => {
-      grpc.onConnection = resolve
+      grpc.router.accept = resolve
     })
     const sent = Array.from({ length: 200_000 }, (_, index) => index).join()
     const socket = connect(port, '127.0.0.1')

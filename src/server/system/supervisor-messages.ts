@@ -1,9 +1,7 @@
 /** First message from a broker to its supervisor, after its start. */
 export interface BrokerStarted {
-  /** `host:port` for 5.x clients. Empty if gRPC is off. */
-  readonly grpcAddress: string
-  /** `host:port` for Kafka clients. Empty if Kafka is off. */
-  readonly kafkaAddress: string
+  /** `host:port` for clients, by protocol. Empty for one that is off. */
+  readonly addresses: Readonly<Record<string, string>>
 }
 
 /** Question of the supervisor whether clients can use the broker. The answer is a `BrokerState`. */

@@ -30,9 +30,7 @@ interface Supervised {
   child: ChildProcess | undefined
   /** Whether it has started. */
   isReady: boolean
-  /** See `BrokerStarted`. */
-  grpcAddress: string
-  kafkaAddress: string
+  addresses: BrokerStarted['addresses']
 }
 
 /**
@@ -62,8 +60,7 @@ export class Supervisor {
       plan,
       child: undefined,
       isReady: false,
-      grpcAddress: '',
-      kafkaAddress: '',
+      addresses: {},
     }))
     this.#line = parts.line
     this.#namesrvAddr = parts.namesrvAddr
@@ -72,14 +69,9 @@ export class Supervisor {
     this.#log = parts.log
   }
 
-  /** `host:port` of each broker that serves gRPC. */
-  get grpcAddresses(): string[] {
-    return this.#brokers.map(({ grpcAddress }) => grpcAddress).filter((address) => address !== '')
-  }
-
-  /** `host:port` of each broker that serves Kafka. */
-  get kafkaAddresses(): string[] {
-    return this.#brokers.map(({ kafkaAddress }) => kafkaAddress).filter((address) => address !== '')
+  /** Returns `host:port` of each broker that serves a protocol. */
+  addressesOf(protocol: string): string[] {
+    return this.#brokers.flatMap(({ addresses }) => addresses[protocol] || [])
   }
 
   /** Why clients cannot use some of the shards or groups. Undefined if they can use all. */
@@ -150,7 +142,7 @@ export class Supervisor {
     if (!child) return Promise.resolve(unusable(STARTING))
     return new Promise((resolve) => {
       const done = (state: BrokerState | BrokerStarted): void => {
-        if ('grpcAddress' in state) return
+        if ('addresses' in state) return
         timer.cancel()
         child.off('message', done)
         child.off('exit', ended)
@@ -182,9 +174,8 @@ export class Supervisor {
     broker.child = child
     return new Promise((resolve) => {
       child.on('message', (message: BrokerState | BrokerStarted) => {
-        if (!('grpcAddress' in message)) return
-        broker.grpcAddress = message.grpcAddress
-        broker.kafkaAddress = message.kafkaAddress
+        if (!('addresses' in message)) return
+        broker.addresses = message.addresses
         broker.isReady = true
         this.#log.info({ shard, member, pid: child.pid }, `${kindOf(plan)} started`)
         resolve(true)

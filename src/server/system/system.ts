@@ -1,3 +1,8 @@
+import { type SharedParts } from './shared-parts.ts'
+import { listenersOf } from './listeners-setup.ts'
+import { listenFor } from '../config/listening.ts'
+import { type NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
+import { type Listeners } from '../../gateways/contract/listeners.ts'
 import { brokerSetupOf } from './broker-setup.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
@@ -26,9 +31,6 @@ import type { MemoryBudget } from '../../transport/memory-budget.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
 import type { LiveConfig } from '../config/live-config.ts'
-import { GrpcPort } from '../grpc/grpc-port.ts'
-import type { KafkaPort } from '../kafka/kafka-port.ts'
-import { type Gateway, type GatewayKind, openPort, type SharedParts } from './gateway.ts'
 import { Histories } from './histories.ts'
 import { fileSharesOf } from '../config/open-files.ts'
 import { makeNamesrvGateway } from './name-server.ts'
@@ -41,14 +43,12 @@ export interface SystemOptions {
   readonly hasBroker: boolean
   /** Whether this process runs a broker or starts some. Default: `hasBroker`. */
   readonly hasOwnBrokers?: boolean
-  /** Whether the broker serves gRPC, if the settings allow it. Default: if grpcServerPort is set. */
-  readonly hasGrpc?: boolean
+  /** Whether optional ports open although they are not set. Default: false, as in tests. */
+  readonly hasDefaultPorts?: boolean
   /** Whether the broker checks for alerts. Default: false, as in tests. */
   readonly hasAlerts?: boolean
   /** The other processes of `--shards` and `--replicas`. */
   readonly siblings?: Siblings | undefined
-  /** Additional gateways of the broker, besides RocketMQ's. */
-  readonly gateways?: readonly GatewayKind[]
   /**
    * Called when the broker cannot continue, and the process should end: another process has taken
    * the store while this one was suspended, or the broker could not start again in another role.
@@ -60,9 +60,9 @@ export interface SystemOptions {
 export class System {
   namesrvEndpoint: Endpoint | undefined
   brokerEndpoint: Endpoint | undefined
-  readonly grpcPort = new GrpcPort()
-  /** Undefined unless kafkaListenPort is set. */
-  kafkaPort: KafkaPort | undefined
+  namesrv: NamesrvGateway | undefined
+  /** The client ports. Undefined without a broker. */
+  listeners: Listeners | undefined
   /** Whether the log is recovered and the broker has tried to register. */
   isReady = false
   #options: SystemOptions
@@ -81,7 +81,6 @@ export class System {
   #isClosing = false
   #closing: Promise<void> | undefined
   #onStarted: (() => void) | undefined
-  #namesrv: Gateway | undefined
 
   /** @throws MqError badSetting when a certificate or key is invalid */
   constructor(options: SystemOptions) {
@@ -112,12 +111,10 @@ export class System {
       if (this.#options.hasBroker) await this.#takeStore()
       const shared = this.#sharedParts(await this.#openAuth())
       if (this.#options.hasNamesrv) await this.#startNamesrv(shared)
-      // first, because gRPC can do without its port
-      await this.#openKafkaPort(shared)
-      const parts = this.#processParts(shared)
-      await this.#openGrpcPort()
-      const isMember = this.#options.config.values.enableDLegerCommitLog
-      if (this.#options.hasBroker) await (isMember ? this.#startMember(parts) : this.#startBroker(parts))
+      if (this.#options.hasBroker) {
+        const parts = this.#processParts(shared, await this.#openPorts(shared))
+        await (shared.config.values.enableDLegerCommitLog ? this.#startMember(parts) : this.#startBroker(parts))
+      }
       this.#tls.watch()
       this.#alerts?.start()
       this.#started()
@@ -169,11 +166,6 @@ export class System {
     return this.#present?.cluster?.registration.problem
   }
 
-  /** Running gateways of the broker and the NameServer. */
-  get gateways(): readonly Gateway[] {
-    return [...(this.#present?.gateways ?? []), ...(this.#namesrv ? [this.#namesrv] : [])]
-  }
-
   /** Whether `reload` has files to read. */
   get canReload(): boolean {
     return this.#tls.hasFiles || this.#auth?.plainAcl !== undefined
@@ -199,13 +191,13 @@ export class System {
     this.#running?.recovery.stop()
     if (this.#alerts) await this.#alerts.stop()
     // a member of a Raft group passes calls on for some time
-    if (!this.#member) await Promise.all([this.grpcPort.close(), this.kafkaPort?.close()])
+    if (!this.#member) await this.listeners?.stopListening()
     await this.#restarting
     await this.#closeBroker()
     await this.#member?.close()
-    await Promise.all([this.grpcPort.close(), this.kafkaPort?.close()])
+    await this.listeners?.close()
     this.#member = undefined
-    await this.#namesrv?.close()
+    await this.namesrv?.close()
     await this.#histories?.close()
     await this.#auth?.close()
     this.#storeDisk?.release()
@@ -321,32 +313,25 @@ export class System {
   }
 
   async #startNamesrv(parts: SharedParts): Promise<void> {
-    const { host, config, hasBroker, hasOwnBrokers = hasBroker } = this.#options
-    const namesrv = makeNamesrvGateway({ ...parts, host, hasBroker, hasOwnBrokers })
-    this.#namesrv = namesrv
-    const use = { what: 'the NameServer', setting: 'namesrvPort', port: config.values.namesrvPort } as const
-    this.namesrvEndpoint = await openPort(namesrv, config.values.bindAddress, use)
-    const port = config.values.namesrvDirectPort
-    if (port > 0)
-      await openPort(namesrv, config.values.bindAddress, { ...use, setting: 'namesrvDirectPort', port })
+    const { config, hasBroker, hasOwnBrokers = hasBroker } = this.#options
+    const namesrv = makeNamesrvGateway({ ...parts, hasBroker, hasOwnBrokers })
+    this.namesrv = namesrv
+    const listen = (setting: 'namesrvPort' | 'namesrvDirectPort'): Promise<Endpoint> => {
+      const at = { host: config.values.bindAddress, port: config.values[setting] }
+      return listenFor({ what: 'the NameServer', setting }, at, () => namesrv.listen(at))
+    }
+    this.namesrvEndpoint = await listen('namesrvPort')
+    if (config.values.namesrvDirectPort > 0) await listen('namesrvDirectPort')
   }
 
-  async #openKafkaPort(parts: SharedParts): Promise<void> {
-    const { config, hasBroker, host } = this.#options
-    if (!hasBroker || config.values.kafkaListenPort < 0) return
-    const { KafkaPort } = await import('../../gateways/kafka/gateway-code.ts')
-    this.kafkaPort = new KafkaPort({ ...parts, host })
-    await this.kafkaPort.open()
-  }
-
-  async #openGrpcPort(): Promise<void> {
-    const {
-      config,
-      hasBroker,
-      host,
-      hasGrpc = config.sources.get('grpcServerPort') !== 'default',
-    } = this.#options
-    if (hasBroker && hasGrpc) await this.grpcPort.open(host, config.values, this.#tls.security?.server)
+  async #openPorts(parts: SharedParts): Promise<Listeners> {
+    const { config, hasDefaultPorts = false } = this.#options
+    this.listeners = listenersOf(parts, this.#tls.security?.server)
+    await this.listeners.open(
+      ({ listener: { modeSetting, portSetting } }) =>
+        hasDefaultPorts || modeSetting === undefined || config.sources.get(portSetting) !== 'default',
+    )
+    return this.listeners
   }
 
   async #startBroker(parts: ProcessParts, known?: KnownMasters): Promise<void> {
@@ -366,13 +351,13 @@ export class System {
     this.brokerEndpoint = this.#member.endpoint
   }
 
-  #processParts({ auth, budget, histories, startId, turn }: SharedParts): ProcessParts {
+  #processParts({ auth, budget, histories, startId, turn }: SharedParts, ports: Listeners): ProcessParts {
     const { config, host, processId } = this.#options
     const namesrvAddrs = this.namesrvAddrs()
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
       setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs }),
-      ports: this.listeners,
+      ports,
       signer: auth.signer,
       direct: new DirectAddresses({}),
       users: auth.copies,
@@ -394,8 +379,7 @@ export class System {
       auth,
       histories: this.#histories,
       alerting: this.#alerts,
-      grpcPort: this.grpcPort,
-      kafkaPort: undefined,
+      host,
       mayChangeSettings,
       startId: `${this.#options.processId}-${host.clock.nowMs()}`,
     }

@@ -243,7 +243,7 @@ export class TestGrpc {
 
   async #close(): Promise<void> {
     for (const client of this.#clients) client.destroy()
-    await this.settled(Promise.all([this.#listener?.close(), this.gateway.close()]))
+    await this.settled(Promise.all([this.#listener?.close(), this.gateway.drain()]))
     await this.test.clock.advanceUntilSettled(this.test.close(), 60_000)
   }
 

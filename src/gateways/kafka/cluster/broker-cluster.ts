@@ -59,11 +59,6 @@ export class BrokerCluster implements KafkaCluster {
     this.#source.tick()
   }
 
-  /** Whether the broker has another role by now, and needs a new gateway. */
-  get isOutdated(): boolean {
-    return this.isLeader !== (this.#cluster.role === 'leader')
-  }
-
   /** Called once per second. */
   tick(hasClients: boolean): void {
     this.#source.tick()

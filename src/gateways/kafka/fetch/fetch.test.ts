@@ -308,7 +308,7 @@ describe('a fetch that waits', () => {
     assert.deepEqual(errorsOf(await deleted.ends()), [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
     const stopped = new Waiting(kafka, [0])
     await stopped.goesOn()
-    void kafka.gateway.close()
+    void kafka.gateway.drain()
     assert.deepEqual(errorsOf(await stopped.ends()), [ErrorCode.NOT_LEADER_OR_FOLLOWER])
   })
 

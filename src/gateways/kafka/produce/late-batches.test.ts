@@ -67,7 +67,7 @@ describe('a batch whose slave hangs', () => {
 
   it('does not delay a stop', async (t) => {
     const { after, kafka } = await waiting(t)
-    void kafka.gateway.close()
+    void kafka.gateway.drain()
     assert.deepEqual(await after(100), [UNCOPIED])
   })
 })

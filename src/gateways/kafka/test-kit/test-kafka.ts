@@ -109,7 +109,7 @@ export class TestKafka {
   }
 
   async #close(): Promise<void> {
-    await this.settled(Promise.all([this.#listener?.close(), this.gateway.close()]))
+    await this.settled(Promise.all([this.#listener?.close(), this.gateway.drain()]))
     for (const client of this.#clients) client.close()
     await this.settled(this.test.close())
   }

@@ -1,10 +1,11 @@
+import { type BrokerConfigPort } from '../../contract/management.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
-import { type BrokerConfigPort, brokerConfigHandlers } from './config-requests.ts'
+import { brokerConfigHandlers } from './config-requests.ts'
 
 class FakeConfig implements BrokerConfigPort {
   readonly version = { counter: 1, stateVersion: 0, timestamp: 17 }

@@ -1,33 +1,13 @@
 import { MqError } from '../../../base/errors.ts'
-import { type Peer, shownAddressOf } from '../../../base/peer.ts'
+import { shownAddressOf } from '../../../base/peer.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeFastJson } from '../../../protocol/json/fastjson-writer.ts'
-import { type DataVersion, dataVersionJson } from '../../../protocol/model/data-version.ts'
+import { dataVersionJson } from '../../../protocol/model/data-version.ts'
 import { changeResponse, DYNAMIC_SETTINGS } from '../../../protocol/model/unused-settings.ts'
-
-/**
- * Configuration of a running broker, provided by its server (R24: an allow-list of typed settings).
- */
-export interface BrokerConfigPort {
-  /** Changes with every change of a setting. */
-  readonly version: DataVersion
-  /** Settings that can change while the broker runs. Default: the response does not list them. */
-  readonly dynamicNames?: readonly string[]
-  /** Returns all settings by name, without secrets. */
-  properties(): Record<string, string>
-  /**
-   * Changes all settings, or none if one is invalid.
-   * @returns the names that have no effect
-   * @throws MqError badSetting if a setting is out of bounds, noPermission if it can
-   *   only be set at the start
-   */
-  change(texts: ReadonlyMap<string, string>): readonly string[]
-  /** Whether this client may change settings. */
-  mayChange(peer: Peer): boolean
-}
+import type { BrokerConfigPort } from '../../contract/management.ts'
 
 /** Settings have only a few lines. Longer texts are rejected before they are parsed. */
 const TEXT_BYTES_MAX = 65_536

@@ -149,7 +149,7 @@ describe('pops through the RocketMQ gateway', () => {
     const take = popper.take.bind(popper)
     let parts = 0
     popper.take = (pop, result) => {
-      if (++parts === 2) void gateway.rocketmq.close()
+      if (++parts === 2) void gateway.rocketmq.drain()
       take(pop, result)
     }
     const { response } = await client.ask(RequestCode.POP_MESSAGE, popFields(gateway, { pollTime: '0' }))

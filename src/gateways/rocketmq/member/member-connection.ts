@@ -1,3 +1,4 @@
+import { type Leader } from '../../../cluster/client-ports.ts'
 import { type Buffers, NEW_BUFFERS } from '../../../base/buffers.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
@@ -13,11 +14,11 @@ import {
 } from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { type Gate, GatedConnection } from './gated-connection.ts'
-import { Relay, type RemoteLeader } from './relay.ts'
+import { Relay } from './relay.ts'
 import { hasPassingCommit, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 
 /** Longest wait for a leader. Clients give up after 3 s, and need the rest to try another group. */
-export const HOLD_MS_MAX = 2000
+const HOLD_MS_MAX = 2000
 
 /** A client needs longer than this to find a leader, and to commit there. */
 const COMMIT_LATE_MS = 100
@@ -36,11 +37,11 @@ export interface Routing {
   /** The broker of this member. Undefined while it starts again. */
   readonly own: RequestSink | undefined
   /** `self`: that broker. Undefined while there is no leader. */
-  readonly leader: 'self' | RemoteLeader | undefined
+  readonly leader: Leader
   /** Set while that broker is the leader, also while it hands over. */
   readonly gate: Gate | undefined
   /** Whether requests wait for a leader. They do not if there has been none for a while. */
-  readonly isPatient: boolean
+  readonly waitsForLeader: boolean
   /** Why there is no leader, for clients. */
   problem(): string
 }
@@ -207,12 +208,12 @@ export class MemberConnection extends RemotingConnection {
 
   /** @returns whether the first request that waits is done */
   #takeFirst(): boolean {
-    const { isPatient, leader, own } = this.#routing
+    const { waitsForLeader, leader, own } = this.#routing
     const { buffer, frame, sinceMs } = this.#held[0] as Held
     const header = scanOf(frame)
     const isOwn = kindOf(header.code) === 'own'
     const isReady = isOwn ? own !== undefined : this.#isReady
-    const mayWait = (isPatient || leader !== undefined) && this.#held.length < HELD_MAX
+    const mayWait = (waitsForLeader || leader !== undefined) && this.#held.length < HELD_MAX
     if (!isReady && mayWait && this.#link.clock.monoMs() - sinceMs < HOLD_MS_MAX) return false
     this.#held.shift()
     this.countKept(-frame.length)

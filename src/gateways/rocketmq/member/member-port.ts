@@ -1,10 +1,11 @@
+import { type GroupState, type Router } from '../../contract/service.ts'
 import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import type { Gate } from './gated-connection.ts'
-import { HOLD_MS_MAX, MemberConnection, type Routing } from './member-connection.ts'
+import { MemberConnection, type Routing } from './member-connection.ts'
 
 /** The broker of a member, as its port sees it. */
 export interface OwnBroker {
@@ -16,28 +17,22 @@ interface Parts {
   readonly host: Host
   readonly turn: Turn
   readonly budget: ConnectionBudget
-  /** Returns why there is no leader. */
-  readonly problem: () => string
 }
 
-/** The ports of a member of a Raft group for clients. They stay open while its broker starts again. */
-export class MemberPort implements Routing {
+/** The connections at the main port of a Raft member. They stay open while its broker starts again. */
+export class MemberPort implements Router, Routing {
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
   gate: Gate | undefined
-  readonly problem: () => string
-  readonly #host: Host
+  readonly #group: GroupState
   #broker: OwnBroker | undefined
-  #leaderlessSinceMs: number
   #isSettled = false
   #isClosing = false
 
-  constructor({ budget, host, problem, turn }: Parts) {
+  constructor({ budget, host, turn }: Parts, group: GroupState) {
     const { clock, log, net } = host
-    this.#host = host
-    this.problem = problem
-    this.#leaderlessSinceMs = clock.monoMs()
+    this.#group = group
     this.server = new ConnectionServer({
       ...{ clock, net, log, turn, budget },
       serve: (link) => new MemberConnection(link, this),
@@ -45,20 +40,29 @@ export class MemberPort implements Routing {
     })
   }
 
-  /** Later, clients are better off with another group at once. */
-  get isPatient(): boolean {
-    return this.#host.clock.monoMs() - this.#leaderlessSinceMs < 2 * HOLD_MS_MAX
+  get waitsForLeader(): boolean {
+    return this.#group.waitsForLeader
   }
 
-  /** Whether the broker of this member has responded to all requests, other than long polls. */
-  get isIdle(): boolean {
-    return [...this.server.connections.values()].every(({ isWaitingForOwn }) => !isWaitingForOwn)
+  get connectionCount(): number {
+    return this.server.connections.size
   }
 
-  /** Serves a client whose requests another member passes on. */
+  get awaitsResponses(): boolean {
+    return [...this.server.connections.values()].some(({ isWaitingForOwn }) => isWaitingForOwn)
+  }
+
+  problem(): string {
+    return this.#group.problem()
+  }
+
   accept(connection: Connection): void {
     if (this.#isClosing) connection.destroy()
     else this.server.accept(connection)
+  }
+
+  disconnect(): void {
+    for (const connection of this.server.connections.values()) connection.destroy()
   }
 
   /** Closes all connections when the requests under way have their responses. */
@@ -70,6 +74,7 @@ export class MemberPort implements Routing {
   opened(broker: OwnBroker): void {
     this.#broker = broker
     this.own = broker.requests
+    this.server.watch()
   }
 
   /** Called when the broker of this member begins to lead. */
@@ -91,15 +96,12 @@ export class MemberPort implements Routing {
       if (gate && connection.isWaitingForOwn) connection.destroy()
       connection.brokerChanged()
     }
-    if (this.leader === 'self') this.route(undefined)
   }
 
   /** Sends the requests of clients to this leader from now on. */
   route(leader: Routing['leader']): void {
-    if (leader === this.leader) return
     this.leader = leader
     this.#isSettled = false
-    this.#leaderlessSinceMs = this.#host.clock.monoMs()
     for (const connection of this.server.connections.values()) connection.settle()
   }
 

@@ -1,4 +1,4 @@
-import type { Connection } from '../../../base/host.ts'
+import { type RemoteLeader } from '../../../cluster/client-ports.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { LEADER_LOST } from '../../../protocol/frame/leader-lost.ts'
 import { originRequest } from '../../../protocol/frame/origin.ts'
@@ -8,19 +8,6 @@ import type { RemotingConnection } from '../../../remoting/remoting-connection.t
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { isLongPoll, ONEWAY_FLAG } from './request-kinds.ts'
 import { Upstream } from './upstream.ts'
-
-/** The leader, if it is another member. */
-export interface RemoteLeader {
-  /** Whether it has sent something lately. */
-  readonly isHeard: boolean
-  /** Monotonic time at which it has begun to serve. */
-  readonly sinceMs: number
-  /**
-   * Opens a connection on which it handles the requests of a client.
-   * @param done gets undefined if that fails
-   */
-  connect(client: RemotingConnection, done: (connection: Connection | undefined) => void): void
-}
 
 /** Relays one client's requests to one leader, and the leader's frames back to the client. */
 export class Relay {
@@ -38,7 +25,7 @@ export class Relay {
     this.leader = leader
     this.#client = client
     this.#onChange = onChange
-    leader.connect(client, (connection) => {
+    leader.connect({ local: client.local, remote: client.remote }, (connection) => {
       if (!connection || this.#isClosed) {
         connection?.destroy()
         this.close()

@@ -1,6 +1,6 @@
 import { Cluster } from '../../../cluster/cluster.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
-import type { Connection } from '../../../base/host.ts'
+import type { Connection, Listener } from '../../../base/host.ts'
 import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { FrameReader, SerializeType } from '../../../protocol/frame/frame.ts'
@@ -39,6 +39,7 @@ export class TestGateway {
   readonly #auditLog: AuditLog
   readonly #cluster: Cluster
   readonly #connections: TestConnection[] = []
+  #listener: Listener | undefined
 
   private constructor(test: BrokerFixture) {
     this.test = test
@@ -63,7 +64,8 @@ export class TestGateway {
 
   static async open(options: Parameters<typeof BrokerFixture.open>[0] = {}): Promise<TestGateway> {
     const gateway = new TestGateway(BrokerFixture.open(options))
-    await gateway.#within(gateway.rocketmq.listen({ host: HOST, port: 10_911 }))
+    const accept = (connection: Connection): void => gateway.rocketmq.accept(connection)
+    gateway.#listener = await gateway.#within(gateway.test.host.net.listen({ host: HOST, port: 10_911 }, accept, 'clients'))
     return gateway
   }
 
@@ -78,7 +80,7 @@ export class TestGateway {
 
   async close(): Promise<void> {
     for (const connection of this.#connections) connection.destroy()
-    await this.#within(this.rocketmq.close())
+    await this.#within(Promise.all([this.#listener?.close(), this.rocketmq.drain()]))
     await this.#within(this.#cluster.close())
     await this.#within(this.#auditLog.close())
     await this.#within(this.test.close())

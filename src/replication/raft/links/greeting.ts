@@ -1,7 +1,7 @@
+import { type ClientEnds, clientJson, readClient } from './reported-ports.ts'
 import { MqError } from '../../../base/errors.ts'
-import type { Connection, Endpoint, Random } from '../../../base/host.ts'
+import type { Connection, Random } from '../../../base/host.ts'
 import { RELEASE_0_2, type Release } from '../../../base/release.ts'
-import { readEndpoint } from '../../../protocol/peer/grpc-route.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { releaseIn } from '../../../protocol/model/group-features.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
@@ -18,14 +18,6 @@ export interface Identity {
   readonly release: Release
   /** Settings that all members must have in common, by name. */
   readonly shared: Readonly<Record<string, string>>
-}
-
-/** A client whose requests a member passes on, and the address that it has connected to. */
-export interface ClientEnds {
-  readonly remote: Endpoint
-  readonly local: Endpoint
-  /** Whether its bytes are those of gRPC. Default: RocketMQ's frames. */
-  readonly isGrpc?: boolean
 }
 
 export interface GreetingParts {
@@ -108,17 +100,13 @@ export class Greeting {
     this.#check('callee', fields.text('proof'))
     this.#expected = FrameKind.ACCEPTED
     const proof = proofOf(secret, 'caller', this.#nonces)
-    this.#link.sendJson(FrameKind.PROOF, { proof, identity: self, client: this.#client })
+    this.#link.sendJson(FrameKind.PROOF, { proof, identity: self, client: this.#client && clientJson(this.#client) })
   }
 
   #takeProof(fields: JsonFields): void {
     this.#check('caller', fields.text('proof'))
     const client = fields.optionalObject('client')
-    this.#client = client && {
-      remote: readEndpoint(client.object('remote')),
-      local: readEndpoint(client.object('local')),
-      isGrpc: client.flag('isGrpc', false),
-    }
+    this.#client = client && readClient(client)
   }
 
   #check(side: 'caller' | 'callee', proof: string): void {

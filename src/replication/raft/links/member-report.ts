@@ -1,3 +1,4 @@
+import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
@@ -15,14 +16,8 @@ export interface MemberReport {
   readonly standing: (typeof STANDINGS)[number]
   /** `host:port` for clients. */
   readonly address: string
-  /** `host:port` for 5.x clients. Empty if it has no such port. */
-  readonly grpcAddress: string
-  /** The same port in the network of the members, if clients get another address. Otherwise empty. */
-  readonly directGrpcAddress: string
-  /** Whether it serves the 5.x clients of the others when it leads. Earlier releases do not. */
-  readonly hasGrpc: boolean
-  /** `host:port` for Kafka clients. Empty if it has no such port. */
-  readonly kafkaAddress: string
+  /** Its ports for the other protocols. */
+  readonly ports: ReportedPorts
   readonly processId: number
   /** What is wrong with it, and what to do. Empty if nothing is. */
   readonly problem: string
@@ -72,10 +67,7 @@ export const NO_NODE: Omit<
   MemberReport,
   | 'standing'
   | 'address'
-  | 'grpcAddress'
-  | 'directGrpcAddress'
-  | 'hasGrpc'
-  | 'kafkaAddress'
+  | 'ports'
   | 'processId'
   | 'problem'
   | 'peers'
@@ -103,6 +95,10 @@ export const NO_NODE: Omit<
   isCopying: false,
 }
 
+export function encodeReport(report: MemberReport): Buffer {
+  return Buffer.from(JSON.stringify(Object.assign({}, report, portsJson(report.ports))))
+}
+
 /** @throws MqError badBody */
 export function decodeReport(content: Buffer): MemberReport {
   const fields = JsonFields.ofBody(content, 'report of a member')
@@ -110,10 +106,7 @@ export function decodeReport(content: Buffer): MemberReport {
   return {
     standing: fields.word('standing', STANDINGS),
     address: fields.text('address'),
-    grpcAddress: fields.text('grpcAddress', ''),
-    directGrpcAddress: fields.text('directGrpcAddress', ''),
-    hasGrpc: fields.flag('hasGrpc', false),
-    kafkaAddress: fields.text('kafkaAddress', ''),
+    ports: readPorts(fields),
     processId: fields.integer('processId'),
     problem: fields.text('problem'),
     peers: fields.texts('peers'),

@@ -1,3 +1,4 @@
+import { type ClientEnds } from './reported-ports.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
@@ -7,8 +8,8 @@ import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
 import { ticksOf } from '../timing.ts'
 import { FrameKind, FrameLink } from './frame-link.ts'
-import { type ClientEnds, Greeting, type GreetingParts, type Identity } from './greeting.ts'
-import { decodeReport, type MemberReport } from './member-report.ts'
+import { Greeting, type GreetingParts, type Identity } from './greeting.ts'
+import { decodeReport, encodeReport, type MemberReport } from './member-report.ts'
 import { Peer } from './peer.ts'
 
 const CONNECT_MS_MAX = 1000
@@ -35,7 +36,7 @@ export interface MeshEvents {
   /** The content is valid during the call. */
   frame(peer: Peer, kind: number, content: Buffer): void
   /** Called with a connection on which another member passes on the requests of a client. */
-  client(connection: Connection, isGrpc: boolean): void
+  client(connection: Connection, protocol: string | undefined): void
 }
 
 interface Parts extends GreetingParts {
@@ -90,7 +91,7 @@ export class Mesh {
   /** Sends the report of this member to all others. Disconnects those that do not support its features. */
   report(): void {
     const report = this.#parts.events.report()
-    const content = Buffer.from(JSON.stringify(report))
+    const content = encodeReport(report)
     for (const peer of this.peers.values()) {
       if (peer.release && unsupportedBy(peer.release, report.features) !== undefined) peer.destroy()
       else peer.sendReport(content)
@@ -236,7 +237,7 @@ export class Mesh {
       if (opened) opened(link.release())
       else {
         this.#relayed.set(link.connection, identity.name)
-        events.client(link.release({ remote: client.remote, local: client.local }), client.isGrpc === true)
+        events.client(link.release({ remote: client.remote, local: client.local }), client.protocol)
       }
       return
     }
@@ -248,7 +249,7 @@ export class Mesh {
       closed: (error) => this.#unlinked(peer, link, error),
     }
     peer.link(link, identity)
-    link.sendJson(FrameKind.REPORT, events.report())
+    link.send(FrameKind.REPORT, [encodeReport(events.report())])
     linked?.(identity)
   }
 
@@ -260,7 +261,7 @@ export class Mesh {
   #unlinked(peer: Peer, link: FrameLink, error: unknown): void {
     peer.unlink(link)
     // the last report may be lost with the connection
-    peer.sendReport(Buffer.from(JSON.stringify(this.#parts.events.report())))
+    peer.sendReport(encodeReport(this.#parts.events.report()))
     if (peer.isLinked || this.#isClosed) return
     this.#endRelayed(peer)
     const fields = { member: peer.name, ...(error !== undefined && { error: messageOf(error) }) }

@@ -1,0 +1,36 @@
+import type { Authority } from '../../auth/authority.ts'
+import type { Connection } from '../../base/host.ts'
+import type { Turn } from '../../base/turn.ts'
+import type { AuditLog } from '../../broker/audit/audit-log.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { CommitBarrier } from '../../cluster/client-ports.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+
+/** Serves the clients of one protocol for one role of one broker. So its state never outlasts a leadership. */
+export interface Gateway {
+  readonly connectionCount: number
+  /** Serves a connection that has not been started. Never called after `drain` or `abort`. */
+  accept(connection: Connection): void
+  /** Called once per second, if the protocol has `atFollower: 'serve'`. */
+  tick?(): void
+  /** Ends the long polls, and closes each connection when its calls have their responses. */
+  drain(): Promise<void>
+  /** Ends at once, also during `drain`. No call gets a response any more. */
+  abort(): void
+}
+
+export interface GatewayContext {
+  readonly broker: Broker
+  readonly cluster: Cluster
+  readonly turn: Turn
+  /** Shared by all listeners of the process. */
+  readonly budget: ConnectionBudget
+  /** Undefined if clients need no user. */
+  readonly authority: Authority | undefined
+  readonly auditLog: AuditLog
+  /** Set at the leader of a Raft group. */
+  readonly barrier: CommitBarrier | undefined
+}
+
+export type GatewayFactory = (context: GatewayContext) => Gateway

@@ -1,0 +1,212 @@
+import { MqError } from '../../base/errors.ts'
+import type { Connection, Endpoint, Timer } from '../../base/host.ts'
+import { endpointText } from '../../base/written/address.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { ClientPorts, CommitBarrier, Leader } from '../../cluster/client-ports.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
+import type { GatewayContext } from './gateway.ts'
+import { Port, type PortParts } from './port.ts'
+import { PortReservation } from './port-reservation.ts'
+import { hasMainPort, type Protocol } from './protocol.ts'
+import type { GroupState, PortState } from './service.ts'
+
+const TICK_MS = 1000
+
+/** After this time without a leader, clients are better off with another group at once. */
+const LEADERLESS_MS_MAX = 4000
+
+interface Parts extends PortParts, Pick<GatewayContext, 'auditLog' | 'authority'> {
+  readonly protocols: readonly Protocol[]
+  /** Whether the broker is a member of a Raft group. */
+  readonly isMember: boolean
+}
+
+interface Opened {
+  readonly broker: Broker
+  readonly cluster: Cluster
+}
+
+/**
+ * The client ports of a process. The replication mode reports the roles of its brokers, and each role gets new
+ * gateways. Only the main port is open just while a broker runs, and has one gateway for all roles of a broker.
+ */
+export class Listeners implements ClientPorts, GroupState {
+  leader: Leader
+  report: ClientPorts['report'] = {}
+  problem = (): string => ''
+  readonly #parts: Parts
+  readonly #all: readonly Port[]
+  readonly #main: Port
+  readonly #others: readonly Port[]
+  readonly #reservation = new PortReservation()
+  #mainNumber: number | undefined
+  #opened: Opened | undefined
+  /** The role for which the present gateways were created. */
+  #role: Cluster['role'] | undefined
+  #leaderChangedMs = 0
+  #timer: Timer | undefined
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#all = parts.protocols.map((each) => new Port(each, parts, parts.isMember ? this : undefined))
+    const [main, second] = this.#all.filter(({ protocol }) => hasMainPort(protocol))
+    if (!main || second) throw new MqError('internal', 'exactly one protocol must have the main port')
+    this.#main = main
+    this.#others = this.#all.filter((port) => port !== main)
+  }
+
+  /** @throws MqError internal if there is no protocol of this name */
+  port(name: string): PortState {
+    const port = this.#all.find(({ protocol }) => protocol.name === name)
+    if (!port) throw new MqError('internal', `there is no protocol ${name}`)
+    return port
+  }
+
+  /** See `Service.facts`. */
+  facts(): Record<string, string> {
+    return Object.fromEntries(this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})))
+  }
+
+  /**
+   * Opens all ports but the main one, before the first broker starts. Optional ports come last, so that they
+   * cannot take a required one.
+   * @throws MqError portTaken, badSetting
+   */
+  async open(isWanted: (protocol: Protocol) => boolean): Promise<void> {
+    await this.#main.slot.load()
+    for (const mode of ['required', 'optional'])
+      for (const port of this.#others)
+        if (port.values.mode === mode && isWanted(port.protocol)) await port.open()
+    if (this.#others.some(({ endpoint }) => endpoint)) this.#eachSecond()
+  }
+
+  /** Closes the ports of `open`. Their connections stay. */
+  async stopListening(): Promise<void> {
+    this.#timer?.cancel()
+    await Promise.all(this.#others.map((port) => port.stopListening()))
+  }
+
+  /** Called after the last broker has stopped. */
+  async close(): Promise<void> {
+    await Promise.all([this.stopListening(), ...this.#all.map(({ router }) => router.close())])
+  }
+
+  async reserve(): Promise<number> {
+    const { host, sockets } = this.#parts
+    this.#mainNumber ??= await this.#reservation.take(host.net, sockets.bindAddress, this.#main.values.port)
+    return this.#mainNumber
+  }
+
+  opened(broker: Broker, cluster: Cluster): void {
+    this.#opened = { broker, cluster }
+    broker.gatewayMetrics = this.#all.flatMap(({ service }) => service.metrics ?? [])
+    for (const { service } of this.#all) service.opened?.(broker, cluster)
+    this.report = Object.fromEntries(this.#others.map((port) => [port.protocol.name, reportOf(port, broker)]))
+    this.#begin(this.#main)
+  }
+
+  async listen(): Promise<Endpoint> {
+    const port = await this.reserve()
+    await this.#reservation.release()
+    return this.#main.listen(port)
+  }
+
+  serve(barrier?: CommitBarrier): void {
+    this.#role = this.#opened?.cluster.role
+    if (barrier) this.#main.router.leads?.(barrier)
+    for (const port of this.#others)
+      if (port.isServed && (barrier || !port.isProxied)) this.#begin(port, barrier)
+  }
+
+  drain(): void {
+    for (const { slot } of this.#others) void slot.drain()
+  }
+
+  get isDrained(): boolean {
+    return this.#all.every(({ router, slot }) => slot.isDrained && !router.awaitsResponses)
+  }
+
+  abort(): void {
+    this.#opened = undefined
+    for (const { slot } of this.#all) slot.abort()
+    if (this.leader === 'self') this.route(undefined)
+  }
+
+  disconnect(): void {
+    this.#main.router.disconnect?.()
+    for (const { slot } of this.#others) slot.abort()
+  }
+
+  async stop(): Promise<void> {
+    // a member stops only with its process, and its router drains the main port
+    const ending = this.#parts.isMember
+      ? [...this.#others.map(({ slot }) => slot.drain()), ...this.#all.map(({ router }) => router.close())]
+      : this.#all.map(({ slot }) => slot.drain())
+    this.#opened = undefined
+    await Promise.all([this.#main.stopListening(), this.#reservation.release(), ...ending])
+  }
+
+  joinGroup(problem: () => string): void {
+    this.problem = problem
+    this.#leaderChangedMs = this.#parts.host.clock.monoMs()
+  }
+
+  route(leader: Leader): void {
+    if (leader === this.leader) return
+    this.leader = leader
+    this.#leaderChangedMs = this.#parts.host.clock.monoMs()
+    for (const { router } of this.#all) router.route(leader)
+  }
+
+  get waitsForLeader(): boolean {
+    return this.#parts.host.clock.monoMs() - this.#leaderChangedMs < LEADERLESS_MS_MAX
+  }
+
+  get relayedCount(): number {
+    return this.#all
+      .filter(({ protocol }) => protocol.atFollower !== 'serve')
+      .reduce((sum, { router }) => sum + router.connectionCount, 0)
+  }
+
+  acceptRelayed(connection: Connection, name = this.#main.protocol.name): void {
+    const port = this.#all.find(({ protocol }) => protocol.name === name)
+    if (port) port.router.accept(connection, true)
+    else connection.destroy()
+  }
+
+  tick(): void {
+    for (const { router } of this.#all) router.tick()
+  }
+
+  #begin(port: Port, barrier?: CommitBarrier): void {
+    if (!this.#opened) return
+    const { broker, cluster } = this.#opened
+    const { auditLog, authority, budget, turn } = this.#parts
+    port.slot.serve({ broker, cluster, turn, budget, authority, auditLog, barrier })
+    port.router.tick()
+  }
+
+  /** A master that waits for its name becomes the leader without a new start. */
+  readonly #eachSecond = (): void => {
+    const { clock, tickClock = clock } = this.#parts.host
+    this.#timer = tickClock.after(TICK_MS, this.#eachSecond)
+    const role = this.#opened?.cluster.role
+    const hasNewRole = role !== this.#role && !this.#parts.isMember
+    this.#role = role
+    for (const port of this.#others) {
+      port.router.tick()
+      if (port.protocol.atFollower !== 'serve' || !port.slot.hasRole) continue
+      if (hasNewRole) this.#begin(port)
+      else port.gateway?.tick?.()
+    }
+  }
+}
+
+function reportOf(port: Port, broker: Broker): ClientPorts['report'][string] {
+  const { address, direct } = port.service.listed?.(broker) ?? { address: port.advertised }
+  return {
+    address: address ? endpointText(address) : '',
+    directAddress: direct ? endpointText(direct) : '',
+    servesRelayed: port.isProxied && port.isServed,
+  }
+}

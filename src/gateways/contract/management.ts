@@ -1,0 +1,43 @@
+import type { Peer } from '../../base/peer.ts'
+import type { Alerting } from '../../broker/alerts/alerting.ts'
+import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import type { DataVersion } from '../../protocol/model/data-version.ts'
+
+/** The parts of a server that tools read and change through the main port. */
+export interface Management {
+  readonly config: BrokerConfigPort
+  readonly leaders: LeaderHistory
+  /** Undefined if the process does not check for alerts. */
+  readonly alerting: Alerting | undefined
+  /** With it, the dashboard proves the addresses of its users. */
+  readonly originKey: string | undefined
+  /** Whether the audit log may contain the value of a setting. */
+  readonly showsSetting: (name: string) => boolean
+  /** Returns the fields of the runtime information that the process and all protocols add. */
+  facts(): Readonly<Record<string, string>>
+  /** Returns the handlers for requests that manage users, permissions and accounts. */
+  accountHandlers(broker: Broker): readonly HandlerFamily[]
+}
+
+/**
+ * Configuration of a running broker, provided by its server (R24: an allow-list of typed settings).
+ */
+export interface BrokerConfigPort {
+  /** Changes with every change of a setting. */
+  readonly version: DataVersion
+  /** Settings that can change while the broker runs. Default: the response does not list them. */
+  readonly dynamicNames?: readonly string[]
+  /** Returns all settings by name, without secrets. */
+  properties(): Record<string, string>
+  /**
+   * Changes all settings, or none if one is invalid.
+   * @returns the names that have no effect
+   * @throws MqError badSetting if a setting is out of bounds, noPermission if it can
+   *   only be set at the start
+   */
+  change(texts: ReadonlyMap<string, string>): readonly string[]
+  /** Whether this client may change settings. */
+  mayChange(peer: Peer): boolean
+}

@@ -1,0 +1,133 @@
+import { type ValuesOf } from '../../base/setting.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
+import type { Connection, Endpoint, Listener } from '../../base/host.ts'
+import { endpointOf, endpointText } from '../../base/written/address.ts'
+import { ConnectionRouter } from './connection-router.ts'
+import type { Gateway } from './gateway.ts'
+import { GatewaySlot } from './gateway-slot.ts'
+import {
+  type ListenerValues,
+  listenerValues,
+  type NamedPort,
+  namedPorts,
+  type Protocol,
+  type SettingTable,
+} from './protocol.ts'
+import type { GroupState, PortState, Router, Service, ServiceContext } from './service.ts'
+
+/** The network of a server, with its certificates. */
+export interface Sockets {
+  readonly bindAddress: string
+  /**
+   * Returns the host that clients get, unless a protocol has its own address.
+   * @throws MqError badSetting
+   */
+  clientsHost(): string
+  /** @throws MqError portTaken, badSetting, with the setting to change */
+  listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener>
+}
+
+export interface ListenRequest extends NamedPort {
+  readonly protocol: Protocol
+  /** The host that clients connect to. */
+  readonly clientsHost: string
+}
+
+export interface PortParts extends Omit<ServiceContext<ValuesOf<SettingTable>>, 'port'> {
+  readonly sockets: Sockets
+}
+
+/** One protocol in one process: its sockets, its service, and the way from a socket to a gateway. */
+export class Port implements PortState {
+  endpoint: Endpoint | undefined
+  advertised: Endpoint | undefined
+  offReason: string | undefined
+  readonly protocol: Protocol
+  readonly values: ListenerValues
+  /** Whether connections belong to the leader of a Raft group. */
+  readonly isProxied: boolean
+  readonly slot: GatewaySlot
+  readonly service: Service
+  readonly router: Router
+  readonly #parts: PortParts
+  readonly #listeners: Listener[] = []
+
+  /** @param group undefined unless the broker is a Raft member */
+  constructor(protocol: Protocol, parts: PortParts, group: GroupState | undefined) {
+    const { atFollower, listener, title } = protocol
+    const { budget, host, management, settings, turn } = parts
+    this.#parts = parts
+    this.protocol = protocol
+    this.values = listenerValues(listener, settings)
+    this.offReason = listener.modeSetting && `${listener.modeSetting} is disabled`
+    this.isProxied = group !== undefined && atFollower === 'proxy'
+    const slot = new GatewaySlot({ log: host.log, title, load: () => this.service.load() })
+    this.slot = slot
+    this.service = protocol.start({ budget, host, management, settings, turn, port: this })
+    this.router =
+      (group && this.service.relay?.(group)) ??
+      new ConnectionRouter({ budget, host, protocol, slot, turn, group: this.isProxied ? group : undefined })
+  }
+
+  get address(): string {
+    return this.advertised ? endpointText(this.advertised) : ''
+  }
+
+  get isServed(): boolean {
+    return this.isProxied ? this.values.mode !== 'disabled' : this.endpoint !== undefined
+  }
+
+  get gateway(): Gateway | undefined {
+    return this.slot.gateway
+  }
+
+  demand(): Promise<void> {
+    return this.slot.demand()
+  }
+
+  /**
+   * Loads the gateway unless it is lazy, and listens. An optional port that is taken stays off.
+   * @throws MqError portTaken, badSetting
+   */
+  async open(): Promise<void> {
+    const { clients, listener, title } = this.protocol
+    if (!listener.isLazy) await this.slot.load()
+    try {
+      await this.listen(this.values.port)
+    } catch (error) {
+      if (this.values.mode === 'required' || !(error instanceof MqError)) throw error
+      this.offReason = messageOf(error)
+      this.#parts.host.log.warn({}, `${title} is off, so ${clients} cannot connect: ${this.offReason}`)
+    }
+  }
+
+  /**
+   * @param port that of the settings, or a reserved one in place of 0
+   * @throws MqError portTaken, badSetting
+   */
+  async listen(port: number): Promise<Endpoint> {
+    const { protocol, values } = this
+    const { sockets } = this.#parts
+    const given = values.address === '' ? undefined : endpointOf(values.address)
+    const clientsHost = given?.host ?? sockets.clientsHost()
+    const listen = async (named: NamedPort): Promise<Endpoint> => {
+      const listener = await sockets.listen({ ...named, protocol, clientsHost }, this.#accept)
+      this.#listeners.push(listener)
+      return listener.endpoint
+    }
+    const [first, ...aliases] = namedPorts(protocol.listener, values.port)
+    const endpoint = await listen({ ...first, port })
+    for (const alias of aliases) await listen(alias)
+    this.endpoint = endpoint
+    this.advertised = given ?? { host: clientsHost, port: endpoint.port }
+    this.offReason = undefined
+    return endpoint
+  }
+
+  async stopListening(): Promise<void> {
+    await Promise.all(this.#listeners.splice(0).map((listener) => listener.close()))
+  }
+
+  readonly #accept = (connection: Connection): void =>
+    this.router.accept(this.service.wrap?.(connection) ?? connection, false)
+}

@@ -1,0 +1,100 @@
+import type { Setting, ValuesOf } from '../../base/setting.ts'
+import type { Service, ServiceContext } from './service.ts'
+
+/** Settings of any type, by name. */
+export type SettingTable = Readonly<
+  Record<string, Omit<Setting<unknown>, 'print'> & Pick<Setting<never>, 'print'>>
+>
+
+/** All that a server needs to know of a wire protocol. Each command reads it, so it must be cheap to create. */
+export interface Protocol<Table extends SettingTable = SettingTable> {
+  /** Key in logs and in messages between brokers: `mqtt`. */
+  readonly name: string
+  /** Name for users: `MQTT`. */
+  readonly title: string
+  /** What messages and the heading of its settings call its clients: `MQTT clients`. */
+  readonly clients: string
+  readonly settings: Table
+  readonly listener: ListenerSpec
+  /**
+   * What a Raft follower does with a connection. `proxy`: it pipes the bytes to the leader. `serve`: its own gateway
+   * responds. `relay`: `Service.relay` passes single requests on, which only the protocol of the main port does.
+   * A slave always has its own gateway.
+   */
+  readonly atFollower: 'proxy' | 'serve' | 'relay'
+  /** Called once in each process with a broker, also if the port is off. */
+  start(context: ServiceContext<ValuesOf<Table>>): Service
+}
+
+/** The port of a protocol. */
+export interface ListenerSpec {
+  /** Name of the port in errors: `the listener for MQTT clients`. */
+  readonly what: string
+  /** Name of the setting with the port. 0: any free port. -1: the protocol is off. */
+  readonly portSetting: string
+  /** Name of the setting with the `host:port` that clients get. Default: the broker's host with the port. */
+  readonly addressSetting?: string
+  /**
+   * Name of a setting with one of `PORT_MODES`, for a port that is open by default. The mode is `required` by
+   * default if the port is set.
+   */
+  readonly modeSetting?: string
+  /** Further ports with the same service, by their distance. They exist only if the port is not 0. */
+  readonly aliases?: readonly { readonly what: string; readonly distance: number }[]
+  /** The conventional port, and the programs that probably hold it if it is in use. */
+  readonly usual?: { readonly port: number; readonly holders: string }
+  /** Set if clients use TLS by default. The port then has a self-signed certificate, unless the operator sets one. */
+  readonly defaultTls?: { readonly alpn: readonly string[] }
+  /** Whether the gateway is loaded and created for its first client, instead of at the start. */
+  readonly isLazy?: boolean
+  /** Longest time for which a connection waits for a gateway or a leader. Default: 4 s. */
+  readonly waitMsMax?: number
+  /**
+   * With `--shards` and `--replicas`, each later broker has this port at this distance from its main port (2 to 7).
+   * Default: only the first shard has the port, and its members have consecutive ones.
+   */
+  readonly brokerDistance?: number
+  /** How a start prints the addresses for clients. Default: joined by commas, in the log field `NAMEAddresses`. */
+  readonly shown?: { readonly separator: string; readonly hint: string; readonly logField: string }
+}
+
+/** `optional`: if the port is in use, the broker starts without it. */
+export const PORT_MODES = ['disabled', 'optional', 'required'] as const
+
+/** A port number with its purpose and its setting, for errors. */
+export interface NamedPort {
+  readonly what: string
+  readonly setting: string
+  readonly port: number
+}
+
+/** What the settings say about a listener. */
+export interface ListenerValues {
+  readonly port: number
+  /** Empty if it is not set. */
+  readonly address: string
+  readonly mode: (typeof PORT_MODES)[number]
+}
+
+/** Whether NameServers, tools and other brokers use the port of this protocol too. */
+export function hasMainPort({ atFollower }: Protocol): boolean {
+  return atFollower === 'relay'
+}
+
+export function listenerValues(
+  { addressSetting = '', modeSetting = '', portSetting }: ListenerSpec,
+  values: ValuesOf<SettingTable>,
+): ListenerValues {
+  const port = Number(values[portSetting])
+  const mode = PORT_MODES.find((each) => each === values[modeSetting]) ?? (port < 0 ? 'disabled' : 'required')
+  return { port, address: String(values[addressSetting] ?? ''), mode }
+}
+
+/** Returns the port of a listener, and then its aliases. */
+export function namedPorts(
+  { aliases = [], portSetting: setting, what }: ListenerSpec,
+  port: number,
+): [NamedPort, ...NamedPort[]] {
+  const others = aliases.map((alias) => ({ what: alias.what, setting, port: port + alias.distance }))
+  return [{ what, setting, port }, ...others.filter((alias) => port > 0 && alias.port > 0)]
+}

@@ -1,0 +1,52 @@
+import { MqError } from '../../base/errors.ts'
+import type { Endpoint } from '../../base/host.ts'
+import { KAFKA_CALL } from '../../protocol/peer/kafka-calls.ts'
+import type { GatewayContext } from '../contract/gateway.ts'
+import { CallAudit } from './audit/call-audit.ts'
+import { BrokerCluster } from './cluster/broker-cluster.ts'
+import type { NodeHistory } from './cluster/node-history.ts'
+import { KafkaGateway } from './kafka-gateway.ts'
+import type { CallWatcher, KafkaSettings } from './kafka-parts.ts'
+
+/** Clients ask a broker that they are connected to. One that knows no leader for this long sends them to the others. */
+const LEADERLESS_TICKS_MAX = 3
+
+interface Parts {
+  /** The address of this broker for Kafka clients. */
+  readonly own: Endpoint
+  readonly history: NodeHistory
+  readonly settings: KafkaSettings
+  readonly watcher: CallWatcher
+}
+
+/** A Kafka gateway that lists the other brokers of its name, and handles the calls that they pass on. */
+export class ClusterGateway extends KafkaGateway {
+  readonly view: BrokerCluster
+  #isLeading: boolean
+  #leaderlessTicks = 0
+
+  constructor(context: GatewayContext, { history, own, settings, watcher }: Parts) {
+    const { auditLog, authority, barrier, broker, budget, cluster, turn } = context
+    const view = new BrokerCluster({ broker, cluster, history, own })
+    const auditor = new CallAudit(auditLog, broker.host.log)
+    super(broker, { turn, budget, settings, watcher, authority, gate: barrier, auditor, cluster: view })
+    this.view = view
+    this.#isLeading = view.isLeader
+    cluster.calls.serve(KAFKA_CALL, (call) => {
+      if (this.#isLeading) return this.handleForwarded(call)
+      throw new MqError('notMaster', 'this broker does not lead the Kafka clients of its name at present')
+    })
+  }
+
+  tick(): void {
+    this.view.tick(this.connectionCount > 0)
+    this.#leaderlessTicks = this.view.leaderId < 0 ? this.#leaderlessTicks + 1 : 0
+    if (this.#leaderlessTicks % (LEADERLESS_TICKS_MAX + 1) === LEADERLESS_TICKS_MAX) this.disconnect()
+  }
+
+  override drain(): Promise<void> {
+    this.#isLeading = false
+    this.view.close()
+    return super.drain()
+  }
+}

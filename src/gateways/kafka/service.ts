@@ -1,0 +1,41 @@
+import { endpointOf } from '../../base/written/address.ts'
+import { boundTo, type Metric } from '../../base/metric.ts'
+import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
+import type { GatewayFactory } from '../contract/gateway.ts'
+import type { Service, ServiceContext } from '../contract/service.ts'
+import type { CallNotes } from './call-notes.ts'
+import type { KafkaSettings } from './kafka-parts.ts'
+import { kafkaMetrics } from './metrics.ts'
+
+/** Kafka in one process. */
+export class KafkaService implements Service {
+  readonly metrics: readonly Metric<undefined>[] = boundTo(kafkaMetrics, this)
+  /** Undefined if the port is off. */
+  notes: CallNotes | undefined
+  readonly #context: ServiceContext<KafkaSettings>
+
+  constructor(context: ServiceContext<KafkaSettings>) {
+    this.#context = context
+  }
+
+  get connectionCount(): number {
+    return this.#context.port.gateway?.connectionCount ?? 0
+  }
+
+  async load(): Promise<GatewayFactory> {
+    const { CallNotes, ClusterGateway, NodeHistory } = await import('./gateway-code.ts')
+    const { host, port, settings } = this.#context
+    const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
+    this.notes = watcher
+    return (context) => new ClusterGateway(context, { history, own: endpointOf(port.address), settings, watcher })
+  }
+
+  facts(): Record<string, string> {
+    if (!this.notes) return {}
+    return {
+      [KAFKA_ADDRESS_INFO]: this.#context.port.address,
+      [KAFKA_MARKS_INFO]: this.notes.marks.join(' '),
+      [KAFKA_REFUSED_INFO]: this.notes.refusedTopics.join(' '),
+    }
+  }
+}

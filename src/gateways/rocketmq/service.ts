@@ -1,0 +1,60 @@
+import { endpointText } from '../../base/written/address.ts'
+import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
+import type { Request } from '../../protocol/frame/request.ts'
+import type { GatewayContext, GatewayFactory } from '../contract/gateway.ts'
+import type { GroupState, Router, Service, ServiceContext } from '../contract/service.ts'
+import { alertHandlers } from './admin/alert-requests.ts'
+import { permissionTestHandlers } from './admin/permission-test.ts'
+import { roleCheck, roleHandlers } from './admin/role-requests.ts'
+import { upgradeHandlers } from './admin/upgrade-request.ts'
+import { leaderHistoryHandlers } from './audit/history-requests.ts'
+import { Sources } from './guard/sources.ts'
+import { MemberPort } from './member/member-port.ts'
+import { memberHandlers } from './member/member-requests.ts'
+import { RocketmqGateway } from './rocketmq-gateway.ts'
+
+/** The remoting protocol in one process. Its gateways also handle the requests that manage the server. */
+export class RocketmqService implements Service {
+  readonly #context: ServiceContext<object>
+  #memberPort: MemberPort | undefined
+
+  constructor(context: ServiceContext<object>) {
+    this.#context = context
+  }
+
+  async load(): Promise<GatewayFactory> {
+    return (context) => this.#gatewayOf(context)
+  }
+
+  relay(group: GroupState): Router {
+    this.#memberPort = new MemberPort(this.#context, group)
+    return this.#memberPort
+  }
+
+  #gatewayOf({ auditLog, authority, broker, budget, cluster, turn }: GatewayContext): RocketmqGateway {
+    const { management } = this.#context
+    const { alerting, config, leaders, originKey, showsSetting } = management
+    const sources = new Sources(originKey)
+    const gateway = new RocketmqGateway(broker, {
+      ...{ turn, budget, cluster, config },
+      audit: { auditLog, authority, sources, showsSetting },
+      memberPort: this.#memberPort,
+      extendedFacts: () => ({
+        [ADVERTISED_INFO]: endpointText(broker.settings.advertised),
+        ...management.facts(),
+        [TERNMQ_VERSION_INFO]: broker.store.features.release.version,
+      }),
+    })
+    const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
+    broker.alerting = alerting
+    for (const family of management.accountHandlers(broker)) gateway.add(family)
+    gateway.add(permissionTestHandlers(authority, sources))
+    gateway.add(leaderHistoryHandlers(leaders))
+    gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
+    gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))
+    if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
+    if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
+    if (authority) gateway.protect(authority)
+    return gateway
+  }
+}

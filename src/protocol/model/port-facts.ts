@@ -1,0 +1,20 @@
+// Keys in the runtime information of a TernMQ broker.
+
+/** `host:port` for 5.x clients. Missing if gRPC is off. */
+export const GRPC_ADDRESS_INFO = 'grpcAddress'
+
+/** The marks of the last probes at its port for gRPC, joined by spaces. */
+export const GRPC_MARKS_INFO = 'grpcProbeMarks'
+
+/** `host:port` for Kafka clients. Missing if it has no such port. */
+export const KAFKA_ADDRESS_INFO = 'kafkaAddress'
+
+/** Like `GRPC_MARKS_INFO`, for the Kafka port. */
+export const KAFKA_MARKS_INFO = 'kafkaProbeMarks'
+
+/** Some topics that it refuses to Kafka clients, joined by spaces. */
+export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
+
+/** Why gRPC is off. */
+export const GRPC_OFF_INFO = 'grpcOffReason'
+

@@ -1,0 +1,69 @@
+import { readEndpoint } from '../../../protocol/peer/grpc-route.ts'
+import type { Endpoint } from '../../../base/host.ts'
+import type { JsonFields } from '../../../protocol/json/json-fields.ts'
+
+// Release 0.2.0 has fields of its own for gRPC and Kafka. Later protocols use `ports` and `protocol`, which it ignores.
+
+/** The port of a member for the clients of one protocol. */
+interface ReportedPort {
+  /** `host:port`. Empty if the member has no such port. */
+  readonly address: string
+  /** The same port in the network of the members, if clients get another address. Otherwise empty. */
+  readonly directAddress: string
+  /** Whether it serves the clients of other members when it leads. */
+  readonly servesRelayed: boolean
+}
+
+/** By the name of the protocol. */
+export type ReportedPorts = Readonly<Record<string, ReportedPort>>
+
+/** A client whose requests a member passes on, and the address that it has connected to. */
+export interface ClientEnds {
+  readonly remote: Endpoint
+  readonly local: Endpoint
+  /** Default: that of the main port. */
+  readonly protocol?: string | undefined
+}
+
+/** Returns the fields of a member's report that describe its ports. */
+export function portsJson({ grpc, kafka, ...later }: ReportedPorts): object {
+  const ports = Object.entries(later).map(([protocol, port]) => ({ protocol, ...port }))
+  return {
+    grpcAddress: grpc?.address ?? '',
+    directGrpcAddress: grpc?.directAddress ?? '',
+    hasGrpc: grpc?.servesRelayed ?? false,
+    kafkaAddress: kafka?.address ?? '',
+    ports: ports.length > 0 ? ports : undefined,
+  }
+}
+
+/** @throws MqError badBody */
+export function readPorts(report: JsonFields): ReportedPorts {
+  return {
+    grpc: {
+      address: report.text('grpcAddress', ''),
+      directAddress: report.text('directGrpcAddress', ''),
+      servesRelayed: report.flag('hasGrpc', false),
+    },
+    kafka: { address: report.text('kafkaAddress', ''), directAddress: '', servesRelayed: false },
+    ...Object.fromEntries(report.objects('ports', readPort)),
+  }
+}
+
+export function clientJson({ local, protocol, remote }: ClientEnds): object {
+  return protocol === 'grpc' ? { local, remote, isGrpc: true } : { local, remote, protocol }
+}
+
+/** @throws MqError badBody */
+export function readClient(client: JsonFields): ClientEnds {
+  return {
+    remote: readEndpoint(client.object('remote')),
+    local: readEndpoint(client.object('local')),
+    protocol: client.flag('isGrpc', false) ? 'grpc' : client.text('protocol', '') || undefined,
+  }
+}
+
+function readPort(fields: JsonFields): [string, ReportedPort] {
+  const [address, directAddress] = [fields.text('address'), fields.text('directAddress')]
+  return [fields.text('protocol'), { address, directAddress, servesRelayed: fields.flag('servesRelayed') }]
+}

@@ -1,0 +1,6 @@
+import { grpc } from '../gateways/grpc/protocol.ts'
+import { kafka } from '../gateways/kafka/protocol.ts'
+import { rocketmq } from '../gateways/rocketmq/protocol.ts'
+
+/** The protocols of a server, in the order of its output. */
+export const protocols = [rocketmq, grpc, kafka] as const

@@ -1,0 +1,71 @@
+import { MqError } from '../../base/errors.ts'
+import type { Connection, Host, Listener, Net, ServerTls, TlsCredentials } from '../../base/host.ts'
+import type { ListenRequest, Sockets } from '../../gateways/contract/port.ts'
+import { hasMainPort } from '../../gateways/contract/protocol.ts'
+import { advertisedHost } from '../config/addresses.ts'
+import { flagName } from '../config/config.ts'
+import { listenFor } from '../config/listening.ts'
+import { otherUseOf } from '../config/ports.ts'
+import type { Config } from '../config/settings.ts'
+import { OwnCertificate } from '../../security/own-certificate.ts'
+import { securedNet } from '../../security/secured-net.ts'
+
+/** Opens the ports of protocols with the addresses and certificates of the settings. */
+export class ClientSockets implements Sockets {
+  readonly #host: Host
+  readonly #config: Config
+  readonly #tls: ServerTls | undefined
+  #certificate: OwnCertificate | undefined
+
+  /** @param tls that of the operator, which `host.net` has already */
+  constructor(host: Host, config: Config, tls: ServerTls | undefined) {
+    this.#host = host
+    this.#config = config
+    this.#tls = tls
+  }
+
+  get bindAddress(): string {
+    return this.#config.bindAddress
+  }
+
+  clientsHost(): string {
+    return advertisedHost(this.#config)
+  }
+
+  async listen(request: ListenRequest, accept: (connection: Connection) => void): Promise<Listener> {
+    const { clientsHost, port, protocol, setting } = request
+    const use = hasMainPort(protocol) ? undefined : otherUseOf(this.#config, port)
+    if (use !== undefined)
+      throw new MqError('portTaken', `port ${port} is ${use}: choose another port with --${flagName(setting)}`)
+    const { defaultTls } = protocol.listener
+    const net = defaultTls ? this.#withTls(defaultTls.alpn, clientsHost) : this.#host.net
+    const at = { host: this.bindAddress, port }
+    const listener = await listenFor(request, at, () => net.listen(at, accept, 'clients'))
+    const close = async (): Promise<void> => {
+      await listener.close()
+      await this.#certificate?.saved
+    }
+    return defaultTls ? { endpoint: listener.endpoint, close } : listener
+  }
+
+  /** Returns a network that has TLS also without a certificate of the operator. */
+  #withTls(alpn: readonly string[], clientsHost: string): Net {
+    const [config, given] = [this.#config, this.#tls]
+    this.#certificate ??= new OwnCertificate(this.#host, config.storePathRootDir, clientsHost)
+    const source = given ?? this.#certificate
+    const server: ServerTls = {
+      mode: given?.mode ?? 'permissive',
+      clientAuth: given?.clientAuth ?? 'none',
+      protocols: alpn,
+      isOnDemand: true,
+      get credentials(): TlsCredentials {
+        if (config.tlsServerMode !== 'disabled') return source.credentials
+        throw new MqError(
+          'notSupported',
+          'tlsServerMode is disabled: turn TLS off in the client, or remove this setting',
+        )
+      },
+    }
+    return securedNet(this.#host.net, config, { server })
+  }
+}

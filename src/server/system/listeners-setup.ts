@@ -1,0 +1,66 @@
+import type { ServerTls } from '../../base/host.ts'
+import type { Broker } from '../../broker/broker.ts'
+import { Listeners } from '../../gateways/contract/listeners.ts'
+import type { Management } from '../../gateways/contract/management.ts'
+import { plainAclHandlers } from '../../gateways/rocketmq/admin/plain-acl-admin.ts'
+import { START_ID_INFO } from '../../protocol/body/cluster-info.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { meantSetting } from '../config/foreign-settings.ts'
+import { namesOf, settingOf } from '../config/settings.ts'
+import { ClientSockets } from './client-sockets.ts'
+import type { SharedParts } from './shared-parts.ts'
+
+/** Connects the protocols to the parts of a server. */
+export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Listeners {
+  const { auth, budget, config, histories, host, startId, turn } = parts
+  const listeners: Listeners = new Listeners({
+    ...{ host, turn, budget },
+    protocols: config.protocols,
+    settings: config.values,
+    isMember: config.values.enableDLegerCommitLog,
+    sockets: new ClientSockets(host, config.values, tls),
+    authority: auth.authority,
+    auditLog: histories.brokerAudit,
+    management: managementOf(parts, () => ({ [START_ID_INFO]: startId, ...listeners.facts() })),
+  })
+  return listeners
+}
+
+function managementOf(parts: SharedParts, facts: Management['facts']): Management {
+  const { alerting, auth, config, histories, mayChangeSettings } = parts
+  return {
+    config: {
+      get version() {
+        return config.version
+      },
+      dynamicNames: namesOf(config.table).filter((name) => settingOf(name, config.table).isDynamic),
+      properties: () => config.shown(),
+      change: (texts) => changeSettings(parts, texts),
+      mayChange: mayChangeSettings,
+    },
+    leaders: histories.leaders,
+    alerting,
+    originKey: auth.originKey,
+    showsSetting: (name) => config.isShown(name),
+    facts,
+    accountHandlers: (broker) => accountHandlers(parts, broker),
+  }
+}
+
+/** Logs the keys without effect, because mqadmin does not print the remark that names them. */
+function changeSettings({ config, host }: SharedParts, texts: ReadonlyMap<string, string>): string[] {
+  const unused = config.change(texts)
+  for (const key of unused) {
+    const meant = meantSetting(key)
+    const hint = meant === undefined ? '' : `. Did you mean ${meant}?`
+    host.log.warn({ key }, `a changed key is not a TernMQ setting and has no effect${hint}`)
+  }
+  return unused
+}
+
+function accountHandlers({ auth }: SharedParts, { settings }: Broker): HandlerFamily[] {
+  if (!auth.plainAcl) return [auth.handlers]
+  const { advertised, brokerName, brokerClusterName: clusterName } = settings
+  const brokerAddr = `${advertised.host}:${advertised.port}`
+  return [auth.handlers, plainAclHandlers(auth.plainAcl, { brokerName, clusterName, brokerAddr })]
+}
