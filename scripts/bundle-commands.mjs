@@ -37,7 +37,9 @@ export function withoutServices(keepsFeatures = false) {
     name: 'without-services',
     setup(build) {
       build.onResolve({ filter }, ({ importer }) =>
-        /gateways[\\/]\w+[\\/]protocol\.js$/.test(importer) ? { path: 'nothing', namespace: 'left-out' } : undefined,
+        /gateways[\\/]\w+[\\/]protocol\.js$/.test(importer)
+          ? { path: 'nothing', namespace: 'left-out' }
+          : undefined,
       )
       build.onLoad({ filter: /^/, namespace: 'left-out' }, () => ({ contents: 'module.exports = {}' }))
     },

@@ -94,25 +94,18 @@ async function bundleProgram(folder) {
       metafile: true,
     }),
     ...bundleParts(folder, split),
-    // a thread shares no modules with the server
-    build({
-      ...common,
-      format: 'cjs',
-      entryPoints: ['dist/server/dashboard/api-worker.js'],
-      outfile: `${folder}/api-worker.js`,
-      banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
-      define: { 'import.meta.url': 'workerUrl' },
-      external,
-      plugins: [withoutServices()],
-      metafile: true,
-    }),
+    bundleWorker(folder, external),
     ...COMMANDS.map(({ entry, name }) =>
       build({
         ...cached,
         entryPoints: [entry],
         outfile: `${folder}/${name}.cjs`,
         external,
-        plugins: [{ name: 'shared-errors', setup: shareErrors }, withoutValidator, withoutServices(name === 'backup')],
+        plugins: [
+          { name: 'shared-errors', setup: shareErrors },
+          withoutValidator,
+          withoutServices(name === 'backup'),
+        ],
         metafile: true,
       }),
     ),
@@ -136,6 +129,21 @@ async function bundleProgram(folder) {
   cpSync('dist/page', `${folder}/dashboard`, { recursive: true })
   copyEngine(folder)
   keepCode('program', folder)
+}
+
+/** A thread shares no modules with the server. */
+function bundleWorker(folder, external) {
+return build({
+      ...common,
+      format: 'cjs',
+      entryPoints: ['dist/server/dashboard/api-worker.js'],
+      outfile: `${folder}/api-worker.js`,
+      banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
+      define: { 'import.meta.url': 'workerUrl' },
+      external,
+      plugins: [withoutServices()],
+      metafile: true,
+    })
 }
 
 /** Returns a promise for each part of `splitParts`. */

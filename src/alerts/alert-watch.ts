@@ -19,8 +19,8 @@ import { GROUP_KINDS, groupReadings } from './group-readings.ts'
 import { IgnoredAlerts } from './ignored-alerts.ts'
 import { endOf, type Notice, type Origin, startOf } from './notice.ts'
 import { Outbox } from './outbox.ts'
-import { formatOf } from './webhook-formats.ts'
 import { Webhook } from './webhook.ts'
+import { formatOf } from './webhook-formats.ts'
 
 export interface WatchParts {
   readonly clock: Clock

@@ -2,7 +2,13 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { summariesSeenBy } from '../admin/reports/broker-summaries.ts'
 import type { Alert } from '../protocol/body/alerts.ts'
-import { type MemberStatus, NO_MASTER, NO_REPLICA, type ReplicaStatus, type ReplicationStatus } from '../protocol/body/replication-status.ts'
+import {
+  type MemberStatus,
+  NO_MASTER,
+  NO_REPLICA,
+  type ReplicaStatus,
+  type ReplicationStatus,
+} from '../protocol/body/replication-status.ts'
 import type { GroupReport } from '../protocol/body/reports.ts'
 import type { Reading } from './alert-book.ts'
 import { ownReadings, replicaReadings } from './broker-readings.ts'

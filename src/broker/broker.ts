@@ -1,7 +1,7 @@
-import { type Metric } from '../base/metric.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { LongRequests } from '../base/long-requests.ts'
+import type { Metric } from '../base/metric.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import { runToEnd, StepRunner, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'

@@ -1,5 +1,5 @@
-import type { ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
+import type { ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 
 /** A broker with the name of this one, as far as this one knows. */
 export interface ClusterNode {

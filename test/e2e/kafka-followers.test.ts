@@ -2,12 +2,12 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { endpointOf } from '#ternmq/base/written/address.ts'
+import { ClusterGateway } from '#ternmq/gateways/kafka/cluster-gateway.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { IncrementalAlterConfigs } from '#ternmq/gateways/kafka/topics/alter-configs.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
 import { DescribeConfigs, ResourceType } from '#ternmq/gateways/kafka/topics/describe-configs.ts'
 import { Metadata } from '#ternmq/gateways/kafka/topics/metadata.ts'
-import { ClusterGateway } from '#ternmq/gateways/kafka/cluster-gateway.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
@@ -20,7 +20,9 @@ const WAIT_MS_MAX = 30_000
 /** Uses only the follower, as a client does that has connected to it first. */
 async function manageTopics(t: TestContext, follower: System | undefined, leader: System | undefined) {
   const port = follower?.listeners?.port('kafka')
-  await until(() => port?.gateway instanceof ClusterGateway && port.gateway.view.leaderId >= 0, { withinMs: WAIT_MS_MAX })
+  await until(() => port?.gateway instanceof ClusterGateway && port.gateway.view.leaderId >= 0, {
+    withinMs: WAIT_MS_MAX,
+  })
   const at = endpointOf(follower?.listeners?.port('kafka').address ?? '')
   const client = new TestKafkaClient(await new RealNet(new FaultLog()).connect(at, WAIT_MS_MAX))
   t.after(() => client.close())

@@ -123,7 +123,8 @@ describe('the port for Kafka clients of a single broker', () => {
     assert.match((await kafkaRows(cli))[0]?.finding ?? '', /connects from here and leads to this broker/)
     await broker.stop()
     await broker.start({ ...KAFKA, advertisedKafkaAddress: test.namesrv })
-    const { brokers } = (await metadataAt(t, `127.0.0.1:${broker.system?.listeners?.port('kafka').endpoint?.port}`)) ?? {}
+    const { brokers } =
+      (await metadataAt(t, `127.0.0.1:${broker.system?.listeners?.port('kafka').endpoint?.port}`)) ?? {}
     assert.deepEqual(
       brokers?.map(({ host, port }) => ({ host, port })),
       [endpointOf(test.namesrv)],

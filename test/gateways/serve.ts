@@ -27,9 +27,22 @@ const flags = {
   listenPort: values['listen-port'],
   storePathRootDir: values['store-path-root-dir'],
 }
-const config = await loadConfig(host, { flags, file: undefined, isInsecureOpen: false, environment: {}, moreProtocols: [lineProtocol] })
+const config = await loadConfig(host, {
+  flags,
+  file: undefined,
+  isInsecureOpen: false,
+  environment: {},
+  moreProtocols: [lineProtocol],
+})
 const parts = { hasNamesrv: true, hasBroker: true }
 const system = new System({ host, config, processId: process.pid, ...parts })
 await system.start()
-print({ namesrv: system.namesrvEndpoint, broker: system.brokerEndpoint, line: system.listeners?.port('line').endpoint }, 'ready')
+print(
+  {
+    namesrv: system.namesrvEndpoint,
+    broker: system.brokerEndpoint,
+    line: system.listeners?.port('line').endpoint,
+  },
+  'ready',
+)
 process.once('SIGTERM', () => void system.close().then(() => process.exit()))

@@ -49,7 +49,9 @@ export async function publishedMetrics({ gatewayMetrics, metricsText }: HttpObse
   const shared = [...sharedText.matchAll(/(\w+)="/g)].map(([, label]) => label)
   const ofPage = [...metricsText.matchAll(/^# TYPE (\w+) (\w+)$/gm)].map(([, name = '', type]) => {
     // the page does not show the labels of a metric without values
-    const labels = [...processMetrics, ...brokerMetrics, ...gatewayMetrics].find((each) => each.name === name)?.labels ?? []
+    const labels =
+      [...processMetrics, ...brokerMetrics, ...gatewayMetrics].find((each) => each.name === name)?.labels ??
+      []
     const unit = /_(bytes|seconds|milliseconds)(?=_|$)/.exec(name)?.[1]
     const facts = [String(type), ...(unit ? [unit] : [])]
     return received(name, [...facts, ...[...shared, ...labels].map((label) => `label ${label}`)])

@@ -1,6 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
-import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
 import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
 
 /** Where a topic is created or changed. */

@@ -1,9 +1,9 @@
-import type { GroupRequests } from '../registration/group-requests.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { readLog } from '../../replication/stream/record-mark.ts'
 import type { CommitLog } from '../../store/commit-log/commit-log.ts'
 import { lastWhole } from '../../store/commit-log/whole-records.ts'
+import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** The log of another broker of the group. */
 export interface OtherLog {

@@ -1,9 +1,9 @@
-import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { registeredMembers } from '../registration/registered-members.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import { GroupRequests } from '../registration/group-requests.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { registeredMembers } from '../registration/registered-members.ts'
 
 /** How often the slaves are compared again while there is no master. */
 const COMPARE_MS = 5000

@@ -1,8 +1,8 @@
-import type { MessageStore } from '../../store/message-store.ts'
-import { Epochs, lastWritten } from '../../replication/epochs.ts'
-import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
-import type { Broker } from '../../broker/broker.ts'
 import { endpointText } from '../../base/written/address.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { ReplicaStatus, ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { type Epochs, lastWritten } from '../../replication/epochs.ts'
+import type { MessageStore } from '../../store/message-store.ts'
 
 /** Maximum number of epochs in a report. */
 const EPOCHS_REPORTED = 100

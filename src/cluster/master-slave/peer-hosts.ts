@@ -1,4 +1,4 @@
-import { isIP } from 'node:net'
+import { isIP } from '../../base/host/ip-version.ts'
 import { messageOf } from '../../base/errors.ts'
 import { realLookup } from '../../base/host/real/real-lookup.ts'
 import type { Clock, Logger } from '../../base/host.ts'

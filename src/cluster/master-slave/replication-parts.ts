@@ -1,5 +1,3 @@
-import type { ClusterSettings } from '../cluster-config.ts'
-import { isLocalTrusted, isTrusted } from '../replicas/trust.ts'
 import type { UserCopies } from '../../auth/user-copies.ts'
 import type { Host, Net } from '../../base/host.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
@@ -9,7 +7,9 @@ import type { ReplicaTables } from '../../replication/replica-tables.ts'
 import type { ReplicationSettings } from '../../replication/replication-settings.ts'
 import type { Member } from '../../replication/stream/handshake.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 import { GroupTables } from '../replicas/group-tables.ts'
+import { isLocalTrusted, isTrusted } from '../replicas/trust.ts'
 import type { GroupNote } from './group-note.ts'
 import { PeerHosts } from './peer-hosts.ts'
 
@@ -67,4 +67,3 @@ function namesOfPeers({ brokerRole, haMasterAddress, haRocketmqPeers, haSecret }
   const isMasterNamed = brokerRole === 'SLAVE' && haSecret === '' && haMasterAddress !== ''
   return [...haRocketmqPeers.split(/[,;\s]+/), ...(isMasterNamed ? [endpointOf(haMasterAddress).host] : [])]
 }
-

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../base/errors.ts'
-import { GroupRequests } from '../registration/group-requests.ts'
 import { encodeKvTable } from '../../protocol/body/kv-table.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { NO_REPLICA } from '../../protocol/body/replication-status.ts'
@@ -9,6 +8,7 @@ import { decodeCommand, encodeCommand, type RemotingCommand } from '../../protoc
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
 import { leaveMaster, slaveAhead } from './rival.ts'
 
 /** A broker of RocketMQ whose log ends at 1200; undefined for one that does not respond. */

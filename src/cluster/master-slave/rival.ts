@@ -1,13 +1,13 @@
-import { registeredMembers } from '../registration/registered-members.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import { GroupRequests } from '../registration/group-requests.ts'
 import type { ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { proofOf } from '../../replication/stream/handshake.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { registeredMembers } from '../registration/registered-members.ts'
 
 /**
  * What another broker has that a master needs before it may accept messages. `name`: it is the

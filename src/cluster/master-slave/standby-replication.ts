@@ -1,4 +1,3 @@
-import { ownStatus } from './own-status.ts'
 import type { Timer } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
@@ -6,7 +5,8 @@ import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replicat
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 import { noteForShards } from '../shard-folder.ts'
-import { type ReplicationParts } from './replication-parts.ts'
+import { ownStatus } from './own-status.ts'
+import type { ReplicationParts } from './replication-parts.ts'
 import type { Rival, RivalHas } from './rival.ts'
 
 /** How often it looks whether the other broker has another role now. */

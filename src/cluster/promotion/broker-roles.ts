@@ -1,14 +1,14 @@
 import { MqError } from '../../base/errors.ts'
 import type { ChangeProgress, RoleChanges } from '../../broker/replication/role-changes.ts'
-import { GroupRequests } from '../registration/group-requests.ts'
 import { isProof, proofOf } from '../../replication/stream/handshake.ts'
-import { LongChange } from './long-change.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
-import { Promotion } from './promotion.ts'
 import type { Successor } from '../master-slave/rival.ts'
+import { SlaveReplication } from '../master-slave/slave-replication.ts'
+import { GroupRequests } from '../registration/group-requests.ts'
+import { LongChange } from './long-change.ts'
+import { Promotion } from './promotion.ts'
 import type { RoleParts } from './role-parts.ts'
 import { SlaveRebuild } from './slave-rebuild.ts'
-import { SlaveReplication } from '../master-slave/slave-replication.ts'
 
 /** Maximum lag of a slave that takes over from a running master: nobody accepts messages then. */
 const LAG_BYTES_MAX = 4 * 1024 * 1024

@@ -1,23 +1,23 @@
-import type { NameClaim } from '../registration/name-claim.ts'
-import type { ProcessParts } from '../process-parts.ts'
-import { Cluster } from '../cluster.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
-import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { Broker } from '../../broker/broker.ts'
+import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
+import { Cluster } from '../cluster.ts'
 import { GroupNote } from '../master-slave/group-note.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { type BrokerReplication, makeReplication } from '../master-slave/replication.ts'
 import type { Rival } from '../master-slave/rival.ts'
 import { SlaveReplication } from '../master-slave/slave-replication.ts'
 import { StandbyReplication } from '../master-slave/standby-replication.ts'
+import type { ProcessParts } from '../process-parts.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
+import type { NameClaim } from '../registration/name-claim.ts'
 import { forgetRefusal } from '../registration/refusal-note.ts'
 import { BrokerRoles } from './broker-roles.ts'
 import { MasterSearch } from './master-search.ts'
@@ -211,7 +211,8 @@ export class RunningBroker {
     await cluster.registration.announce()
     if (replication instanceof SlaveReplication) replication.start({ cluster, namesrvAddrs })
     if (replication instanceof MasterReplication) replication.connected({ client, namesrvAddrs })
-    if (replication instanceof StandbyReplication) replication.start(requests, () => restart({ searches: true }))
+    if (replication instanceof StandbyReplication)
+      replication.start(requests, () => restart({ searches: true }))
     ports.serve()
   }
 

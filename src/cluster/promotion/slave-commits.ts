@@ -1,13 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { commitOf } from '../../broker/offsets/own-commits.ts'
-import type { GroupRequests } from '../registration/group-requests.ts'
 import { decodeConsumerOffsets, decodeLocalReads } from '../../protocol/body/consumer-offsets-body.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { endsAlike, type OtherLog } from '../master-slave/last-record.ts'
+import type { GroupRequests } from '../registration/group-requests.ts'
 
 interface Parts {
   readonly requests: Pick<GroupRequests, 'invoke'>

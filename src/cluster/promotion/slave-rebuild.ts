@@ -1,6 +1,5 @@
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
-import type { GroupRequests } from '../registration/group-requests.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { adviceForOnlyCopy } from '../../replication/master/admission.ts'
@@ -8,6 +7,7 @@ import { findCommonEnd } from '../../replication/slave/common-part.ts'
 import type { LogCut } from '../../store/copy/log-cut.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
+import type { GroupRequests } from '../registration/group-requests.ts'
 
 interface Parts {
   readonly host: Host

@@ -1,4 +1,3 @@
-import type { ClusterSettings } from '../cluster-config.ts'
 import type { Host } from '../../base/host.ts'
 import { firstStep } from '../../replication/raft/founding.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
@@ -6,6 +5,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 import type { MemberBroker } from './member-broker.ts'
 
 /** A reason to wait is logged after this time: the others need a moment to start and to connect. */

@@ -1,20 +1,24 @@
-import type { ClusterNode } from '../cluster-node.ts'
-import type { ClusterSettings } from '../cluster-config.ts'
-import { followerIdOf } from './raft-peers.ts'
-import { raftPeersOf } from './raft-peers.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { RELEASE, type Release } from '../../base/release.ts'
-import { type MemberStatus, NO_MASTER, NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import {
+  type MemberStatus,
+  NO_MASTER,
+  NO_REPLICA,
+  type ReplicationStatus,
+} from '../../protocol/body/replication-status.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
+import type { ClusterNode } from '../cluster-node.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import type { MemberBroker } from './member-broker.ts'
 import { isRemovedStore } from './member-problem.ts'
+import { followerIdOf, raftPeersOf } from './raft-peers.ts'
 
 /** A member that lacks older messages is not in sync. */
 const LAG_MS_MAX = 2000

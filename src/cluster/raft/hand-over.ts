@@ -1,12 +1,12 @@
-import type { ClientPorts } from '../client-ports.ts'
-import type { ClusterSettings } from '../cluster-config.ts'
-import { preferredLeadersOf } from './raft-peers.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import { waitUntil } from '../../base/wait-until.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
+import type { ClientPorts } from '../client-ports.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 import type { MemberBroker } from './member-broker.ts'
-import { waitUntil } from '../../base/wait-until.ts'
+import { preferredLeadersOf } from './raft-peers.ts'
 
 /** Time for the responses that are due, and then for the election of the successor. */
 const RESPONSES_MS_MAX = 700

@@ -1,8 +1,3 @@
-import type { ProcessParts } from '../process-parts.ts'
-import { Cluster, type Membership } from '../cluster.ts'
-import type { Advertised } from '../process-parts.ts'
-import { followerIdOf } from './raft-peers.ts'
-import { raftPeersOf } from './raft-peers.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -26,8 +21,11 @@ import { encodeTablesSync } from '../../replication/replica-tables.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { MessageStore } from '../../store/message-store.ts'
+import { Cluster, type Membership } from '../cluster.ts'
+import type { Advertised, ProcessParts } from '../process-parts.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { MemberTables } from './member-tables.ts'
+import { followerIdOf, raftPeersOf } from './raft-peers.ts'
 
 export interface MemberParts extends ProcessParts {
   /** Monotonic time of the start of the member. */

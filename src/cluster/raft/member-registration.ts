@@ -1,6 +1,6 @@
-import type { Cluster } from '../cluster.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import type { Cluster } from '../cluster.ts'
 
 /** Time for the next leader to register, and longest time that a former one keeps its entry without one. */
 const SUCCESSOR_MS = 500

@@ -1,10 +1,10 @@
-import type { ClusterConfig } from '../cluster-config.ts'
 import type { UserCopies } from '../../auth/user-copies.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { RaftTables } from '../../replication/raft/raft-tables.ts'
 import type { CopiedChange, TableContents } from '../../replication/replica-tables.ts'
+import type { ClusterConfig } from '../cluster-config.ts'
 import { GroupTables, USERS } from '../replicas/group-tables.ts'
 
 /** Name of the settings that were changed at run time among the tables. */

@@ -4,7 +4,11 @@ export function raftPeersOf({ dLegerPeers }: { readonly dLegerPeers: string }): 
 }
 
 /** The names in `preferredLeaderId`, the most preferred first. */
-export function preferredLeadersOf({ preferredLeaderId = '' }: { readonly preferredLeaderId?: string }): readonly string[] {
+export function preferredLeadersOf({
+  preferredLeaderId = '',
+}: {
+  readonly preferredLeaderId?: string
+}): readonly string[] {
   return listOf(preferredLeaderId)
 }
 

@@ -1,4 +1,3 @@
-import { registeredGroup } from './registered-members.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import {
@@ -15,6 +14,7 @@ import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { GroupRequests } from './group-requests.ts'
 import { RefusalNote } from './refusal-note.ts'
+import { registeredGroup } from './registered-members.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 

@@ -1,9 +1,9 @@
-import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { ResponseCode } from '../../protocol/frame/response-code.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { decodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
-import type { Logger } from '../../base/host.ts'
 import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import { decodeTopicRouteData } from '../../protocol/body/topic-route-data.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { ResponseCode } from '../../protocol/frame/response-code.ts'
+import type { RemotingClient } from '../../remoting/remoting-client.ts'
 
 const REQUEST_TIMEOUT_MS = 3000
 

@@ -1,6 +1,10 @@
 import type { Broker } from '../../broker/broker.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { BrokerRegistration, type RegisteredMaster, type RegistrationSettings } from './broker-registration.ts'
+import {
+  BrokerRegistration,
+  type RegisteredMaster,
+  type RegistrationSettings,
+} from './broker-registration.ts'
 import { NameClaim } from './name-claim.ts'
 
 /** A broker's entry at the NameServers. The claim to its name stays, while each role has a `BrokerRegistration`. */
@@ -14,7 +18,11 @@ export class Registration {
   #present: BrokerRegistration | undefined
 
   /** @param settings undefined if the broker registers nowhere */
-  constructor(broker: Broker, client: Pick<RemotingClient, 'invoke'>, settings: RegistrationSettings | undefined) {
+  constructor(
+    broker: Broker,
+    client: Pick<RemotingClient, 'invoke'>,
+    settings: RegistrationSettings | undefined,
+  ) {
     this.#broker = broker
     this.#client = client
     this.#settings = settings
@@ -37,7 +45,11 @@ export class Registration {
     if (!settings) return
     this.onAnnounce()
     this.#present?.pause()
-    this.#present = new BrokerRegistration(this.#broker, { client: this.#client, claim: this.claim, settings })
+    this.#present = new BrokerRegistration(this.#broker, {
+      client: this.#client,
+      claim: this.claim,
+      settings,
+    })
     await this.#present.start()
   }
 

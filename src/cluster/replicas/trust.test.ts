@@ -1,6 +1,6 @@
-import { isTrusted } from './trust.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { isTrusted } from './trust.ts'
 
 describe('isTrusted', () => {
   it('trusts brokers on this machine, and those with a verified certificate', () => {

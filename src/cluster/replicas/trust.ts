@@ -1,6 +1,6 @@
-import type { ClusterSettings } from '../cluster-config.ts'
-import { isLoopback } from '../../base/written/address.ts'
 import type { Connection } from '../../base/host.ts'
+import { isLoopback } from '../../base/written/address.ts'
+import type { ClusterSettings } from '../cluster-config.ts'
 
 type AuthSettings = Pick<ClusterSettings, 'aclEnable' | 'authenticationEnabled'>
 

@@ -11,7 +11,9 @@ import { Placements } from '../placements.ts'
 export class TestNamesrv {
   readonly clock = new VirtualClock(0)
   readonly host = { clock: this.clock, log: silentLog }
-  readonly placements = new Placements(this.host, { invoke: (_, command) => this.#respond(command) }, ['namesrv:9876'])
+  readonly placements = new Placements(this.host, { invoke: (_, command) => this.#respond(command) }, [
+    'namesrv:9876',
+  ])
   readonly brokersByTopic = new Map<string, string[]>([['orders', ['own']]])
   /** All registered brokers. */
   names = ['own']
@@ -36,7 +38,10 @@ export class TestNamesrv {
     if (!names) return EMPTY_BODY
     const queues = { readQueueNums: 1, writeQueueNums: 1, perm: 6, topicSysFlag: 0 }
     const queueDatas = names.map((brokerName) => ({ brokerName, ...queues }))
-    return encodeTopicRouteData({ brokerDatas: names.map(brokerOf), queueDatas, filterServerTable: new Map() }, 'strict')
+    return encodeTopicRouteData(
+      { brokerDatas: names.map(brokerOf), queueDatas, filterServerTable: new Map() },
+      'strict',
+    )
   }
 }
 

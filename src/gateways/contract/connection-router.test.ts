@@ -1,6 +1,3 @@
-import { type RemoteLeader } from '../../cluster/client-ports.ts'
-import { type Gateway, type GatewayContext, type GatewayFactory } from './gateway.ts'
-import { GatewaySlot } from './gateway-slot.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
@@ -8,9 +5,12 @@ import { SimulatedNetwork } from '../../base/host/simulated/simulated-net.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Connection } from '../../base/host.ts'
 import { Turn } from '../../base/turn.ts'
+import type { RemoteLeader } from '../../cluster/client-ports.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../transport/connection-budget.ts'
 import { PEER_LIMITS } from '../../transport/peer-link.ts'
 import { ConnectionRouter } from './connection-router.ts'
+import type { Gateway, GatewayContext, GatewayFactory } from './gateway.ts'
+import { GatewaySlot } from './gateway-slot.ts'
 
 const MEMBER = { host: '10.0.0.1', port: 8081 }
 const LEADER = { host: '10.0.0.2', port: 10_912 }
@@ -55,12 +55,26 @@ class Fixture {
   constructor() {
     const { budget, clock } = this
     const nothing = (): void => undefined
-    const log = { debug: nothing, info: nothing, warn: nothing, error: (_: object, text: string) => void this.errors.push(text) }
+    const log = {
+      debug: nothing,
+      info: nothing,
+      warn: nothing,
+      error: (_: object, text: string) => void this.errors.push(text),
+    }
     const protocol = { name: 'test', title: 'Test', listener: { what: 'a test', portSetting: 'testPort' } }
     const slot = new GatewaySlot({ log, title: protocol.title, load: () => this.load() })
     this.slot = slot
-    this.member = new ConnectionRouter({ host: { clock, log }, turn: new Turn(clock), budget, protocol, slot, group: this })
-    void this.#network.net(MEMBER.host).listen(MEMBER, (connection) => this.member.accept(connection, this.isRelayed))
+    this.member = new ConnectionRouter({
+      host: { clock, log },
+      turn: new Turn(clock),
+      budget,
+      protocol,
+      slot,
+      group: this,
+    })
+    void this.#network
+      .net(MEMBER.host)
+      .listen(MEMBER, (connection) => this.member.accept(connection, this.isRelayed))
     void this.#network.net(LEADER.host).listen(LEADER, (connection) => this.passed.push(new Side(connection)))
   }
 
@@ -78,7 +92,12 @@ class Fixture {
   leader(servesRelayed = true): RemoteLeader & { isHeard: boolean } {
     const net = this.#network.net(MEMBER.host)
     const ports = { test: { address: '', directAddress: '', servesRelayed } }
-    return { isHeard: true, sinceMs: 0, ports, connect: (_, done) => void net.connect(LEADER, 1000).then(done) }
+    return {
+      isHeard: true,
+      sinceMs: 0,
+      ports,
+      connect: (_, done) => void net.connect(LEADER, 1000).then(done),
+    }
   }
 
   lead(): void {

@@ -1,6 +1,6 @@
-import { type ValuesOf } from '../../base/setting.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Listener } from '../../base/host.ts'
+import type { ValuesOf } from '../../base/setting.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
 import { ConnectionRouter } from './connection-router.ts'
 import type { Gateway } from './gateway.ts'

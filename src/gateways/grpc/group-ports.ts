@@ -1,10 +1,10 @@
-import { type PortState } from '../contract/service.ts'
-import { type ClusterNode } from '../../cluster/cluster-node.ts'
-import { type Advertised } from '../../cluster/process-parts.ts'
 import { isIP } from '../../base/host/ip-version.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import type { ClusterNode } from '../../cluster/cluster-node.ts'
+import type { Advertised } from '../../cluster/process-parts.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
+import type { PortState } from '../contract/service.ts'
 
 type Member = Pick<ClusterNode, 'hasFallenSilent' | 'hasSeat' | 'isHeard' | 'isSelf' | 'name' | 'ports'>
 
@@ -35,8 +35,13 @@ export function listedAddressOf(
  * The gRPC address of a broker in its own network. Undefined if it has none besides the one that clients get.
  * @param direct see `BrokerSettings`
  */
-export function directGrpcOf(direct: Endpoint | undefined, { endpoint }: Pick<PortState, 'endpoint'>): Endpoint | undefined {
-  return direct && endpoint && !isLoopback(direct.host) ? { host: direct.host, port: endpoint.port } : undefined
+export function directGrpcOf(
+  direct: Endpoint | undefined,
+  { endpoint }: Pick<PortState, 'endpoint'>,
+): Endpoint | undefined {
+  return direct && endpoint && !isLoopback(direct.host)
+    ? { host: direct.host, port: endpoint.port }
+    : undefined
 }
 
 /** Returns the gRPC address in the members' network. Undefined if clients get that address anyway. */
@@ -52,9 +57,12 @@ export function listedDirectOf(
  * member whose process has ended stays in it, and one that has fallen silent does not: clients would wait for it.
  */
 export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
-  const others = nodes.filter(({ hasFallenSilent, hasSeat, isSelf }) => !isSelf && hasSeat && !hasFallenSilent)
+  const others = nodes.filter(
+    ({ hasFallenSilent, hasSeat, isSelf }) => !isSelf && hasSeat && !hasFallenSilent,
+  )
   const members = [...nodes.filter(({ isSelf }) => isSelf), ...others]
-  const portsBy = (field: AddressField): GrpcPorts | undefined => portsOf(members.map((each) => listedOf(each, field)))
+  const portsBy = (field: AddressField): GrpcPorts | undefined =>
+    portsOf(members.map((each) => listedOf(each, field)))
   const [ports, direct] = [portsBy('address'), portsBy('directAddress')]
   return ports && { ...ports, ...(direct && { direct }) }
 }

@@ -9,7 +9,7 @@ const settings = {
   ),
   grpcServerPort: integer(
     8081,
-   { min: 0, max: 65_535 },
+    { min: 0, max: 65_535 },
     'port of the broker for 5.x clients, which use gRPC. 0: any free port, which is the default if listenPort is 0',
   ),
   grpcServerMode: word(

@@ -34,7 +34,14 @@ export class GrpcService implements Service {
     return ({ authority, barrier, broker, budget, cluster, turn }) => {
       if (!this.#own) throw new MqError('internal', 'a gRPC gateway requires an opened broker')
       const routes = new ClusterRoutes(broker, cluster, this.#own)
-      this.#gateway = new GrpcGateway(broker, { turn, budget, settings, authority, gate: barrier, cluster: routes })
+      this.#gateway = new GrpcGateway(broker, {
+        turn,
+        budget,
+        settings,
+        authority,
+        gate: barrier,
+        cluster: routes,
+      })
       return this.#gateway
     }
   }

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/host.ts'
 import { setNewest } from '../../base/newest.ts'
+import { markOfKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
 import type { AnyApi } from './codec/api.ts'
 import { errorNameOf } from './codec/error-code.ts'
 import type { CallWatcher } from './kafka-parts.ts'
-import { markOfKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
 
 const MARKS_MAX = 32
 const REFUSED_MAX = 10

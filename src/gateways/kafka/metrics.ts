@@ -22,8 +22,7 @@ export const kafkaMetrics: readonly Metric<Source>[] = [
 ]
 
 function* requests({ notes }: Source): Samples {
-  for (const [call, { count }] of notes?.calls ?? [])
-    yield { labels: { kafka_call: call }, value: count }
+  for (const [call, { count }] of notes?.calls ?? []) yield { labels: { kafka_call: call }, value: count }
 }
 
 function* errors({ notes }: Source): Samples {

@@ -1,5 +1,5 @@
-import { endpointOf } from '../../base/written/address.ts'
 import { boundTo, type Metric } from '../../base/metric.ts'
+import { endpointOf } from '../../base/written/address.ts'
 import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
@@ -27,7 +27,8 @@ export class KafkaService implements Service {
     const { host, port, settings } = this.#context
     const [watcher, history] = [new CallNotes(host.clock), new NodeHistory()]
     this.notes = watcher
-    return (context) => new ClusterGateway(context, { history, own: endpointOf(port.address), settings, watcher })
+    return (context) =>
+      new ClusterGateway(context, { history, own: endpointOf(port.address), settings, watcher })
   }
 
   facts(): Record<string, string> {

@@ -7,7 +7,7 @@ const settings = {
     'host:port that clients get for this broker, if a container or NAT maps its port. Empty: brokerIP1 and listenPort',
     'localhost:20911',
   ),
-  listenPort: integer(10_911,{ min: 0, max: 65_535 }, 'port of the broker. 0: any free port'),
+  listenPort: integer(10_911, { min: 0, max: 65_535 }, 'port of the broker. 0: any free port'),
 }
 
 /** RocketMQ's remoting protocol. Every broker has it. */

@@ -1,20 +1,17 @@
-import { type MemberPort } from './member/member-port.ts'
-import { type BrokerConfigPort } from '../contract/management.ts'
-import { type Gateway } from '../contract/gateway.ts'
-import { readableQueuesOf } from './clients/topic-queues.ts'
-import { peerHandlers } from './clients/peer-requests.ts'
-import type { Cluster } from '../../cluster/cluster.ts'
 import type { Authority } from '../../auth/authority.ts'
 import type { Connection } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+import type { Gateway } from '../contract/gateway.ts'
+import type { BrokerConfigPort } from '../contract/management.ts'
 import { brokerInfoHandlers } from './admin/broker-info.ts'
 import { coldReadHandlers } from './admin/cold-read-requests.ts'
 import { brokerConfigHandlers } from './admin/config-requests.ts'
@@ -31,6 +28,8 @@ import { assignmentHandlers } from './clients/assignments.ts'
 import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
 import { connectionHandlers } from './clients/connections.ts'
+import { peerHandlers } from './clients/peer-requests.ts'
+import { readableQueuesOf } from './clients/topic-queues.ts'
 import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
@@ -46,6 +45,7 @@ import { readableTopics } from './guard/readable-topics.ts'
 import { RequestGuard } from './guard/request-guard.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
 import type { Sources } from './guard/sources.ts'
+import type { MemberPort } from './member/member-port.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
 import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
@@ -124,7 +124,10 @@ export class RocketmqGateway implements Gateway {
     this.#audit(parts.audit)
     this.#addHandlers(parts)
     this.#memberPort = parts.memberPort
-    this.#memberPort?.opened({ requests: this.#dispatcher, connectionClosed: (id) => broker.connectionClosed(id) })
+    this.#memberPort?.opened({
+      requests: this.#dispatcher,
+      connectionClosed: (id) => broker.connectionClosed(id),
+    })
     if (!this.#memberPort) this.#server.watch()
     this.#quotasChanged()
   }

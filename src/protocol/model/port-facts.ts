@@ -17,4 +17,3 @@ export const KAFKA_REFUSED_INFO = 'kafkaRefusedTopics'
 
 /** Why gRPC is off. */
 export const GRPC_OFF_INFO = 'grpcOffReason'
-

@@ -1,23 +1,24 @@
-import { type StartedPort } from './startup-banner.ts'
-import { hasMainPort, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { pino } from 'pino'
 import { refuseUnfinishedRestore } from '../../backup/restore-mark.ts'
 import { messageOf } from '../../base/errors.ts'
-import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { lowerHelperThreads } from '../../base/host/real/helper-threads.ts'
 import { RealClock } from '../../base/host/real/real-clock.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { RealLockWorld } from '../../base/host/real/real-lock-world.ts'
 import { realUsage } from '../../base/host/real/real-usage.ts'
 import { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
+import type { Host, Logger, Siblings } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { terminalLines } from '../../base/written/terminal-text.ts'
+import { hasMainPort, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { pairsOf } from '../../monitoring/metrics-settings.ts'
+import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { type CommandLine, loadConfig } from '../config/load-config.ts'
+import { fileSharesOf } from '../config/open-files.ts'
 import { type Config, isSettingName, mainSettings } from '../config/settings.ts'
 import { clusterAccessOf } from '../dashboard/cluster-access.ts'
 import { lazyDashboard } from '../dashboard/lazy-dashboard.ts'
@@ -26,20 +27,25 @@ import { type MetricsExport, startMetricsExport } from '../http/metrics-export.t
 import type { Serving } from '../http/routes.ts'
 import { checkServerRuntime } from '../runtime.ts'
 import type { BrokerPlan, Layout } from '../system/broker-plans.ts'
-import { fileSharesOf } from '../config/open-files.ts'
 import { siblingsOf, siblingVariables } from '../system/siblings.ts'
-import { BROKER_QUESTION, type BrokerStarted, type BrokerState, RECOVERING, STARTING } from '../system/supervisor-messages.ts'
 import type { Supervisor } from '../system/supervisor.ts'
+import {
+  BROKER_QUESTION,
+  type BrokerStarted,
+  type BrokerState,
+  RECOVERING,
+  STARTING,
+} from '../system/supervisor-messages.ts'
 import type { System } from '../system/system.ts'
 import { prepareGitIgnore } from './git-ignore.ts'
 import { stopsAtHangUp } from './hang-up.ts'
-import { homeDir } from '../config/home-dir.ts'
 import { LogOutput } from './log-output.ts'
 import { ProcessStop } from './process-stop.ts'
 import { recordsDirOf, ServerRecords } from './server-records.ts'
 import { ServerStreams } from './server-streams.ts'
 import { startFailureText } from './start-failure.ts'
 import { endpointsOf, reportStart } from './start-report.ts'
+import type { StartedPort } from './startup-banner.ts'
 
 /** After the store was lost, time to send responses that refuse messages. */
 const REFUSALS_MS = 100
@@ -272,7 +278,8 @@ async function announceStart(
   const servers = { advertised: advertisedText(values, system, plans), namesrv, broker, http, ports, members }
   const started = { config: values, ...servers, startMs, registrationProblem }
   // a member is not ready before its group has a leader, which its supervisor waits for
-  if (process.connected && values.enableDLegerCommitLog) log.info({ broker, ...endpointsOf(ports), http }, 'listening')
+  if (process.connected && values.enableDLegerCommitLog)
+    log.info({ broker, ...endpointsOf(ports), http }, 'listening')
   else reportStart(started, log, output)
   const addresses = Object.fromEntries(ports.map((port) => [port.protocol.name, port.addresses]))
   if (process.connected) process.send?.({ addresses } satisfies BrokerStarted)

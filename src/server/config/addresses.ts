@@ -1,12 +1,12 @@
-import type { Advertised } from '../../cluster/process-parts.ts'
-import { protocols } from '../protocols.ts'
-import { listenerValues } from '../../gateways/contract/protocol.ts'
 import { isIP, isIPv4 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Host, Logger } from '../../base/host.ts'
 import { endpointOf, endpointText, isLoopback, isWildcard } from '../../base/written/address.ts'
+import type { Advertised } from '../../cluster/process-parts.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
+import { listenerValues } from '../../gateways/contract/protocol.ts'
+import { protocols } from '../protocols.ts'
 import type { Config } from './settings.ts'
 
 /** Longest time for which a start waits for the address of its host name. */
@@ -32,7 +32,8 @@ export function isOpenToOthers(config: Config): boolean {
 export function outerSettingOf(config: Config): string | undefined {
   for (const { listener } of protocols) {
     const { address } = listenerValues(listener, config)
-    if (address !== '' && !isLoopback(endpointOf(address).host)) return `${listener.addressSetting} ${address}`
+    if (address !== '' && !isLoopback(endpointOf(address).host))
+      return `${listener.addressSetting} ${address}`
   }
   const { brokerIP1 } = config
   return brokerIP1 === '' || isLoopback(brokerIP1) ? undefined : `brokerIP1 ${brokerIP1}`
@@ -103,7 +104,6 @@ export function advertisedHost(config: Config): string {
     `no address for clients was found for bindAddress ${bindAddress}: set brokerIP1 or advertisedAddress`,
   )
 }
-
 
 /**
  * Returns the address of a broker, and looks up its host name.

@@ -1,10 +1,10 @@
-import type { Advertised } from '../../cluster/process-parts.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
+import type { Advertised } from '../../cluster/process-parts.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
-import { fileSharesOf } from './open-files.ts'
 import type { LiveConfig } from './live-config.ts'
+import { fileSharesOf } from './open-files.ts'
 import type { Config } from './settings.ts'
 
 /**

@@ -1,29 +1,14 @@
-import { type SettingTable } from '../../gateways/contract/protocol.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import {
-  hasJoinedLine,
-  ODD_PATH_USED,
-  oddityOf,
-  plainPath,
-  unquoted,
-  windowsPath,
-  withSlashes,
-} from '../../base/written/odd-text.ts'
+import { hasJoinedLine, ODD_PATH_USED, oddityOf, plainPath, unquoted, windowsPath, withSlashes } from '../../base/written/odd-text.ts'
 import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
+import type { SettingTable } from '../../gateways/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
 import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { isOfKubernetes } from './kubernetes-variables.ts'
-import {
-  type Config,
-  isSettingName,
-  type SettingName,
-  securityNames,
-  namesOf,
-  settingOf,
-} from './settings.ts'
+import { type Config, isSettingName, namesOf, securityNames, type SettingName, settingOf } from './settings.ts'
 
 /** Where a value was given, for docs and errors. */
 export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'default'
@@ -238,7 +223,13 @@ function oddFolder(name: SettingName, text: string, { given, source }: TextSourc
     return 'only one folder is allowed. storePathCommitLog accepts several'
   const { isThere = () => false } = given
   const [before = ''] = text.split('#')
-  if (settingOf(name, given.table).isPath && before !== text && !isThere(text) && /[^/]$/.test(before) && isThere(before))
+  if (
+    settingOf(name, given.table).isPath &&
+    before !== text &&
+    !isThere(text) &&
+    /[^/]$/.test(before) &&
+    isThere(before)
+  )
     return `${before} exists, so this looks like a comment. Comments must be on their own line`
   // Java reads a properties file in this encoding
   const inJava = Buffer.from(text).toString('latin1')

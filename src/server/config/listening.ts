@@ -1,6 +1,6 @@
-import { protocols } from '../protocols.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
+import { protocols } from '../protocols.ts'
 import { flagName } from './config.ts'
 import type { SettingName } from './settings.ts'
 

@@ -1,9 +1,8 @@
-import type { Role } from '../../cluster/cluster-config.ts'
-import { protocols } from '../protocols.ts'
-import { type Protocol, type SettingTable } from '../../gateways/contract/protocol.ts'
 import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
+import type { Role } from '../../cluster/cluster-config.ts'
+import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
 import { type DataVersion, nextDataVersion } from '../../protocol/model/data-version.ts'
 import {
   maybeSecret,
@@ -13,9 +12,10 @@ import {
   unusedIn,
   withUnused,
 } from '../../protocol/model/unused-settings.ts'
+import { protocols } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
 import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
-import { type Config, isSettingName, type SettingName, namesOf, settingOf, settingsWith } from './settings.ts'
+import { type Config, isSettingName, namesOf, type SettingName, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'
 
 /** RocketMQ's settings that cannot be changed at run time there either (configBlackList). */
@@ -134,7 +134,9 @@ export class LiveConfig {
   /** Like `properties`, for tools: with the unknown keys of changes, and the list of all keys without effect. */
   shown(): Record<string, string> {
     const properties = this.properties()
-    const unused = [...Object.entries(properties), ...this.#unused].filter(([name]) => !isSettingName(name, this.table))
+    const unused = [...Object.entries(properties), ...this.#unused].filter(
+      ([name]) => !isSettingName(name, this.table),
+    )
     return { ...properties, ...shownUnused(unused) }
   }
 
@@ -184,7 +186,10 @@ export class LiveConfig {
     for (const name of namesOf(this.table)) {
       const text = changed[name]
       if (text === this.#changed[name]) continue
-      parsed.set(name, text === undefined ? this.#unchanged(name) : settingOf(name, this.table).parse(name, text))
+      parsed.set(
+        name,
+        text === undefined ? this.#unchanged(name) : settingOf(name, this.table).parse(name, text),
+      )
     }
     const unused = unusedIn(given)
     if (parsed.size > 0 || JSON.stringify([...unused]) !== JSON.stringify([...this.#unused]))
@@ -226,7 +231,8 @@ function dynamicOf(given: object, table: SettingTable | undefined): Record<strin
   const settings: Record<string, string> = {}
   for (const [name, value] of Object.entries(given)) {
     // a setting that can no longer be changed at run time, or no longer exists, is ignored here
-    if (typeof value === 'string' && isSettingName(name, table) && settingOf(name, table).isDynamic) settings[name] = value
+    if (typeof value === 'string' && isSettingName(name, table) && settingOf(name, table).isDynamic)
+      settings[name] = value
   }
   return settings
 }

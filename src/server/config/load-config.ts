@@ -1,19 +1,19 @@
-import { protocols as builtIn } from '../protocols.ts'
-import { type Protocol } from '../../gateways/contract/protocol.ts'
 import type { Host, Logger } from '../../base/host.ts'
 import { ODD_PATH_USED } from '../../base/written/odd-text.ts'
+import type { Protocol } from '../../gateways/contract/protocol.ts'
 import { checkMetricsTarget } from '../../monitoring/metrics-settings.ts'
 import { checkStoreFormat } from '../../store/store-format.ts'
+import { protocols as builtIn } from '../protocols.ts'
 import { checkBindAddress, isOpenToOthers, warnOfOpenProxyRange } from './addresses.ts'
 import { brokerIdOf, brokerNameFor, type MachineName } from './broker-identity.ts'
 import { environmentSettings, type GivenSettings, readConfig, readSetting } from './config.ts'
 import { windowsFileSizes } from './file-sizes.ts'
 import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './former-folders.ts'
-import { checkPorts, portDefaultsOf } from './ports.ts'
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
+import { checkPorts, portDefaultsOf } from './ports.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
-import { type Config, isSettingName, settingsWith } from './settings.ts'
 import { readSettingsFile, type SettingsFile } from './settings-file.ts'
+import { type Config, isSettingName, settingsWith } from './settings.ts'
 import { BrokerRole } from './stored-role.ts'
 
 /** Settings and options of the command line. */
@@ -96,10 +96,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     source: sources.get('brokerName'),
     machine: line.machine,
   })
-  const isOneFolder = !config.acceptOddPaths && isOneLogFolder(disk, config)
-  const acceptOddPaths = isOneFolder || (config.acceptOddPaths && !areSeveralLogFolders(disk, config))
-  if (isOneFolder)
-    host.log.warn({ name: 'storePathCommitLog', path: config.storePathCommitLog }, ODD_PATH_USED)
+  const acceptOddPaths = acceptsOddPaths(host, config)
   // on some systems localhost is ::1, which many clients do not try
   const bindAddress = config.bindAddress === 'localhost' ? '127.0.0.1' : config.bindAddress
   const sizes = isWindows ? windowsFileSizes(disk, config, sources) : {}
@@ -121,6 +118,13 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
     unchanged: (name) => readSetting(name, given).value,
     role,
   })
+}
+
+function acceptsOddPaths({ disk, log }: Host, config: Config): boolean {
+  if (config.acceptOddPaths) return !areSeveralLogFolders(disk, config)
+  const isOneFolder = isOneLogFolder(disk, config)
+  if (isOneFolder) log.warn({ name: 'storePathCommitLog', path: config.storePathCommitLog }, ODD_PATH_USED)
+  return isOneFolder
 }
 
 /**

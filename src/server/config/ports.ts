@@ -1,8 +1,13 @@
-import { protocols } from '../protocols.ts'
-import { hasMainPort, type ListenerSpec, listenerValues, type Protocol } from '../../gateways/contract/protocol.ts'
 import { MqError } from '../../base/errors.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
+import {
+  hasMainPort,
+  type ListenerSpec,
+  listenerValues,
+  type Protocol,
+} from '../../gateways/contract/protocol.ts'
+import { protocols } from '../protocols.ts'
 import type { Config } from './settings.ts'
 
 type IsSet = (name: string) => boolean

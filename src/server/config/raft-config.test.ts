@@ -1,7 +1,6 @@
-import { preferredLeadersOf } from '../../cluster/raft/raft-peers.ts'
-import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { preferredLeadersOf, raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { readConfig } from './config.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import type { Config } from './settings.ts'

@@ -1,11 +1,13 @@
-import { peerEntriesOf } from '../../cluster/raft/raft-peers.ts'
-import { followerIdOf } from '../../cluster/raft/raft-peers.ts'
-import { preferredLeadersOf } from '../../cluster/raft/raft-peers.ts'
-import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { isIP } from 'node:net'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { endpointOf, isLoopback } from '../../base/written/address.ts'
+import {
+  followerIdOf,
+  peerEntriesOf,
+  preferredLeadersOf,
+  raftPeersOf,
+} from '../../cluster/raft/raft-peers.ts'
 import type { Config } from './settings.ts'
 
 /**

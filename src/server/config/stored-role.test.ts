@@ -1,8 +1,8 @@
-import type { Role } from '../../cluster/cluster-config.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
+import type { Role } from '../../cluster/cluster-config.ts'
 import { BrokerRole } from './stored-role.ts'
 
 const SLAVE: Role = { brokerRole: 'SLAVE', brokerId: 1 }

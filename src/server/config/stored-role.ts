@@ -1,9 +1,9 @@
-import type { Role } from '../../cluster/cluster-config.ts'
 import { readNewest } from '../../base/atomic-file.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { replaceAloneSync } from '../../base/lone-file.ts'
-import { JsonFields } from '../../protocol/json/json-fields.ts'
+import type { Role } from '../../cluster/cluster-config.ts'
 import { isShardFolder } from '../../cluster/shard-folder.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
 
 /** A role that an operator gave to the running broker. */
 interface StoredRole {

@@ -14,4 +14,3 @@ export interface DashboardSource {
   readonly users: () => Authority | undefined
   readonly access: (caller?: Caller) => ClusterAccess
 }
-

@@ -1,4 +1,4 @@
-import { type ServedDashboard } from '../http/served-dashboard.ts'
+import type { ServedDashboard } from '../http/served-dashboard.ts'
 import type { DashboardSource } from './dashboard-source.ts'
 
 /** Loads the code of the dashboard for its first request. Undefined if `dashboardMode` turns it off. */

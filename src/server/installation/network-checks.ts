@@ -1,10 +1,10 @@
-import { protocols } from '../protocols.ts'
+import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
 import { listenerValues, type NamedPort, namedPorts } from '../../gateways/contract/protocol.ts'
 import { isOpenToOthers, outerSettingOf } from '../config/addresses.ts'
+import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import type { Config } from '../config/settings.ts'
-import { ownAddressOf } from '../../cluster/raft/member-mesh.ts'
-import { listenFor } from '../config/listening.ts'
+import { protocols } from '../protocols.ts'
 import type { Examination } from './examination.ts'
 
 const OPEN = 'add bindAddress=0.0.0.0, and switch on authentication or start with --insecure-open'

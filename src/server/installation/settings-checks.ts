@@ -1,16 +1,16 @@
-import { protocols } from '../protocols.ts'
 import { hostname } from 'node:os'
 import { basename } from 'node:path'
 import type { Host } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import { isNamesrvSetting } from '../../nameserver/namesrv-config.ts'
-import { homeDir } from '../config/home-dir.ts'
 import { readConfig } from '../config/config.ts'
 import { meantSetting } from '../config/foreign-settings.ts'
+import { homeDir } from '../config/home-dir.ts'
 import type { LiveConfig } from '../config/live-config.ts'
 import { loadConfig } from '../config/load-config.ts'
 import { isSettingName } from '../config/settings.ts'
 import type { SettingsFile } from '../config/settings-file.ts'
+import { protocols } from '../protocols.ts'
 import type { Examination } from './examination.ts'
 
 /** Keys of RocketMQ's programs that TernMQ does not have, with what to do. */
@@ -74,24 +74,16 @@ export async function checkSettings(
   report('settings', `${names.length - refused.length - unknown.length} of ${names.length} are used`)
   reportIgnored(examination, written, unknown)
   const isNamesrvOnly = isOfNamesrv(file, written)
-  const {
-    bindAddress,
-    brokerIP1 = '',
-    proxyProtocolAddresses,
-    storePathRootDir,
-  } = written.texts
+  const { bindAddress, brokerIP1 = '', proxyProtocolAddresses, storePathRootDir } = written.texts
   const addresses = protocols.map(({ listener }) => written.texts[listener.addressSetting ?? ''])
   const flags = {
     ...(storePathRootDir === undefined && !isNamesrvOnly && { storePathRootDir: `${homeDir()}/store` }),
     // reported with the network
     ...(bindAddress === undefined &&
       proxyProtocolAddresses === undefined &&
-      [
-        brokerIP1,
-        ...addresses.map((each = '') =>
-          each.replace(/^\[|\]?:\d+$/g, ''),
-        ),
-      ].some((host) => host !== '' && !isLoopback(host)) && { bindAddress: '0.0.0.0' }),
+      [brokerIP1, ...addresses.map((each = '') => each.replace(/^\[|\]?:\d+$/g, ''))].some(
+        (host) => host !== '' && !isLoopback(host),
+      ) && { bindAddress: '0.0.0.0' }),
   }
   const line = {
     ...{ file, flags, environment: {}, leftOut: [...refused, ...unknown], isInsecureOpen: true },

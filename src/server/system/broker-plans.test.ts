@@ -106,7 +106,7 @@ describe('brokerPlans', () => {
   it('has no shard in names and folders without --shards', () => {
     const config = configOf({ listenPort: '0', bindAddress: '::1' })
     const [first] = brokerPlans(config, { shards: undefined, replicas: 2 }, [[20_001, 20_007]])
-    const { brokerName, dLegerPeers, listenPort, storePathRootDir } = first?.settings ?? {}
+    const { brokerName, dLegerPeers, listenPort, storePathRootDir } = first?.settings ?? assert.fail()
     assert.deepEqual(
       [brokerName, listenPort, dLegerPeers, storePathRootDir],
       ['broker-a', '0', 'n0-[::1]:20001;n1-[::1]:20007', './data/replica-0'],

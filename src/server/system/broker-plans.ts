@@ -1,9 +1,9 @@
-import { type ListenerSpec, type ListenerValues, listenerValues } from '../../gateways/contract/protocol.ts'
 import { availableParallelism } from 'node:os'
 import { MqError } from '../../base/errors.ts'
 import { endpointOf, endpointText } from '../../base/written/address.ts'
 import { raftPeersOf } from '../../cluster/raft/raft-peers.ts'
 import { shardFolder } from '../../cluster/shard-folder.ts'
+import { type ListenerSpec, type ListenerValues, listenerValues } from '../../gateways/contract/protocol.ts'
 import { replicaFolder } from '../../replication/replica-folder.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { foldersOf } from '../config/broker-config.ts'
@@ -109,10 +109,7 @@ function needsPort(config: Config, { member, settings }: BrokerPlan, port: numbe
     ...(member !== undefined && { enableDLegerCommitLog: true, dLegerSelfId: member }),
   }
   const required = listenersIn('required', config).map(({ portSetting }) => settings[portSetting])
-  return (
-    [settings.httpPort, ...required].includes(String(port)) ||
-    otherUseOf(own, port) !== undefined
-  )
+  return [settings.httpPort, ...required].includes(String(port)) || otherUseOf(own, port) !== undefined
 }
 
 /** The port for other members of broker `index`: the next after that for clients. Undefined if that is 0. */
@@ -222,7 +219,8 @@ function portOfEachBroker(listener: ListenerSpec, config: Config, index: number)
   const { address, mode, port } = listenerValues(listener, config)
   const distance = PORT_DISTANCE * index + (listener.brokerDistance ?? 0)
   const own = index === 0 || port <= 0 ? String(port) : portOf(listenPort, distance)
-  if (index === 0 || (address === '' && advertisedAddress === '')) return textsOf(listener, { port: own, mode })
+  if (index === 0 || (address === '' && advertisedAddress === ''))
+    return textsOf(listener, { port: own, mode })
   const first = advertisedAddress === '' ? listenPort : endpointOf(advertisedAddress).port
   const mapped = endpointText({ host: endpointOf(address || advertisedAddress).host, port: first + distance })
   return textsOf(listener, { port: own, mode, address: Number(own) > 0 ? mapped : '' })

@@ -4,8 +4,8 @@ import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
 import { noteBrokerName } from '../config/broker-identity.ts'
-import type { LiveConfig } from '../config/live-config.ts'
 import { listenFor } from '../config/listening.ts'
+import type { LiveConfig } from '../config/live-config.ts'
 
 interface Parts {
   readonly host: Host

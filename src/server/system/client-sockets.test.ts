@@ -50,7 +50,13 @@ async function opened(t: TestContext, given: Flags, net?: Net) {
     environment: {},
   })
   const sockets = new ClientSockets(host, values, new TlsFiles(values, host, keyFiles()).security?.server)
-  const parts = { host, sockets, settings: values, turn: new Turn(clock), budget: new ConnectionBudget(clock) }
+  const parts = {
+    host,
+    sockets,
+    settings: values,
+    turn: new Turn(clock),
+    budget: new ConnectionBudget(clock),
+  }
   const grpc = new Port(protocol, { ...parts, management: {} as Management }, undefined)
   t.after(() => grpc.stopListening())
   if (grpc.values.mode !== 'disabled') await grpc.open()

@@ -2,13 +2,13 @@ import { MqError } from '../../base/errors.ts'
 import type { Connection, Host, Listener, Net, ServerTls, TlsCredentials } from '../../base/host.ts'
 import type { ListenRequest, Sockets } from '../../gateways/contract/port.ts'
 import { hasMainPort } from '../../gateways/contract/protocol.ts'
+import { OwnCertificate } from '../../security/own-certificate.ts'
+import { securedNet } from '../../security/secured-net.ts'
 import { advertisedHost } from '../config/addresses.ts'
 import { flagName } from '../config/config.ts'
 import { listenFor } from '../config/listening.ts'
 import { otherUseOf } from '../config/ports.ts'
 import type { Config } from '../config/settings.ts'
-import { OwnCertificate } from '../../security/own-certificate.ts'
-import { securedNet } from '../../security/secured-net.ts'
 
 /** Opens the ports of protocols with the addresses and certificates of the settings. */
 export class ClientSockets implements Sockets {
@@ -36,7 +36,10 @@ export class ClientSockets implements Sockets {
     const { clientsHost, port, protocol, setting } = request
     const use = hasMainPort(protocol) ? undefined : otherUseOf(this.#config, port)
     if (use !== undefined)
-      throw new MqError('portTaken', `port ${port} is ${use}: choose another port with --${flagName(setting)}`)
+      throw new MqError(
+        'portTaken',
+        `port ${port} is ${use}: choose another port with --${flagName(setting)}`,
+      )
     const { defaultTls } = protocol.listener
     const net = defaultTls ? this.#withTls(defaultTls.alpn, clientsHost) : this.#host.net
     const at = { host: this.bindAddress, port }

@@ -39,7 +39,11 @@ export function makeNamesrvGateway({
     },
   })
   const audit = {
- auditLog: histories.namesrvAudit, authority: auth.authority, sources: new Sources(auth.originKey), showsSetting: (name: string): boolean => config.isShown(name) }
+    auditLog: histories.namesrvAudit,
+    authority: auth.authority,
+    sources: new Sources(auth.originKey),
+    showsSetting: (name: string): boolean => config.isShown(name),
+  }
   const namesrv = new NamesrvGateway(nameServer, { audit, host, turn, budget, clusterName })
   if (auth.authority) {
     namesrv.add(auth.handlers)

@@ -1,25 +1,21 @@
-import { type SharedParts } from './shared-parts.ts'
-import { listenersOf } from './listeners-setup.ts'
-import { listenFor } from '../config/listening.ts'
-import { type NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
-import { type Listeners } from '../../gateways/contract/listeners.ts'
-import { brokerSetupOf } from './broker-setup.ts'
-import type { ProcessParts } from '../../cluster/process-parts.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
-import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { httpPost } from '../../base/host/real/http-post.ts'
 import { keyFiles } from '../../base/host/real/real-key-files.ts'
+import type { Endpoint, Host, NetSecurity, Siblings } from '../../base/host.ts'
 import { LockedDisk } from '../../base/locked-disk.ts'
 import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Rival } from '../../cluster/master-slave/rival.ts'
+import type { ProcessParts } from '../../cluster/process-parts.ts'
 import type { Restart } from '../../cluster/promotion/role-parts.ts'
 import { type KnownMasters, RunningBroker } from '../../cluster/promotion/running-broker.ts'
 import { RunningMember } from '../../cluster/raft/running-member.ts'
+import type { Listeners } from '../../gateways/contract/listeners.ts'
+import type { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
 import { Auth } from '../../security/auth.ts'
 import { securedNet } from '../../security/secured-net.ts'
@@ -30,10 +26,14 @@ import { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { MemoryBudget } from '../../transport/memory-budget.ts'
 import { localHostOf } from '../config/addresses.ts'
 import { logPlaceOf } from '../config/broker-config.ts'
+import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
-import { Histories } from './histories.ts'
 import { fileSharesOf } from '../config/open-files.ts'
+import { brokerSetupOf } from './broker-setup.ts'
+import { Histories } from './histories.ts'
+import { listenersOf } from './listeners-setup.ts'
 import { makeNamesrvGateway } from './name-server.ts'
+import type { SharedParts } from './shared-parts.ts'
 
 export interface SystemOptions {
   readonly host: Host
@@ -113,7 +113,9 @@ export class System {
       if (this.#options.hasNamesrv) await this.#startNamesrv(shared)
       if (this.#options.hasBroker) {
         const parts = this.#processParts(shared, await this.#openPorts(shared))
-        await (shared.config.values.enableDLegerCommitLog ? this.#startMember(parts) : this.#startBroker(parts))
+        await (shared.config.values.enableDLegerCommitLog
+          ? this.#startMember(parts)
+          : this.#startBroker(parts))
       }
       this.#tls.watch()
       this.#alerts?.start()

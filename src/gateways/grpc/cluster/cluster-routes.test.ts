@@ -1,20 +1,24 @@
-import { GRPC_CALL, GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
-import { OwnRoute } from './own-route.ts'
-import { PeerCalls } from '../../../cluster/peer-calls.ts'
-import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { BrokerSettings } from '../../../broker/broker-settings.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
-import type { BrokerRoute } from '../grpc-parts.ts'
+import { PeerCalls } from '../../../cluster/peer-calls.ts'
+import { Placements } from '../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../protocol/body/topic-route-data.ts'
-import { type CommandParts, EMPTY_BODY, type RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
+import {
+  type CommandParts,
+  EMPTY_BODY,
+  type RemotingCommand,
+} from '../../../protocol/frame/remoting-command.ts'
 import { Request, type Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+import { GRPC_CALL, GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
+import type { BrokerRoute } from '../grpc-parts.ts'
 import { ClusterRoutes } from './cluster-routes.ts'
+import { OwnRoute } from './own-route.ts'
 
 const NAMESRV = 'namesrv:9876'
 

@@ -1,17 +1,17 @@
-import type { OwnRoute } from './own-route.ts'
-import type { PlacedGroup, Placement } from '../../../cluster/placement.ts'
-import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
-import type { Cluster } from '../../../cluster/cluster.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { inTime } from '../../../base/in-time.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { BrokerRoute, GrpcCluster } from '../grpc-parts.ts'
-import type { GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import type { PlacedGroup, Placement } from '../../../cluster/placement.ts'
+import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
 import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
 import { checkTopic, groupOfTopic, SystemTopic } from '../../../protocol/model/names.ts'
 import { Permission } from '../../../protocol/model/permission.ts'
 import type { TopicConfig } from '../../../protocol/model/topic-config.ts'
+import type { GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
+import type { BrokerRoute, GrpcCluster } from '../grpc-parts.ts'
 import { OtherBrokers, type OtherRoute } from './other-brokers.ts'
+import type { OwnRoute } from './own-route.ts'
 
 /**
  * The other brokers of a topic are loaded again after the first time. Until the second, no call waits for that.

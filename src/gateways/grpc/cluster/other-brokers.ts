@@ -1,12 +1,12 @@
-import type { PlacedGroup } from '../../../cluster/placement.ts'
-import { GRPC_CALL, GRPC_ROUTE, type RouteQuery } from '../../../protocol/peer/grpc-calls.ts'
-import { type PeerCalls, PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { inTime } from '../../../base/in-time.ts'
-import { type GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
+import { type PeerCalls, PeerRefusal } from '../../../cluster/peer-calls.ts'
+import type { PlacedGroup } from '../../../cluster/placement.ts'
 import type { ForwardedCall } from '../../../protocol/model/forwarded-call.ts'
 import { MASTER_ID } from '../../../protocol/model/master-id.ts'
+import { GRPC_CALL, GRPC_ROUTE, type RouteQuery } from '../../../protocol/peer/grpc-calls.ts'
+import type { GrpcRoute } from '../../../protocol/peer/grpc-route.ts'
 
 /** Time for a broker to return its route, and to create a topic. Clients give up after 3 s. */
 const READ_MS_MAX = 1000
@@ -63,7 +63,9 @@ export class OtherBrokers {
       return await this.#calls.forward(to, GRPC_CALL, call, REQUEST_MS_MAX)
     } catch (error) {
       if (!(error instanceof PeerRefusal)) throw error
-      throw new MqError('busy', `the broker at ${to} cannot handle this call: ${error.reason}`, { cause: error })
+      throw new MqError('busy', `the broker at ${to} cannot handle this call: ${error.reason}`, {
+        cause: error,
+      })
     }
   }
 

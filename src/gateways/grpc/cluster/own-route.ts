@@ -1,9 +1,9 @@
-import { GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
-import type { PeerCalls } from '../../../cluster/peer-calls.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import { type GrpcPorts, type GrpcRoute, type RoutedTopic } from '../../../protocol/peer/grpc-route.ts'
+import type { PeerCalls } from '../../../cluster/peer-calls.ts'
+import { GRPC_ROUTE } from '../../../protocol/peer/grpc-calls.ts'
+import type { GrpcPorts, GrpcRoute, RoutedTopic } from '../../../protocol/peer/grpc-route.ts'
 
 /** After this time, all brokers have created a new topic, and the NameServers know that. */
 const NEW_MS = 10_000

@@ -1,16 +1,16 @@
-import type { Clock, Endpoint } from '../../../base/host.ts'
-import type { Broker } from '../../../broker/broker.ts'
-import type { NodeHistory } from './node-history.ts'
-import { SpreadTopics } from './spread-topics.ts'
-import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
-import { PeerRefusal } from '../../../cluster/peer-calls.ts'
-import type { Cluster } from '../../../cluster/cluster.ts'
 import { MqError } from '../../../base/errors.ts'
-import type { KafkaCluster } from '../kafka-parts.ts'
+import type { Clock, Endpoint } from '../../../base/host.ts'
+import { waitUntil } from '../../../base/wait-until.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import type { ForwardedKafkaCall } from '../../../protocol/model/forwarded-kafka-call.ts'
 import { type KafkaNode, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
-import { waitUntil } from '../../../base/wait-until.ts'
+import { KAFKA_CALL, KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
+import type { KafkaCluster } from '../kafka-parts.ts'
+import type { NodeHistory } from './node-history.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
+import { SpreadTopics } from './spread-topics.ts'
 
 /** A response reads the nodes for each of its topics. */
 const LIST_MS_MAX = 10
@@ -103,7 +103,9 @@ export class BrokerCluster implements KafkaCluster {
     } catch (error) {
       if (!(error instanceof PeerRefusal)) throw error
       const advice = error.isDenied ? '. Give both the same innerClientAuthenticationCredentials' : ''
-      throw new MqError('refused', `the broker at ${to} refuses this one: ${error.reason}${advice}`, { cause: error })
+      throw new MqError('refused', `the broker at ${to} refuses this one: ${error.reason}${advice}`, {
+        cause: error,
+      })
     }
   }
 

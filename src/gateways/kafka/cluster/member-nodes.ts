@@ -1,8 +1,8 @@
-import { followerIdOf } from '../../../cluster/raft/raft-peers.ts'
-import type { ClusterNode } from '../../../cluster/cluster-node.ts'
-import type { Cluster } from '../../../cluster/cluster.ts'
 import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
 import { endpointOf } from '../../../base/written/address.ts'
+import type { Cluster } from '../../../cluster/cluster.ts'
+import type { ClusterNode } from '../../../cluster/cluster-node.ts'
+import { followerIdOf } from '../../../cluster/raft/raft-peers.ts'
 import type { KafkaNode } from '../../../protocol/model/kafka-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 

@@ -1,7 +1,7 @@
-import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
-import { PeerCalls } from '../../../cluster/peer-calls.ts'
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { PeerCalls } from '../../../cluster/peer-calls.ts'
+import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
 import { ReplicaNodes } from './replica-nodes.ts'
 
 for (const isSlave of [false, true])

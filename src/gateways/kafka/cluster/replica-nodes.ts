@@ -1,11 +1,11 @@
 import { crc32 } from 'node:zlib'
 import { messageOf } from '../../../base/errors.ts'
 import type { Clock, Endpoint, Logger } from '../../../base/host.ts'
+import { endpointText } from '../../../base/written/address.ts'
 import type { Cluster } from '../../../cluster/cluster.ts'
 import { PeerRefusal } from '../../../cluster/peer-calls.ts'
 import { type KafkaNode, type KafkaNodes, NO_KAFKA_NODES } from '../../../protocol/model/kafka-nodes.ts'
 import { KAFKA_NODES } from '../../../protocol/peer/kafka-calls.ts'
-import { endpointText } from '../../../base/written/address.ts'
 import { LISTED_MS } from './member-nodes.ts'
 import type { NodeList, NodeSource } from './node-source.ts'
 

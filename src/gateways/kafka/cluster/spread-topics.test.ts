@@ -1,12 +1,17 @@
-import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { TestNamesrv } from '../../../cluster/test-kit/test-namesrv.ts'
 import { SpreadTopics } from './spread-topics.ts'
 
 /** The NameServers of the broker `own`, which has each topic. */
 class Scene extends TestNamesrv {
-  readonly topics = new SpreadTopics({ host: this.host, brokerName: 'own', has: () => true, placements: this.placements })
+  readonly topics = new SpreadTopics({
+    host: this.host,
+    brokerName: 'own',
+    has: () => true,
+    placements: this.placements,
+  })
 
   /** Lets a round pass in which clients use `orders`. @returns whether it is refused then */
   async round(): Promise<boolean> {

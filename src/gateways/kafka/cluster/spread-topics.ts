@@ -1,7 +1,7 @@
-import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Host } from '../../../base/host.ts'
 import { inTime } from '../../../base/in-time.ts'
+import type { PlacedTopic, Placements } from '../../../cluster/placements.ts'
 
 /** How often the brokers are listed, and the routes of the topics in use are loaded again. */
 const ROUND_MS = 10_000

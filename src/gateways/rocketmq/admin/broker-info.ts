@@ -3,6 +3,7 @@ import { QueueRange } from '../../../broker/admin/queue-range.ts'
 import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { clientCounts } from '../../../broker/clients/client-counts.ts'
+import type { NameClaim } from '../../../cluster/registration/name-claim.ts'
 import { encodeBrokerStats } from '../../../protocol/body/broker-stats-data.ts'
 import {
   CLIENTS_INFO,
@@ -23,7 +24,6 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../protocol/model/data-version.ts'
-import type { NameClaim } from '../../../cluster/registration/name-claim.ts'
 
 /**
  * Requests for the state, statistics and files of the broker

@@ -1,10 +1,10 @@
-import { type BrokerConfigPort } from '../../contract/management.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { coldLimitOf, coldLimitsText } from '../../../broker/quotas/cold-limits.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { BrokerConfigPort } from '../../contract/management.ts'
 import { checkChange } from './config-requests.ts'
 
 /** RocketMQ's values are those of madvise on Linux. */

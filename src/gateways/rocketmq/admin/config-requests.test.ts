@@ -1,9 +1,9 @@
-import { type BrokerConfigPort } from '../../contract/management.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { BrokerConfigPort } from '../../contract/management.ts'
 import { ask, bodyOf } from '../test-kit/test-request.ts'
 import { brokerConfigHandlers } from './config-requests.ts'
 

@@ -37,7 +37,11 @@ describe('calls between gateways', () => {
       })
       assert.deepEqual(await calls.forward('b:1', kind, call, 1), result)
     }
-    await check(GRPC_ROUTE, { topic: 't', creates: true }, { isSlave: true, ports: undefined, topic: undefined })
+    await check(
+      GRPC_ROUTE,
+      { topic: 't', creates: true },
+      { isSlave: true, ports: undefined, topic: undefined },
+    )
     await check(GRPC_CALL, { method: 'SendMessage', address, queueId: 2, body: bytes }, Buffer.from('a'))
     await check(KAFKA_NODES, undefined, { nodes: [], ownId: 1, leaderId: 2 })
     await check(KAFKA_CALL, KAFKA, Buffer.from('b'))

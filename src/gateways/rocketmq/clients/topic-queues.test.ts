@@ -1,10 +1,10 @@
-import { readableQueuesOf } from './topic-queues.ts'
-import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { Placements } from '../../../cluster/placements.ts'
 import { encodeTopicRouteData } from '../../../protocol/body/topic-route-data.ts'
+import { readableQueuesOf } from './topic-queues.ts'
 
 const ROUTE = encodeTopicRouteData(
   {
@@ -37,13 +37,18 @@ describe('readableQueuesOf', () => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     let isUp = true
-    const placements = new Placements(test.host, {
-      invoke: async () => {
-        if (isUp) return ANSWER
-        throw new MqError('timeout', 'no answer')
+    const placements = new Placements(
+      test.host,
+      {
+        invoke: async () => {
+          if (isUp) return ANSWER
+          throw new MqError('timeout', 'no answer')
+        },
       },
-    }, ['127.0.0.1:9876'])
-    const count = async (): Promise<number | undefined> => (await readableQueuesOf(test.broker, placements, 'orders'))?.length
+      ['127.0.0.1:9876'],
+    )
+    const count = async (): Promise<number | undefined> =>
+      (await readableQueuesOf(test.broker, placements, 'orders'))?.length
     assert.equal(await count(), 2)
     isUp = false
     for (let round = 0; round < 3; round++) {
@@ -55,11 +60,19 @@ describe('readableQueuesOf', () => {
   it('does not wait for a NameServer that does not respond', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
-    const placements = new Placements(test.host, {
-      invoke: (address) =>
-        address === '10.0.0.2:9876' ? Promise.resolve(ANSWER) : new Promise(() => undefined),
-    }, ['10.0.0.1:9876', '10.0.0.2:9876'])
-    assert.equal((await test.clock.advanceUntilSettled(readableQueuesOf(test.broker, placements, 'orders'), 500))?.length, 2)
+    const placements = new Placements(
+      test.host,
+      {
+        invoke: (address) =>
+          address === '10.0.0.2:9876' ? Promise.resolve(ANSWER) : new Promise(() => undefined),
+      },
+      ['10.0.0.1:9876', '10.0.0.2:9876'],
+    )
+    assert.equal(
+      (await test.clock.advanceUntilSettled(readableQueuesOf(test.broker, placements, 'orders'), 500))
+        ?.length,
+      2,
+    )
   })
 
   it('requests a topic from the NameServers at most twice a minute, and reads its own queues from its table', async (t) => {
@@ -73,7 +86,9 @@ describe('readableQueuesOf', () => {
     }
     let placements = new Placements(test.host, { invoke }, [])
     const names = async (): Promise<string[]> =>
-      ((await readableQueuesOf(test.broker, placements, 'orders')) ?? []).map(({ brokerName, queueId }) => `${brokerName}/${queueId}`)
+      ((await readableQueuesOf(test.broker, placements, 'orders')) ?? []).map(
+        ({ brokerName, queueId }) => `${brokerName}/${queueId}`,
+      )
     assert.deepEqual(await names(), ['broker-a/0'], 'without NameServers there is only this broker')
     placements = new Placements(test.host, { invoke }, ['127.0.0.1:9876'])
     const all = ['broker-b/0', 'broker-b/1', 'broker-a/0']

@@ -1,7 +1,7 @@
-import { Placements } from '../../../cluster/placements.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { BrokerFixture, TEST_START_MS, testSettings } from '../../../broker/test-kit/broker-fixture.ts'
+import { Placements } from '../../../cluster/placements.ts'
 import { type ConsumerData, encodeHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'

@@ -1,6 +1,6 @@
-import { type Leader } from '../../../cluster/client-ports.ts'
 import { type Buffers, NEW_BUFFERS } from '../../../base/buffers.ts'
 import { messageOf } from '../../../base/errors.ts'
+import type { Leader } from '../../../cluster/client-ports.ts'
 import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { commandOf, encodeCommand } from '../../../protocol/frame/remoting-command.ts'

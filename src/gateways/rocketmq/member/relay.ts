@@ -1,4 +1,4 @@
-import { type RemoteLeader } from '../../../cluster/client-ports.ts'
+import type { RemoteLeader } from '../../../cluster/client-ports.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { LEADER_LOST } from '../../../protocol/frame/leader-lost.ts'
 import { originRequest } from '../../../protocol/frame/origin.ts'

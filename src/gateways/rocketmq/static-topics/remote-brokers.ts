@@ -1,7 +1,7 @@
-import type { Placements } from '../../../cluster/placements.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { OtherBrokers } from '../../../broker/static-topics/logical-offsets.ts'
 import type { SegmentStore } from '../../../broker/static-topics/segment-store.ts'
+import type { Placements } from '../../../cluster/placements.ts'
 import { decodeGroupList } from '../../../protocol/body/topic-list.ts'
 import { EMPTY_BODY, type RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'

@@ -1,8 +1,8 @@
-import { Cluster } from '../../../cluster/cluster.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
 import type { Connection, Listener } from '../../../base/host.ts'
 import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { Cluster } from '../../../cluster/cluster.ts'
 import { FrameReader, SerializeType } from '../../../protocol/frame/frame.ts'
 import {
   decodeCommand,
@@ -65,7 +65,9 @@ export class TestGateway {
   static async open(options: Parameters<typeof BrokerFixture.open>[0] = {}): Promise<TestGateway> {
     const gateway = new TestGateway(BrokerFixture.open(options))
     const accept = (connection: Connection): void => gateway.rocketmq.accept(connection)
-    gateway.#listener = await gateway.#within(gateway.test.host.net.listen({ host: HOST, port: 10_911 }, accept, 'clients'))
+    gateway.#listener = await gateway.#within(
+      gateway.test.host.net.listen({ host: HOST, port: 10_911 }, accept, 'clients'),
+    )
     return gateway
   }
 

@@ -1,4 +1,3 @@
-import { type ClientEnds, clientJson, readClient } from './reported-ports.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Random } from '../../../base/host.ts'
 import { RELEASE_0_2, type Release } from '../../../base/release.ts'
@@ -6,6 +5,7 @@ import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { releaseIn } from '../../../protocol/model/group-features.ts'
 import { isProof, NOT_AUTHENTICATED, proofOf } from '../../stream/handshake.ts'
 import { FrameKind, type FrameLink, notOfGroup } from './frame-link.ts'
+import { type ClientEnds, clientJson, readClient } from './reported-ports.ts'
 
 /** Who a member is. */
 export interface Identity {
@@ -100,7 +100,11 @@ export class Greeting {
     this.#check('callee', fields.text('proof'))
     this.#expected = FrameKind.ACCEPTED
     const proof = proofOf(secret, 'caller', this.#nonces)
-    this.#link.sendJson(FrameKind.PROOF, { proof, identity: self, client: this.#client && clientJson(this.#client) })
+    this.#link.sendJson(FrameKind.PROOF, {
+      proof,
+      identity: self,
+      client: this.#client && clientJson(this.#client),
+    })
   }
 
   #takeProof(fields: JsonFields): void {

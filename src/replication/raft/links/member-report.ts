@@ -1,9 +1,9 @@
-import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
 import { NO_POSITION } from '../log/entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
+import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 
 /**
  * `new`: its store belongs to no group. `paused`: its broker starts again, or cannot. `damaged`: it waits

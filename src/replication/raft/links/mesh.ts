@@ -1,4 +1,3 @@
-import { type ClientEnds } from './reported-ports.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
@@ -11,6 +10,7 @@ import { FrameKind, FrameLink } from './frame-link.ts'
 import { Greeting, type GreetingParts, type Identity } from './greeting.ts'
 import { decodeReport, encodeReport, type MemberReport } from './member-report.ts'
 import { Peer } from './peer.ts'
+import type { ClientEnds } from './reported-ports.ts'
 
 const CONNECT_MS_MAX = 1000
 const REPORT_TICKS = ticksOf(250)

@@ -28,7 +28,10 @@ describe('the ports of a member', () => {
     const text = (): string => random.bytes(1 + (random.u32() % 8)).toString('latin1')
     for (let round = 0; round < 100; round++) {
       const later = text()
-      const ports = { ...BUILT_IN, [later]: { address: text(), directAddress: text(), servesRelayed: round % 2 === 0 } }
+      const ports = {
+        ...BUILT_IN,
+        [later]: { address: text(), directAddress: text(), servesRelayed: round % 2 === 0 },
+      }
       assert.deepEqual(readPorts(received(portsJson(ports))), ports)
       for (const protocol of [undefined, 'grpc', later])
         assert.deepEqual(readClient(received(clientJson({ ...ENDS, protocol }))), { ...ENDS, protocol })
