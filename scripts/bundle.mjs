@@ -133,17 +133,17 @@ async function bundleProgram(folder) {
 
 /** A thread shares no modules with the server. */
 function bundleWorker(folder, external) {
-return build({
-      ...common,
-      format: 'cjs',
-      entryPoints: ['dist/server/dashboard/api-worker.js'],
-      outfile: `${folder}/api-worker.js`,
-      banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
-      define: { 'import.meta.url': 'workerUrl' },
-      external,
-      plugins: [withoutServices()],
-      metafile: true,
-    })
+  return build({
+    ...common,
+    format: 'cjs',
+    entryPoints: ['dist/server/dashboard/api-worker.js'],
+    outfile: `${folder}/api-worker.js`,
+    banner: { js: "const workerUrl = require('url').pathToFileURL(__filename).href" },
+    define: { 'import.meta.url': 'workerUrl' },
+    external,
+    plugins: [withoutServices()],
+    metafile: true,
+  })
 }
 
 /** Returns a promise for each part of `splitParts`. */

@@ -1,5 +1,5 @@
-import { isIP } from '../../base/host/ip-version.ts'
 import { messageOf } from '../../base/errors.ts'
+import { isIP } from '../../base/host/ip-version.ts'
 import { realLookup } from '../../base/host/real/real-lookup.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 

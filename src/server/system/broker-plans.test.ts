@@ -45,7 +45,7 @@ describe('shardSettings', () => {
       'a:20931',
       'b:20933',
     ])
-    assert.deepEqual(addressesOf({ advertisedGrpcAddress: 'b:1' }), ['', 'b:10933'])
+    assert.deepEqual(addressesOf({ advertisedGrpcAddress: 'b:1' }), [undefined, 'b:10933'])
   })
 
   it('gives each shard the ports for its slaves, or those of its master', () => {

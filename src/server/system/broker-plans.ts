@@ -194,7 +194,7 @@ function portsOf(config: Config, position: Position): Texts {
   )
   return {
     listenPort: portOf(listenPort, PORT_DISTANCE * index),
-    ...(index > 0 && { advertisedAddress: advertisedAddress && addressOf(advertisedAddress, index) }),
+    ...(index > 0 && advertisedAddress !== '' && { advertisedAddress: addressOf(advertisedAddress, index) }),
     httpPort: portOf(httpPort, 1 + index),
     ...(config.metricsExporterType === 'PROM' && {
       metricsPromExporterPort: portOf(config.metricsPromExporterPort, index),

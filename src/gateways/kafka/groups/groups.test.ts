@@ -373,7 +373,7 @@ describe('a group of both protocols', () => {
     })
     await test.clock.settle()
     assert.equal(test.broker.kafkaGroups.hasMembers(GROUP), false)
-    await kafka.settled(late.close())
+    await kafka.settled(late.drain())
     await kafka.settled(test.close())
   })
 
