@@ -3,12 +3,16 @@ import type { Endpoint } from '../../base/host.ts'
 import { ROCKETMQ } from '../../base/release.ts'
 import type { GroupQueue, ReadRange } from '../../broker/offsets/slave-reads.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import { NO_MASTER, NO_REPLICA, type ReplicaStatus, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import {
+  NO_MASTER,
+  NO_REPLICA,
+  type ReplicaStatus,
+  type ReplicationStatus,
+} from '../../protocol/body/replication-status.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import type { Epochs } from '../../replication/epochs.ts'
 import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts'
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
-import { listenFor } from '../../server/config/listening.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
 import { missingSinceMs } from './missing-since.ts'

@@ -1,5 +1,6 @@
 import type { Endpoint } from '../../base/host.ts'
 import { JsonFields, SHORT_BODY } from '../json/json-fields.ts'
+import { readEndpoint } from '../json/read-endpoint.ts'
 
 /** The gRPC ports of a broker, or of all members of a Raft group. */
 export interface GrpcPorts {
@@ -61,9 +62,4 @@ function readPorts(fields: JsonFields): GrpcPorts {
     addresses: fields.objects('addresses', readEndpoint),
     running: readEndpoint(fields.object('running')),
   }
-}
-
-/** @throws MqError badBody */
-export function readEndpoint(fields: JsonFields): Endpoint {
-  return { host: fields.text('host'), port: fields.integer('port') }
 }

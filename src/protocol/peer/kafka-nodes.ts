@@ -1,7 +1,8 @@
 // The response to TERN_GET_KAFKA_NODES.
+
 import { JsonFields, SHORT_BODY } from '../json/json-fields.ts'
+import { readEndpoint } from '../json/read-endpoint.ts'
 import type { KafkaNodes } from '../model/kafka-nodes.ts'
-import { readEndpoint } from './grpc-route.ts'
 
 export function encodeKafkaNodes({ leaderId, nodes, ownId }: KafkaNodes): Buffer {
   return Buffer.from(JSON.stringify({ nodes, ownId, leaderId }))

@@ -1,6 +1,6 @@
 import type { Endpoint } from '../../../base/host.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
-import { readEndpoint } from '../../../protocol/peer/grpc-route.ts'
+import { readEndpoint } from '../../../protocol/json/read-endpoint.ts'
 
 // Release 0.2.0 has fields of its own for gRPC and Kafka. Later protocols use `ports` and `protocol`, which it ignores.
 
