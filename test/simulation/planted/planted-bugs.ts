@@ -268,7 +268,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'responses about tables do not wait for the commit',
     part: 'raft',
     seed: 10,
-    file: 'gateways/rocketmq/member/gated-connection.js',
+    file: 'access/commit-barrier.js',
     find: 'this.isStrict || this.isAlwaysStrict ? this.gate : undefined',
     replace: 'undefined',
   },

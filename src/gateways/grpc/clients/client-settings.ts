@@ -7,7 +7,7 @@ import type { GrpcSettings } from '../grpc-parts.ts'
 import { isEarlyNodeClient } from '../node-client.ts'
 import { POLLING_MS_MAX } from '../receive/polling-time.ts'
 import { BATCH_SIZE_MAX } from '../receive/receive.ts'
-import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from './backoff.ts'
+import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from '../receive/backoff.ts'
 
 /** Both as in RocketMQ. */
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)

@@ -4,7 +4,7 @@ import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { type PopHandle, popHandleText } from '../../../protocol/message/pop-handle.ts'
 import { delayMsOf } from '../../../protocol/model/retry-backoff.ts'
 import type { Call, Caller } from '../call.ts'
-import { backoffOf } from '../clients/backoff.ts'
+import { backoffOf } from './backoff.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
 import {
   type AckMessageRequest,

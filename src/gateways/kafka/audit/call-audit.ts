@@ -4,7 +4,7 @@ import type { Caller } from '../call.ts'
 import type { AnyApi } from '../codec/api.ts'
 import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
 import type { CallAuditor } from '../kafka-parts.ts'
-import { type AuditItem, auditRules } from './audited-calls.ts'
+import { type AuditItem, auditRules } from './audit-items.ts'
 
 /** The client repeats such a call at the leader, which logs it. */
 const REDIRECTIONS: ReadonlySet<number> = new Set([

@@ -10,7 +10,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { RecordWalk } from '../records/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../records/stored-form.ts'
 import { Refusal } from '../refusal.ts'
-import { verifyTransactional } from '../transactions/verification.ts'
+import { verifyTransactional } from './verification.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
 
 /** Kafka's value for a record without a time. */

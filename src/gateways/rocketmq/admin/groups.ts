@@ -15,7 +15,7 @@ import {
 } from '../../../protocol/model/subscription-group-config.ts'
 import { inSteps } from '../in-steps.ts'
 import { pageRequestOf } from './page-request.ts'
-import { tableBody, WholeTable } from './whole-tables.ts'
+import { tableBody, WholeTable } from '../reply/whole-tables.ts'
 
 /** Consumer group requests of admin tools (docs/protocol/requests.md#administration). */
 export function groupHandlers(broker: Broker): HandlerFamily {

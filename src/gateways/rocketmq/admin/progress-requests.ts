@@ -22,7 +22,7 @@ import { PROGRESS_PAGES } from '../../../protocol/frame/table-pages.ts'
 import { writeInSteps } from '../../../protocol/json/sliced-json.ts'
 import type { ClientCalls } from '../clients/connections.ts'
 import { inSteps } from '../in-steps.ts'
-import { queuesResponse, tableBody, tooLarge, WholeTable } from './whole-tables.ts'
+import { queuesResponse, tableBody, tooLarge, WholeTable } from '../reply/whole-tables.ts'
 
 /** Small enough for a response in time, also if all queues of the page must be opened. */
 const PAGE_BYTES = 512 * 1024

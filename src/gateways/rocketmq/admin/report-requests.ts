@@ -7,7 +7,7 @@ import { TopicReports } from '../../../broker/reports/topic-reports.ts'
 import { type ReportDetail, reportDetails } from '../../../protocol/body/reports.ts'
 import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
-import { BODY_BYTES_MAX, tooLarge } from './whole-tables.ts'
+import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
 
 /** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
 export function reportHandlers(broker: Broker): HandlerFamily {

@@ -21,7 +21,7 @@ import {
 } from '../../../protocol/model/topic-config.ts'
 import { inSteps } from '../in-steps.ts'
 import { pageRequestOf } from './page-request.ts'
-import { tableBody, WholeTable } from './whole-tables.ts'
+import { tableBody, WholeTable } from '../reply/whole-tables.ts'
 
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
 export function topicHandlers(broker: Broker): HandlerFamily {

@@ -15,7 +15,7 @@ import { ResponseCode, responseCodeName } from '../../../protocol/frame/response
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
-import { rightOf } from '../guard/rights.ts'
+import { rightOf } from '../../../auth/requests/rights.ts'
 import type { Sources } from '../guard/sources.ts'
 import { type AuditRule, auditRuleOf } from './audited.ts'
 import {

@@ -7,7 +7,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { logicalQueues } from '../../../protocol/model/queue-mapping.ts'
-import { queuesResponse, WholeTable } from '../admin/whole-tables.ts'
+import { queuesResponse, WholeTable } from '../reply/whole-tables.ts'
 import { inSteps } from '../in-steps.ts'
 
 /** Provides the queues of a topic on all brokers that are registered with the NameServers. */

@@ -20,7 +20,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
-import { tableBody } from '../admin/whole-tables.ts'
+import { tableBody } from '../reply/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { consumeResultOf, runningInfoOf } from './foreign-clients.ts'
 

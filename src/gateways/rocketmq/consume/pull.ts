@@ -5,7 +5,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
-import { PullResponse } from './pull-response.ts'
+import { PullResponse } from '../reply/pull-response.ts'
 
 const INT32_MAX = 2_147_483_647
 

@@ -18,7 +18,7 @@ import { encodeCommand } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { RequestSigner } from '../../../protocol/frame/signature.ts'
 import { RequestGuard } from './request-guard.ts'
-import { rightOf } from './rights.ts'
+import { rightOf } from '../../../auth/requests/rights.ts'
 import { Sources } from './sources.ts'
 
 interface Entry {

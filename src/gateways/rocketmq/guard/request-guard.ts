@@ -9,7 +9,7 @@ import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { ACCESS_KEY, isSigned, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Guard } from '../../../remoting/request-dispatcher.ts'
-import { rightOf } from './rights.ts'
+import { rightOf } from '../../../auth/requests/rights.ts'
 import type { Source, SourcePeer, Sources } from './sources.ts'
 
 /** Maximum length of an access key. */

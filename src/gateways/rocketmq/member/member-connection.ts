@@ -1,19 +1,15 @@
+import { type Gate, GatedConnection } from '../../../access/commit-barrier.ts'
 import { type Buffers, NEW_BUFFERS } from '../../../base/buffers.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Leader } from '../../../cluster/client-ports.ts'
 import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { commandOf, encodeCommand } from '../../../protocol/frame/remoting-command.ts'
-import type { Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { Response } from '../../../protocol/frame/request.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
-import {
-  CONNECTION_LIMITS,
-  RemotingConnection,
-  type RequestSink,
-} from '../../../remoting/remoting-connection.ts'
+import { CONNECTION_LIMITS, RemotingConnection, type RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
-import { type Gate, GatedConnection } from './gated-connection.ts'
 import { Relay } from './relay.ts'
 import { hasPassingCommit, kindOf, ONEWAY_FLAG } from './request-kinds.ts'
 

@@ -1,10 +1,10 @@
+import type { Gate } from '../../../access/commit-barrier.ts'
 import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
 import type { GroupState, Router } from '../../contract/service.ts'
-import type { Gate } from './gated-connection.ts'
 import { MemberConnection, type Routing } from './member-connection.ts'
 
 /** The broker of a member, as its port sees it. */

@@ -12,7 +12,7 @@ import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import { physicalOffset, type Segment } from '../../../protocol/model/queue-mapping.ts'
 import { ExpressionType } from '../../../protocol/model/subscription-data.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
-import { PullResponse, pullCodeOf } from '../consume/pull-response.ts'
+import { PullResponse, pullCodeOf } from '../reply/pull-response.ts'
 import { numberOf, type RemoteBrokers } from './remote-brokers.ts'
 import { logicalResponse, type SegmentRead } from './segment-read.ts'
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { GatedConnection } from './gated-connection.ts'
+import { GatedConnection } from './commit-barrier.ts'
 
 /** `seen` has what reaches the socket, and `commits` the callbacks that wait for the group. */
 function gatedOf(): {

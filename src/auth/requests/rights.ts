@@ -1,10 +1,10 @@
-import { consumingAccess, groupAccess, topicAccess } from '../../../auth/accesses.ts'
-import type { Access, Action } from '../../../auth/policy.ts'
-import { pushAll } from '../../../base/lists.ts'
-import type { Steps } from '../../../base/steps.ts'
-import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
-import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
-import { isRetryTopic, SystemTopic } from '../../../protocol/model/names.ts'
+import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
+import type { Access, Action } from '../policy.ts'
+import { pushAll } from '../../base/lists.ts'
+import type { Steps } from '../../base/steps.ts'
+import { RequestCode, type RequestCodeName } from '../../protocol/frame/request-code.ts'
+import { parseOffsetMessageId } from '../../protocol/message/message-id.ts'
+import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import {
   assignment,
   batchAck,

@@ -1,21 +1,21 @@
 // The permissions for requests whose bodies name topics and groups. They read a body as its handler does.
 
-import { consumingAccess, groupAccess, topicAccess } from '../../../auth/accesses.ts'
-import type { Access } from '../../../auth/policy.ts'
-import { pushAll } from '../../../base/lists.ts'
-import { forEachInSteps, mapInSteps, type Steps } from '../../../base/steps.ts'
-import { readingBatchAcks } from '../../../protocol/body/batch-ack.ts'
-import { readingClientConfigCheck } from '../../../protocol/body/client-config-check.ts'
-import { readingHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
-import { readingLockBatch } from '../../../protocol/body/lock-batch.ts'
-import { decodeMessageRequestMode } from '../../../protocol/body/message-request-mode.ts'
-import { decodeAssignmentQuery } from '../../../protocol/body/query-assignment.ts'
-import { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
+import type { Access } from '../policy.ts'
+import { pushAll } from '../../base/lists.ts'
+import { forEachInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
+import { readingBatchAcks } from '../../protocol/body/batch-ack.ts'
+import { readingClientConfigCheck } from '../../protocol/body/client-config-check.ts'
+import { readingHeartbeatData } from '../../protocol/body/heartbeat-data.ts'
+import { readingLockBatch } from '../../protocol/body/lock-batch.ts'
+import { decodeMessageRequestMode } from '../../protocol/body/message-request-mode.ts'
+import { decodeAssignmentQuery } from '../../protocol/body/query-assignment.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
 import {
   decodeSubscriptionGroupConfig,
   readingSubscriptionGroupList,
-} from '../../../protocol/model/subscription-group-config.ts'
-import { readingTopicConfigList } from '../../../protocol/model/topic-config.ts'
+} from '../../protocol/model/subscription-group-config.ts'
+import { readingTopicConfigList } from '../../protocol/model/topic-config.ts'
 
 export function* heartbeat(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []

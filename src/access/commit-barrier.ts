@@ -1,5 +1,5 @@
-import type { ConnectionEvents } from '../../../base/host.ts'
-import { WrappedConnection } from '../../../transport/wrapped-connection.ts'
+import type { ConnectionEvents } from '../base/host.ts'
+import { WrappedConnection } from '../transport/wrapped-connection.ts'
 
 /** Calls back when the group has committed all that its leader has done so far. */
 export type Gate = (callback: () => void) => void

@@ -4,8 +4,8 @@ import type { PullResult, PullWaiter } from '../../../broker/pull/pulls.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
-import { ascii, type Constant } from '../reply/ascii.ts'
-import { fieldName, ReplyHeader } from '../reply/reply-header.ts'
+import { ascii, type Constant } from './ascii.ts'
+import { fieldName, ReplyHeader } from './reply-header.ts'
 
 /** Maximum size of a response to a pull without its messages. */
 const HEADER_BYTES_MAX = 512
