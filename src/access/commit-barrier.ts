@@ -2,7 +2,7 @@ import type { ConnectionEvents } from '../base/host.ts'
 import { WrappedConnection } from '../transport/wrapped-connection.ts'
 
 /** Calls back when the group has committed all that its leader has done so far. */
-export type Gate = (callback: () => void) => void
+export type CommitBarrier = (callback: () => void) => void
 
 interface Batch {
   readonly parts: Buffer[]
@@ -13,9 +13,9 @@ interface Batch {
  * Holds responses back until the group has committed the changes that they report. The order of the bytes
  * stays the same.
  */
-export class GatedConnection extends WrappedConnection {
+export class BarrierConnection extends WrappedConnection {
   /** Undefined unless this member is the leader. */
-  gate: Gate | undefined
+  barrier: CommitBarrier | undefined
   /** Whether the next write has to wait. */
   isStrict = false
   /** Whether all writes have to. */
@@ -39,12 +39,12 @@ export class GatedConnection extends WrappedConnection {
   }
 
   override write(bytes: Buffer): boolean {
-    const gate = this.isStrict || this.isAlwaysStrict ? this.gate : undefined
+    const barrier = this.isStrict || this.isAlwaysStrict ? this.barrier : undefined
     this.isStrict = false
-    if (gate) {
+    if (barrier) {
       const batch: Batch = { parts: [], isCommitted: false }
       this.#held.push(batch)
-      gate(() => this.#release(batch))
+      barrier(() => this.#release(batch))
     }
     const last = this.#held.at(-1)
     if (!last) return this.inner.write(bytes)

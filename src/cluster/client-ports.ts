@@ -1,10 +1,8 @@
+import type { CommitBarrier } from '../access/commit-barrier.ts'
 import type { Connection, Endpoint } from '../base/host.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { ClientEnds, ReportedPorts } from '../replication/raft/links/reported-ports.ts'
 import type { Cluster } from './cluster.ts'
-
-/** Calls back when the Raft group has committed all that its leader has done so far. */
-export type CommitBarrier = (callback: () => void) => void
 
 /** The leader of a Raft group, if it is another member. */
 export interface RemoteLeader {

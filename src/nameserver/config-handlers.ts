@@ -1,3 +1,5 @@
+import { onCluster } from '../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../auth/requests/declaration.ts'
 import { MqError } from '../base/errors.ts'
 import type { Logger } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
@@ -20,6 +22,11 @@ export interface ConfigPort {
   readonly startOnly?: readonly string[] | undefined
   readonly log: Logger
 }
+
+export const namesrvConfigRequests = {
+  UPDATE_NAMESRV_CONFIG: asLocalChange(onCluster('Update')),
+  GET_NAMESRV_CONFIG: asQuery(onCluster('Get')),
+} satisfies Declarations
 
 /** Handlers for the settings of the NameServer. */
 export function configHandlers({

@@ -1,8 +1,17 @@
+import { onCluster } from '../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../auth/requests/declaration.ts'
 import { encodeKvTable } from '../protocol/body/kv-table.ts'
 import type { HandlerFamily, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import type { KvConfig } from './kv-config.ts'
+
+export const kvRequests = {
+  PUT_KV_CONFIG: asLocalChange(onCluster('Update')),
+  GET_KV_CONFIG: asQuery(onCluster('Get')),
+  DELETE_KV_CONFIG: asLocalChange(onCluster('Update')),
+  GET_KVLIST_BY_NAMESPACE: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
 
 /** Handlers for the KV configuration. */
 export function kvHandlers(kv: Pick<KvConfig, 'get' | 'list' | 'put' | 'delete'>): HandlerFamily {

@@ -104,7 +104,7 @@ export class RequestDispatcher implements RequestSink {
   /** @throws MqError internal when a code already has a handler */
   add(family: HandlerFamily): void {
     for (const [code, handler] of Object.entries(family)) {
-      this.#checkFree(Number(code))
+      this.checkNew(Number(code))
       this.#handlers.set(Number(code), handler)
     }
   }
@@ -112,7 +112,7 @@ export class RequestDispatcher implements RequestSink {
   /** As `add`, for frequent requests. */
   addFast(family: Readonly<Record<number, FastHandler>>): void {
     for (const [code, handler] of Object.entries(family)) {
-      this.#checkFree(Number(code))
+      this.checkNew(Number(code))
       this.#fastHandlers.set(Number(code), handler)
     }
   }
@@ -227,7 +227,8 @@ export class RequestDispatcher implements RequestSink {
     })
   }
 
-  #checkFree(code: number): void {
+  /** @throws MqError internal unless a code may get a handler */
+  protected checkNew(code: number): void {
     if (this.#handlers.has(code) || this.#fastHandlers.has(code)) {
       throw new MqError('internal', `request code ${code} has two handlers`)
     }

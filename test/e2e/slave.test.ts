@@ -2,13 +2,11 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runtimeInfo } from '#ternmq/broker/admin/runtime-info.ts'
 import type { Client } from '#ternmq/client/index.ts'
-import { slaveRules } from '#ternmq/gateways/rocketmq/guard/slave-guard.ts'
-import { RequestCode, requestCodeName } from '#ternmq/protocol/frame/request-code.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { subscriptionGroupConfig } from '#ternmq/protocol/model/subscription-group-config.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { type TestSlave, TestSystem, untilTopic } from '../harness/test-system.ts'
-import { supportedRequests } from '../supported-requests.ts'
 
 const topic = 'orders'
 const COUNT = 20
@@ -106,14 +104,6 @@ describe('a slave', () => {
     assert.match((await cli.run('doctor')).out, /slave 1 of .*not connected any more/s)
     await system.startSlave()
     await until(() => String(states()) === 'true')
-  })
-
-  it('has a rule for every request that a broker supports', async () => {
-    const { brokerCodes } = await supportedRequests()
-    const names = Object.values(slaveRules).flat()
-    const missing = brokerCodes.map(requestCodeName).filter((name) => !names.some((each) => each === name))
-    assert.deepEqual(missing, [])
-    assert.equal(new Set(names).size, names.length)
   })
 
   it('ignores the deletion of a topic without an error, as RocketMQ sends it to all brokers', async (t) => {

@@ -17,7 +17,7 @@ import {
 } from '../../protocol/model/subscription-group-config.ts'
 import { readingTopicConfigList } from '../../protocol/model/topic-config.ts'
 
-export function* heartbeat(body: Buffer): Steps<Access[]> {
+export function* heartbeatAccesses(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []
   for (const { groupName, subscriptionDataSet } of (yield* readingHeartbeatData(body)).consumers) {
     yield* addConsuming(accesses, groupName, subscriptionDataSet)
@@ -26,14 +26,14 @@ export function* heartbeat(body: Buffer): Steps<Access[]> {
   return accesses
 }
 
-export function* lock(body: Buffer): Steps<Access[]> {
+export function* lockAccesses(body: Buffer): Steps<Access[]> {
   const { consumerGroup, queues } = yield* readingLockBatch(body)
   const accesses: Access[] = []
   yield* addConsuming(accesses, consumerGroup, queues)
   return accesses
 }
 
-export function* batchAck(body: Buffer): Steps<Access[]> {
+export function* batchAckAccesses(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []
   yield* forEachInSteps(yield* readingBatchAcks(body), ({ consumerGroup, topic }) =>
     pushAll(accesses, consumingAccess(topic, consumerGroup, ['Sub'])),
@@ -41,35 +41,35 @@ export function* batchAck(body: Buffer): Steps<Access[]> {
   return accesses
 }
 
-export function* clientConfigCheck(body: Buffer): Steps<Access[]> {
+export function* clientConfigCheckAccesses(body: Buffer): Steps<Access[]> {
   const { group, subscriptionData } = yield* readingClientConfigCheck(body)
   return consumingAccess(subscriptionData.topic, group, ['Sub'])
 }
 
-export function* assignment(body: Buffer): Steps<Access[]> {
+export function* assignmentAccesses(body: Buffer): Steps<Access[]> {
   const { consumerGroup, topic } = decodeAssignmentQuery(
     yield* JsonFields.readingBody(body, 'assignment query'),
   )
   return consumingAccess(topic, consumerGroup, ['Sub'])
 }
 
-export function* requestMode(body: Buffer): Steps<Access[]> {
+export function* requestModeAccesses(body: Buffer): Steps<Access[]> {
   const fields = yield* JsonFields.readingBody(body, 'message request mode')
   const { consumerGroup, topic } = decodeMessageRequestMode(fields)
   return [topicAccess(topic, ['Update']), groupAccess(consumerGroup, ['Update'])]
 }
 
-export function* topicList(body: Buffer): Steps<Access[]> {
+export function* topicListAccesses(body: Buffer): Steps<Access[]> {
   const configs = yield* readingTopicConfigList(body)
   return yield* mapInSteps(configs, ({ topicName }) => topicAccess(topicName, ['Create']))
 }
 
-export function* groupConfig(body: Buffer): Steps<Access[]> {
+export function* groupConfigAccesses(body: Buffer): Steps<Access[]> {
   const fields = yield* JsonFields.readingBody(body, 'subscription group config')
   return [groupAccess(decodeSubscriptionGroupConfig(fields).groupName, ['Create'])]
 }
 
-export function* groupList(body: Buffer): Steps<Access[]> {
+export function* groupListAccesses(body: Buffer): Steps<Access[]> {
   const configs = yield* readingSubscriptionGroupList(body)
   return yield* mapInSteps(configs, ({ groupName }) => groupAccess(groupName, ['Create']))
 }

@@ -1,4 +1,3 @@
-import { MqError } from '../../base/errors.ts'
 import { copiedString } from '../../base/own-memory.ts'
 import { keyOf, QuotaRates } from './quota-rates.ts'
 import { parseQuotaRules, type QuotaDirection, type QuotaKind } from './quota-rules.ts'
@@ -67,16 +66,6 @@ export class Quotas {
       waitMs = Math.max(waitMs, buckets.messages?.waitMs(nowMs) ?? 0, buckets.bytes?.waitMs(nowMs) ?? 0)
     }
     return waitMs
-  }
-
-  /**
-   * Charges a send, if the quotas of `subject` allow it now.
-   * @throws MqError busy
-   */
-  admitSend(subject: QuotaSubject, sent: { messages: number; bytes: number; nowMs: number }): void {
-    const waitMs = this.waitMs('send', subject, sent.nowMs)
-    if (waitMs > 0) throw new MqError('busy', `${quotaExceeded(subject)}; retry in ${waitMs} ms`)
-    this.charge('send', subject, sent)
   }
 
   /** Charges messages to the quotas of `subject`. */

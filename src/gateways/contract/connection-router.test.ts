@@ -62,7 +62,7 @@ class Fixture {
       error: (_: object, text: string) => void this.errors.push(text),
     }
     const protocol = { name: 'test', title: 'Test', listener: { what: 'a test', portSetting: 'testPort' } }
-    const slot = new GatewaySlot({ log, title: protocol.title, load: () => this.load() })
+    const slot = new GatewaySlot({ awaitsCommits: true, log, title: protocol.title, load: () => this.load() })
     this.slot = slot
     this.member = new ConnectionRouter({
       host: { clock, log },

@@ -62,7 +62,7 @@ export class ConnectionRouter implements Router {
     if (this.#isClosed) connection.destroy()
     else if (this.#leader !== 'self' || !slot.gateway) this.#hold(connection, isRelayed)
     // a relayed connection would deliver its first bytes during `start`
-    else slot.gateway.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
+    else slot.accept(isRelayed ? new HeldConnection(connection, host.clock) : connection)
   }
 
   route(leader: Leader): void {
@@ -117,7 +117,7 @@ export class ConnectionRouter implements Router {
     const { slot } = this.#parts
     if (slot.gateway) {
       this.#forget(held)
-      slot.gateway.accept(held.connection)
+      slot.accept(held.connection)
     } else if (!held.isPending) void this.#load(held)
   }
 

@@ -1,10 +1,12 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
+import type { Connection, Logger } from '../../base/host.ts'
 import type { Gateway, GatewayContext, GatewayFactory } from './gateway.ts'
 
 interface Parts {
   readonly log: Logger
   readonly title: string
+  /** See `Protocol`. */
+  readonly awaitsCommits: boolean
   readonly load: () => Promise<GatewayFactory>
 }
 
@@ -47,6 +49,12 @@ export class GatewaySlot {
     if (this.gateway || !this.#context) return
     this.#loading ??= this.#create()
     await this.#loading
+  }
+
+  /** Passes a connection to `gateway`, which must be set. */
+  accept(connection: Connection): void {
+    const access = this.#parts.awaitsCommits ? undefined : this.#context?.access
+    this.gateway?.accept(access?.behindBarrier(connection) ?? connection)
   }
 
   /** Ends the present role, and resolves when all gateways have drained. */

@@ -1,9 +1,7 @@
-import type { Authority } from '../../auth/authority.ts'
+import type { AccessControl } from '../../access/access-control.ts'
 import type { Connection } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
-import type { AuditLog } from '../../broker/audit/audit-log.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { CommitBarrier } from '../../cluster/client-ports.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 
@@ -26,11 +24,8 @@ export interface GatewayContext {
   readonly turn: Turn
   /** Shared by all listeners of the process. */
   readonly budget: ConnectionBudget
-  /** Undefined if clients need no user. */
-  readonly authority: Authority | undefined
-  readonly auditLog: AuditLog
-  /** Set at the leader of a Raft group. */
-  readonly barrier: CommitBarrier | undefined
+  /** For the `Caller` of each client. */
+  readonly access: AccessControl
 }
 
 export type GatewayFactory = (context: GatewayContext) => Gateway

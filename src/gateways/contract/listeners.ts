@@ -1,10 +1,11 @@
+import { AccessControl, type AccessParts } from '../../access/access-control.ts'
+import type { CommitBarrier } from '../../access/commit-barrier.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Connection, Endpoint, Timer } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { ClientPorts, CommitBarrier, Leader } from '../../cluster/client-ports.ts'
+import type { ClientPorts, Leader } from '../../cluster/client-ports.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { GatewayContext } from './gateway.ts'
 import { Port, type PortParts } from './port.ts'
 import { PortReservation } from './port-reservation.ts'
 import { hasMainPort, type Protocol } from './protocol.ts'
@@ -15,7 +16,7 @@ const TICK_MS = 1000
 /** After this time without a leader, clients are better off with another group at once. */
 const LEADERLESS_MS_MAX = 4000
 
-interface Parts extends PortParts, Pick<GatewayContext, 'auditLog' | 'authority'> {
+interface Parts extends PortParts, Pick<AccessParts, 'auditLog' | 'authority'> {
   readonly protocols: readonly Protocol[]
   /** Whether the broker is a member of a Raft group. */
   readonly isMember: boolean
@@ -182,7 +183,9 @@ export class Listeners implements ClientPorts, GroupState {
     if (!this.#opened) return
     const { broker, cluster } = this.#opened
     const { auditLog, authority, budget, turn } = this.#parts
-    port.slot.serve({ broker, cluster, turn, budget, authority, auditLog, barrier })
+    const { host, quotas } = broker
+    const access = new AccessControl({ protocol: port.protocol.name, host, authority, auditLog, quotas, barrier })
+    port.slot.serve({ broker, cluster, turn, budget, access })
     port.router.tick()
   }
 

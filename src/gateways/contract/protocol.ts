@@ -22,6 +22,11 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
    * A slave always has its own gateway.
    */
   readonly atFollower: 'proxy' | 'serve' | 'relay'
+  /**
+   * Whether the gateway itself holds responses until their commit (`Caller.afterCommit`), which saves Raft entries.
+   * Default: at a Raft leader, its connections hold all output.
+   */
+  readonly awaitsCommits?: boolean
   /** Called once in each process with a broker, also if the port is off. */
   start(context: ServiceContext<ValuesOf<Table>>): Service
 }

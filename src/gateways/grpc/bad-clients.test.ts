@@ -131,7 +131,7 @@ describe('memory', () => {
 
   it('of a cancelled call counts as long as the broker keeps its request', async (t) => {
     const held: (() => void)[] = []
-    const { grpc, memory } = await opened(t, { gate: (callback) => held.push(callback) })
+    const { grpc, memory } = await opened(t, { barrier: (callback) => held.push(callback) })
     const call = grpc.client.post('Heartbeat', { group: { name: 'g'.repeat(50_000) } })
     await grpc.until(() => held.length > 0)
     call.stream.close(8)

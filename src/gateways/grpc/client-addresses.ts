@@ -1,6 +1,6 @@
+import type { GrpcCaller } from './grpc-caller.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
-import type { Caller } from './call.ts'
 import type { BrokerRoute } from './grpc-parts.ts'
 import { isEarlyNodeClient, NODE_JS } from './node-client.ts'
 
@@ -23,7 +23,7 @@ export function portsFor(
 /** Returns the addresses of a broker in the form that a client can use. Only a Raft group has several. */
 export function addressesFor(
   route: Pick<BrokerRoute, 'addresses' | 'running'>,
-  { language, local, version }: Pick<Caller, 'language' | 'local' | 'version'>,
+  { language, local, version }: Pick<GrpcCaller, 'language' | 'local' | 'version'>,
 ): readonly Endpoint[] {
   const { addresses } = route
   const [first] = addresses

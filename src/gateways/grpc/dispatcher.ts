@@ -1,7 +1,9 @@
+import { AccessDenied } from '../../access/caller.ts'
+import { GrpcCaller } from './grpc-caller.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Http2Headers, Http2Stream } from '../../transport/http2/http2-connection.ts'
-import type { Call, Caller } from './call.ts'
+import type { Call } from './call.ts'
 import { type TelemetryOwner, TelemetryStream } from './clients/telemetry-stream.ts'
 import { type Codec, decode } from './codec/codec.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
@@ -10,7 +12,6 @@ import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
 import { type GrpcConnection, textOf } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
 import { refuseForMemory, refuseStream, STREAM_BYTES } from './grpc-stream.ts'
-import type { Guard } from './guard.ts'
 import {
   clientHandlers,
   type Handler,
@@ -32,11 +33,7 @@ const FEW_CALLS = 32
 
 const TELEMETRY = `/${SERVICE}/Telemetry`
 
-/** Stands for a client that is refused. */
-const NOBODY = { clientId: '', key: '', language: '', version: '', principal: undefined }
-
-interface Parts extends HandlerParts, Pick<GrpcParts, 'budget' | 'cluster' | 'gate'> {
-  readonly guard: Guard | undefined
+interface Parts extends HandlerParts, Pick<GrpcParts, 'access' | 'budget' | 'cluster'> {
   readonly log: Logger
 }
 
@@ -55,17 +52,9 @@ export class Dispatcher implements TelemetryOwner {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#forwardable = this.#servesOf(messageHandlers(parts))
-    for (const [name, serve] of [...this.#forwardable, ...this.#servesOf(clientHandlers(parts))]) {
-      const isSend = name === 'SendMessage'
-      this.#services.set(`/${SERVICE}/${name}`, {
-        // the result of a send follows the commit of its message anyway
-        gate: isSend ? undefined : parts.gate,
-        checkSize: (bytes) => checkSize(bytes, isSend ? parts.broker.settings.maxMessageSize : 0),
-        serve,
-        statusOf: this.#statusOf,
-      })
-    }
+    const forwardable = entriesOf(messageHandlers(parts))
+    this.#forwardable = new Map(forwardable.map(([name, handler]) => [name, this.#serveOf(name, handler)]))
+    for (const [name, handler] of [...forwardable, ...entriesOf(clientHandlers(parts))]) this.#addService(name, handler)
   }
 
   /** Begins a call of a client. */
@@ -94,7 +83,7 @@ export class Dispatcher implements TelemetryOwner {
   /** Handles a call that another broker has passed on. */
   forwarded(forwarded: ForwardedCall): Promise<Buffer> {
     return new Promise((resolve) => {
-      const call = new ArrivedCall(forwarded, this.#statusOf, resolve)
+      const call = new ArrivedCall(this.#parts.access, forwarded, this.#statusOf, resolve)
       const serve = this.#forwardable.get(forwarded.method)
       if (serve) serve(call, forwarded.body)
       else
@@ -123,12 +112,12 @@ export class Dispatcher implements TelemetryOwner {
     headers: Http2Headers,
     service: Service | undefined,
   ): void {
-    let caller: Caller
+    let caller: GrpcCaller
     let refusal: unknown
     try {
       caller = connection.callerOf(headers)
     } catch (error) {
-      caller = { ...NOBODY, id: connection.id, address: connection.address, host: connection.remote.host }
+      caller = new GrpcCaller(this.#parts.access, connection)
       refusal = error
     }
     const timeout = textOf(headers['grpc-timeout'])
@@ -150,23 +139,28 @@ export class Dispatcher implements TelemetryOwner {
   }
 
   async #command(stream: TelemetryStream, body: Buffer): Promise<void> {
-    const { guard, sessions } = this.#parts
+    const { sessions } = this.#parts
     const command = decode(TelemetryCommand, body)
-    if (guard && !guard.isCurrent(stream.caller.principal)) {
+    if (!stream.caller.isUnchanged) {
       // the next stream has a new signature
       stream.finish()
       return
     }
     if (command.settings) {
       checkSize(body.length, 0)
-      guard?.require(stream.caller, settingsAccesses(command.settings))
+      stream.caller.admit({ permissions: settingsAccesses }, command.settings)
     }
     await sessions.received(stream, command, body)
   }
 
-  #servesOf<Kind extends Call>(handlers: Handlers<Kind>): Map<string, Serve<Kind>> {
-    const entries = Object.entries(handlers) as [MethodName, Handler<unknown, Kind>][]
-    return new Map(entries.map(([name, handler]) => [name, this.#serveOf(name, handler)]))
+  #addService(method: MethodName, handler: Handler<unknown, StreamCall>): void {
+    const { broker } = this.#parts
+    this.#services.set(`/${SERVICE}/${method}`, {
+      operation: handler,
+      checkSize: (bytes) => checkSize(bytes, method === 'SendMessage' ? broker.settings.maxMessageSize : 0),
+      serve: this.#serveOf(method, handler),
+      statusOf: this.#statusOf,
+    })
   }
 
   #serveOf<Kind extends Call>(method: MethodName, handler: Handler<unknown, Kind>): Serve<Kind> {
@@ -187,13 +181,13 @@ export class Dispatcher implements TelemetryOwner {
     call: Kind,
     raw: RawRequest,
   ): Promise<void> | void {
-    const { broker, cluster, guard } = this.#parts
+    const { broker, cluster } = this.#parts
     const { brokerName: ownName, isSlave } = broker.settings
     if (call.forwardedQueueId !== undefined) {
       if (isSlave) throw new MqError('notMaster', `the call has reached a slave of ${ownName}: try again`)
       return handler.handle(request, call, raw)
     }
-    guard?.require(call.caller, handler.accesses(request))
+    admit(call.caller, handler, request)
     const owner = handler.ownerOf?.(request)
     const brokerName = owner?.brokerName ?? ownName
     if (!owner || (brokerName === ownName && !isSlave)) return handler.handle(request, call, raw)
@@ -204,6 +198,23 @@ export class Dispatcher implements TelemetryOwner {
     const status = statusOf(error)
     if (status.code === Code.INTERNAL_ERROR) this.#parts.log.error({ err: error }, 'a gRPC call has failed')
     return status
+  }
+}
+
+function entriesOf<Kind extends Call>(handlers: Handlers<Kind>): [MethodName, Handler<unknown, Kind>][] {
+  return Object.entries(handlers) as [MethodName, Handler<unknown, Kind>][]
+}
+
+/** @throws AccessDenied; Refusal for an invalid name */
+function admit(caller: GrpcCaller, handler: Handler<unknown, never>, request: unknown): void {
+  try {
+    caller.admit(handler, request)
+  } catch (error) {
+    if (handler.lookup !== undefined && error instanceof AccessDenied) {
+      const subject = handler.permissions(request).map(({ resource }) => `${resource.type}:${resource.name}`).join(' ')
+      caller.audit({ request: handler.lookup, subject, details: `(${error.message})`, outcome: 'refused' }, 'messages')
+    }
+    throw error
   }
 }
 

@@ -1,5 +1,6 @@
-import { remoteOf } from '../../base/peer.ts'
-import type { Call, Caller } from './call.ts'
+import type { AccessControl } from '../../access/access-control.ts'
+import { GrpcCaller } from './grpc-caller.ts'
+import type { Call } from './call.ts'
 import { type Codec, type Draft, encode } from './codec/codec.ts'
 import type { Status } from './codec/generated/definition.ts'
 import type { ForwardedCall, GrpcCluster } from './grpc-parts.ts'
@@ -32,19 +33,18 @@ export async function forward(
 
 /** A call that another broker has passed on. That one has checked its user. */
 export class ArrivedCall implements Call {
-  readonly caller: Caller
+  readonly caller: GrpcCaller
   readonly forwardedQueueId: number
   readonly #statusOf: (error: unknown) => Status
   readonly #done: (response: Buffer) => void
 
   constructor(
+    access: AccessControl,
     { address, queueId }: ForwardedCall,
     statusOf: (error: unknown) => Status,
     done: (response: Buffer) => void,
   ) {
-    const peer = { id: 0, address }
-    const unknown = { clientId: '', key: '', language: '', version: '', principal: undefined }
-    this.caller = { ...peer, ...unknown, host: remoteOf(peer).ip }
+    this.caller = new GrpcCaller(access, { id: 0, address })
     this.forwardedQueueId = queueId
     this.#statusOf = statusOf
     this.#done = done

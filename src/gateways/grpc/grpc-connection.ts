@@ -1,3 +1,5 @@
+import type { AccessControl } from '../../access/access-control.ts'
+import { GrpcCaller, type Signature } from './grpc-caller.ts'
 import { checkClientId } from '../../broker/clients/client-registry.ts'
 import {
   Http2Connection,
@@ -6,14 +8,12 @@ import {
   type ServedStream,
 } from '../../transport/http2/http2-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
-import type { Caller } from './call.ts'
 import { Code } from './codec/generated/definition.ts'
-import type { Guard, Signature } from './guard.ts'
 import { Refusal } from './status.ts'
 
 /** What a connection needs of its gateway. */
 export interface ConnectionOwner {
-  readonly guard: Guard | undefined
+  readonly access: AccessControl
   opened(connection: GrpcConnection, stream: Http2Stream, headers: Http2Headers): void
   /** See `Dispatcher.countCalls`. */
   countCalls(count: number): void
@@ -28,7 +28,7 @@ const LABEL_LENGTH_MAX = 32
 export class GrpcConnection extends Http2Connection {
   readonly #owner: ConnectionOwner
   /** The caller of the last call. The next one usually has the same headers. */
-  #last: (Signature & { readonly caller: Caller }) | undefined
+  #last: (Signature & { readonly caller: GrpcCaller }) | undefined
 
   constructor(link: PeerLink, owner: ConnectionOwner) {
     super(link)
@@ -38,34 +38,26 @@ export class GrpcConnection extends Http2Connection {
 
   /**
    * Returns the client of a call.
-   * @throws Refusal if it has no id, or its signature is wrong; MqError invalidParameter
+   * @throws Refusal if it has no id; AccessDenied; MqError invalidParameter
    */
-  callerOf(headers: Http2Headers): Caller {
-    const { guard } = this.#owner
+  callerOf(headers: Http2Headers): GrpcCaller {
+    const { access } = this.#owner
+    const { authority } = access
     const clientId = textOf(headers['x-mq-client-id'])
-    const authorization = guard ? textOf(headers.authorization) : ''
-    const dateTime = guard ? textOf(headers['x-mq-date-time']) : ''
+    const authorization = authority ? textOf(headers.authorization) : ''
+    const dateTime = authority ? textOf(headers['x-mq-date-time']) : ''
     const last = this.#last
     const isSame =
       last?.caller.clientId === clientId && last.authorization === authorization && last.dateTime === dateTime
-    if (isSame && (guard?.isCurrent(last.caller.principal) ?? true)) return last.caller
+    if (isSame && last.caller.isUnchanged) return last.caller
     if (clientId === '') throw new Refusal(Code.CLIENT_ID_REQUIRED, 'the header x-mq-client-id is missing')
     checkClientId(clientId)
-    const { address, id, local } = this
-    const { host } = this.remote
-    const principal = guard?.authenticate({ authorization, dateTime }, { address, host })
-    const caller = {
-      id,
-      address,
-      host,
-      local,
+    const caller = new GrpcCaller(access, this, {
       clientId,
-      principal,
-      // one user cannot act as the client of another
-      key: principal ? `${principal.name}\n${clientId}` : clientId,
       language: textOf(headers['x-mq-language']).slice(0, LABEL_LENGTH_MAX),
       version: textOf(headers['x-mq-client-version']).slice(0, LABEL_LENGTH_MAX),
-    }
+    })
+    if (authority) caller.authenticate(authority, { authorization, dateTime })
     this.#last = { authorization, dateTime, caller }
     return caller
   }

@@ -206,7 +206,7 @@ describe('the end of a gateway', () => {
 
   it('of a Raft leader sends no response that its group has not committed', async (t) => {
     const held: (() => void)[] = []
-    const grpc = await opened(t, { gate: (callback) => held.push(callback) })
+    const grpc = await opened(t, { barrier: (callback) => held.push(callback) })
     await grpc.send(message('orders'))
     const receive = grpc.client.post('ReceiveMessage', receiveRequest('g', 'orders'))
     await grpc.pass(100)

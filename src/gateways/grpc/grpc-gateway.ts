@@ -7,7 +7,6 @@ import { ClientSessions } from './clients/client-sessions.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { type ConnectionOwner, GrpcConnection } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
-import { Guard } from './guard.ts'
 import { ReceiptCalls } from './receive/receipt-calls.ts'
 import { ReceiptRenewal } from './receive/receipt-renewal.ts'
 import { ReceiveCalls } from './receive/receive.ts'
@@ -21,11 +20,11 @@ export class GrpcGateway implements Gateway {
   readonly #renewal: ReceiptRenewal
 
   constructor(broker: Broker, given: GrpcParts) {
-    const { authority, budget, cluster, settings, turn } = given
+    const { access, budget, cluster, settings, turn } = given
     const log = new SparseLog(broker.host.log, broker.host.clock)
     const routes = new Routes(broker, cluster)
     const renewal = new ReceiptRenewal(broker, settings)
-    const parts = { ...given, broker, log, routes, renewal, guard: authority && new Guard(authority, log) }
+    const parts = { ...given, broker, log, routes, renewal }
     const receives: ReceiveCalls = new ReceiveCalls({
       ...parts,
       sessionIdOf: (caller) => sessions.idOf(caller),
@@ -40,7 +39,7 @@ export class GrpcGateway implements Gateway {
       receipts: new ReceiptCalls(broker, renewal),
     })
     const owner: ConnectionOwner = {
-      guard: parts.guard,
+      access,
       opened: (connection, stream, headers) => dispatcher.opened(connection, stream, headers),
       countCalls: (count) => dispatcher.countCalls(count),
       endLongStreams: (connection) => {

@@ -1,4 +1,4 @@
-import type { Authority } from '../../auth/authority.ts'
+import type { AccessControl } from '../../access/access-control.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { ForwardedCall } from '../../protocol/model/forwarded-call.ts'
@@ -59,8 +59,5 @@ export interface GrpcParts {
   readonly budget: ConnectionBudget
   readonly settings: GrpcSettings
   readonly cluster: GrpcCluster
-  /** Undefined if requests need no signature. */
-  readonly authority: Authority | undefined
-  /** Set at the leader of a Raft group. Calls back when the group has committed all that it has done so far. */
-  readonly gate?: ((callback: () => void) => void) | undefined
+  readonly access: AccessControl
 }

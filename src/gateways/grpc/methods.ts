@@ -1,3 +1,4 @@
+import type { Operation } from '../../access/operation.ts'
 import { consumingAccess, groupAccess, topicAccess } from '../../auth/accesses.ts'
 import type { Access } from '../../auth/policy.ts'
 import type { Broker } from '../../broker/broker.ts'
@@ -24,9 +25,10 @@ export type MethodName = keyof typeof methods
 export type RequestOf<Name extends MethodName> = ReturnType<(typeof methods)[Name]['request']['read']>
 
 /** How the calls of a method are handled. All functions may throw, and the error becomes the response. */
-export interface Handler<Request, Kind extends Call> {
-  /** Returns the permissions that a call needs. */
-  accesses(request: Request): readonly Access[]
+export interface Handler<Request, Kind extends Call> extends Operation<Request> {
+  permissions(request: Request): readonly Access[]
+  /** Its name in the audit log, for a lookup whose refusals get an entry. The protocol has no administration. */
+  readonly lookup?: string
   handle(request: Request, call: Kind, raw: RawRequest): void | Promise<void>
   /** Returns the broker that has the message of a call. Default, and if it is not known: this one. */
   ownerOf?(request: Request): {
@@ -55,11 +57,12 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
   })
   return {
     SendMessage: {
-      accesses: ({ messages }) => [topicAccess(topicOfAll(messages), ['Pub'])],
+      skipsBarrier: true,
+      permissions: ({ messages }) => [topicAccess(topicOfAll(messages), ['Pub'])],
       handle: (request, call, raw) => sends.send(request, call, raw),
     },
     EndTransaction: {
-      accesses: producing,
+      permissions: producing,
       ownerOf: ({ topic, transactionId }) => ({
         brokerName: parseTransactionId(transactionId).brokerName,
         topic,
@@ -67,7 +70,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => endTransaction(broker, request, call),
     },
     RecallMessage: {
-      accesses: producing,
+      permissions: producing,
       ownerOf: ({ recallHandle, topic }) => ({
         brokerName: parseRecallHandle(recallHandle).brokerName,
         topic,
@@ -75,7 +78,7 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => recallMessage(broker, request, call),
     },
     AckMessage: {
-      accesses: consuming,
+      permissions: consuming,
       ownerOf: ({ entries, topic }) => ({
         brokerName: brokerOfReceipt(entries[0]?.receiptHandle ?? ''),
         topic,
@@ -83,12 +86,12 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
       handle: (request, call) => receipts.ack(request, call),
     },
     ChangeInvisibleDuration: {
-      accesses: consuming,
+      permissions: consuming,
       ownerOf,
       handle: (request, call) => receipts.changeInvisible(request, call),
     },
     ForwardMessageToDeadLetterQueue: {
-      accesses: consuming,
+      permissions: consuming,
       ownerOf,
       handle: (request, call) => receipts.deadLetter(request, call),
     },
@@ -99,23 +102,24 @@ export function messageHandlers({ broker, receipts, sends }: HandlerParts): Hand
 export function clientHandlers({ receives, renewal, routes, sessions }: HandlerParts): Handlers<StreamCall> {
   return {
     QueryRoute: {
-      accesses: ({ topic }) => [topicAccess(topicOf(topic), ['Pub', 'Sub'])],
+      lookup: 'GRPC_QUERY_ROUTE',
+      permissions: ({ topic }) => [topicAccess(topicOf(topic), ['Pub', 'Sub'])],
       handle: (request, call) => routes.queryRoute(request, call),
     },
     QueryAssignment: {
-      accesses: consuming,
+      permissions: consuming,
       handle: (request, call) => routes.queryAssignment(request, call),
     },
     ReceiveMessage: {
-      accesses: ({ group, messageQueue }) => consuming({ group, topic: messageQueue?.topic }),
+      permissions: ({ group, messageQueue }) => consuming({ group, topic: messageQueue?.topic }),
       handle: (request, call) => receives.receive(request, call),
     },
     Heartbeat: {
-      accesses: membership,
+      permissions: membership,
       handle: (request, call) => sessions.heartbeat(request, call),
     },
     NotifyClientTermination: {
-      accesses: membership,
+      permissions: membership,
       handle: (_, call) => {
         sessions.terminated(call.caller)
         renewal.terminated(call.caller.key)

@@ -62,5 +62,6 @@ export const grpc: Protocol<typeof settings> = {
     shown: { separator: ';', hint: 'for 5.x clients', logField: 'grpcEndpoints' },
   },
   atFollower: 'proxy',
+  awaitsCommits: true,
   start: (context) => new GrpcService(context),
 }

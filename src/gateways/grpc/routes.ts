@@ -1,8 +1,9 @@
+import type { GrpcCaller } from './grpc-caller.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import type { Call, Caller } from './call.ts'
+import type { Call } from './call.ts'
 import { addressesFor, portsFor } from './client-addresses.ts'
 import type { Draft } from './codec/codec.ts'
 import {
@@ -94,7 +95,7 @@ export class Routes {
 
 function brokerOf(
   route: BrokerRoute,
-  caller: Caller,
+  caller: GrpcCaller,
   accessPoint: Endpoints | undefined,
 ): Draft<MessageQueue['broker']> {
   const ports = portsFor(route, accessPoint?.addresses[0]?.host)

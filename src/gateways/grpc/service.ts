@@ -31,17 +31,10 @@ export class GrpcService implements Service {
   async load(): Promise<GatewayFactory> {
     const { ClusterRoutes, GrpcGateway } = await import('./gateway-code.ts')
     const { settings } = this.#context
-    return ({ authority, barrier, broker, budget, cluster, turn }) => {
+    return ({ access, broker, budget, cluster, turn }) => {
       if (!this.#own) throw new MqError('internal', 'a gRPC gateway requires an opened broker')
       const routes = new ClusterRoutes(broker, cluster, this.#own)
-      this.#gateway = new GrpcGateway(broker, {
-        turn,
-        budget,
-        settings,
-        authority,
-        gate: barrier,
-        cluster: routes,
-      })
+      this.#gateway = new GrpcGateway(broker, { turn, budget, settings, access, cluster: routes })
       return this.#gateway
     }
   }

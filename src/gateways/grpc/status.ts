@@ -1,3 +1,4 @@
+import { AccessDenied } from '../../access/caller.ts'
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 
@@ -73,6 +74,8 @@ const codes: Readonly<Record<ErrorKind, number>> = {
 export function statusOf(error: unknown): Status {
   const message = messageOf(error)
   if (error instanceof Refusal) return { code: error.code, message }
+  // RocketMQ's proxy has one code for wrong signatures and for missing permissions
+  if (error instanceof AccessDenied) return { code: Code.UNAUTHORIZED, message }
   return { code: error instanceof MqError ? codes[error.kind] : Code.INTERNAL_ERROR, message }
 }
 

@@ -1,6 +1,8 @@
+import type { Operation } from '../../access/operation.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../transport/http2/http2-connection.ts'
-import type { Call, Caller } from './call.ts'
+import type { Call } from './call.ts'
 import { type Codec, type Draft, encodeFramed } from './codec/codec.ts'
 import type { Status } from './codec/generated/definition.ts'
 import { HeartbeatResponse } from './codec/generated/service.ts'
@@ -12,8 +14,7 @@ export const StatusOnly = HeartbeatResponse
 
 /** How the calls of one method are served. */
 export interface Service {
-  /** Holds responses back. See `GrpcParts.gate`. */
-  readonly gate: ((callback: () => void) => void) | undefined
+  readonly operation: Operation<never>
   /** @throws Refusal if a request of this size is too large */
   checkSize(bytes: number): void
   /** Must not throw. */
@@ -24,7 +25,7 @@ export interface Service {
 
 /** A call of a client with one request. */
 export class StreamCall extends GrpcStream implements Call {
-  readonly caller: Caller
+  readonly caller: GrpcCaller
   readonly forwardedQueueId = undefined
   /** The header `grpc-timeout`. */
   readonly timeout: string | undefined
@@ -37,7 +38,7 @@ export class StreamCall extends GrpcStream implements Call {
   constructor(
     connection: Http2Connection,
     stream: Http2Stream,
-    { caller, service, timeout }: { caller: Caller; service: Service; timeout: string | undefined },
+    { caller, service, timeout }: { caller: GrpcCaller; service: Service; timeout: string | undefined },
   ) {
     super(connection, stream)
     this.caller = caller
@@ -47,7 +48,7 @@ export class StreamCall extends GrpcStream implements Call {
 
   respond<Value>(codec: Pick<Codec<Value>, 'write'>, response: Draft<Value>): void {
     const bytes = encodeFramed(codec, response)
-    if (this.#service.gate) this.whenCommitted(() => this.end(bytes))
+    if (this.caller.awaitsCommit(this.#service.operation)) this.whenCommitted(() => this.end(bytes))
     else {
       this.end(bytes)
       this.waits()
@@ -67,14 +68,11 @@ export class StreamCall extends GrpcStream implements Call {
 
   /** Calls back when the response may be sent. */
   whenCommitted(send: () => void): void {
-    const { gate } = this.#service
     this.works()
-    const committed = (): void => {
+    this.caller.afterCommit(this.#service.operation, () => {
       send()
       this.waits()
-    }
-    if (gate) gate(committed)
-    else committed()
+    })
   }
 
   /** Counts the call as in flight. */

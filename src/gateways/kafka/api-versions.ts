@@ -34,8 +34,9 @@ export function apiVersionsHandler(others: readonly AnyApi[]): AnyHandler {
   return defineHandler({
     api: ApiVersions,
     role: 'any',
-    isPublic: true,
-    isUngated: true,
+    permissions: 'none',
+    audit: 'none',
+    skipsBarrier: true,
     handle: ({ softwareName: name, softwareVersion: version }, { connection }) => {
       if (SOFTWARE_TEXT.test(name) && SOFTWARE_TEXT.test(version)) connection.software = { name, version }
       return { errorCode: ErrorCode.NONE, apiKeys: listFor(connection) }

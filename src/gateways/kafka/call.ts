@@ -1,3 +1,5 @@
+import type { AuditItem } from './audit/audit-items.ts'
+import type { Operation } from '../../access/operation.ts'
 import type { Access, Action } from '../../auth/policy.ts'
 import type { Api } from './codec/api.ts'
 import type { Draft } from './codec/schema.ts'
@@ -30,16 +32,16 @@ export interface Call<Response> extends Caller {
  * Serves one of Kafka's calls. As in Kafka, a request is handled when the earlier ones of its connection have
  * their responses.
  */
-export interface Handler<Request, Response> {
+export interface Handler<Request, Response> extends Operation<Request> {
   readonly api: Api<Request, Response>
   /** Unless it is `any`, only the master or leader handles the call. */
   readonly role: Role
-  /** Whether a Raft leader responds without waiting for a commit. Default: false. */
-  readonly isUngated?: boolean
+  /** Returns the parts of a change with their outcomes. `none` for reads, and for the work of applications. */
+  readonly audit: ((request: Request, response: Draft<Response>, clientId: string) => readonly AuditItem[]) | 'none'
+  /** Whether the audit log counts repeats in one entry. Default: false. */
+  readonly isRepeated?: boolean
   /** Whether it need not wait for earlier calls of the same kind. Default: false. */
   readonly isPipelined?: boolean
-  /** Whether it needs no user. Default: false. */
-  readonly isPublic?: boolean
   /** With the role `any`: whether a follower asks the leader first, because it may be behind. Default: false. */
   prefersLeader?(request: Request): boolean
   /**

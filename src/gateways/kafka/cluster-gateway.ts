@@ -2,7 +2,6 @@ import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { KAFKA_CALL } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayContext } from '../contract/gateway.ts'
-import { CallAudit } from './audit/call-audit.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
 import { KafkaGateway } from './kafka-gateway.ts'
@@ -26,10 +25,9 @@ export class ClusterGateway extends KafkaGateway {
   #leaderlessTicks = 0
 
   constructor(context: GatewayContext, { history, own, settings, watcher }: Parts) {
-    const { auditLog, authority, barrier, broker, budget, cluster, turn } = context
+    const { access, broker, budget, cluster, turn } = context
     const view = new BrokerCluster({ broker, cluster, history, own })
-    const auditor = new CallAudit(auditLog, broker.host.log)
-    super(broker, { turn, budget, settings, watcher, authority, gate: barrier, auditor, cluster: view })
+    super(broker, { turn, budget, settings, watcher, access, cluster: view })
     this.view = view
     this.#isLeading = view.isLeader
     cluster.calls.serve(KAFKA_CALL, (call) => {

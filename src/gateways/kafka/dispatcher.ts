@@ -1,3 +1,4 @@
+import type { AccessControl } from '../../access/access-control.ts'
 import { MqError } from '../../base/errors.ts'
 import { apiVersionsHandler } from './api-versions.ts'
 import type { AnyHandler } from './call.ts'
@@ -8,18 +9,18 @@ import { WireWriter } from './codec/wire-writer.ts'
 import { serveAtFollower } from './forwarding/to-leader.ts'
 import type { KafkaConnection, RequestSink } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
-import { logRefusal } from './refusal.ts'
 import { type CallParts, RunningCall } from './running-call.ts'
-import { currentUserOf } from './sasl/current-user.ts'
 
 /** Reads each request and calls its handler. Kafka has no response for one that cannot be read. */
 export class Dispatcher implements RequestSink {
+  readonly access: AccessControl
   readonly #parts: CallParts
   /** By key. */
   readonly #handlers = new Map<number, AnyHandler>()
   readonly #reader = new WireReader()
 
   constructor(parts: GatewayParts, handlers: readonly AnyHandler[]) {
+    this.access = parts.access
     this.#parts = { ...parts, writer: new WireWriter() }
     for (const handler of [apiVersionsHandler(handlers.map(({ api }) => api)), ...handlers])
       this.#handlers.set(handler.api.key, handler)
@@ -45,7 +46,10 @@ export class Dispatcher implements RequestSink {
       this.#refuseVersion(connection, handler, version, correlationId)
       return
     }
-    if (!handler.isPublic && !this.#admits(connection)) return
+    if (!connection.caller.mayAsk(handler)) {
+      connection.destroy()
+      return
+    }
     const clientId = reader.string() ?? ''
     const request = readRequest(reader, api, version)
     const call = new RunningCall(this.#parts, connection, handler, {
@@ -71,15 +75,5 @@ export class Dispatcher implements RequestSink {
     const given = { version: 0, correlationId, clientId: '', request: undefined }
     const call = new RunningCall(this.#parts, connection, handler, given)
     call.refuse({ errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage })
-  }
-
-  /** Closes a connection that has no user, or whose user may no longer log in as it did. */
-  #admits(connection: KafkaConnection): boolean {
-    const { authority, log } = this.#parts
-    const user = authority && currentUserOf(authority, connection)
-    if (typeof user !== 'string') return true
-    logRefusal(log, connection, user)
-    connection.destroy()
-    return false
   }
 }

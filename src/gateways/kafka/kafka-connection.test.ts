@@ -36,7 +36,7 @@ describe('a connection of a Kafka client', () => {
 
   it('has its requests handled in order, however many wait for the commit of the first', async (t) => {
     const commits: (() => void)[] = []
-    const kafka = await TestKafka.open(t, { gate: (callback) => commits.push(callback) })
+    const kafka = await TestKafka.open(t, { barrier: (callback) => commits.push(callback) })
     let count = 0
     const asked = [
       kafka.client.ask(CreateTopics, { topics: [{ name: 'first' }] }),

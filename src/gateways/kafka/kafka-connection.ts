@@ -1,3 +1,5 @@
+import { Caller } from '../../access/caller.ts'
+import type { AccessControl } from '../../access/access-control.ts'
 import type { Principal } from '../../auth/authority.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import { PeerConnection } from '../../transport/peer-connection.ts'
@@ -11,6 +13,7 @@ const POSTPONED_BYTES_MAX = 1024 * 1024
 
 /** Handles the requests of all connections. Both methods get a request without its size. */
 export interface RequestSink {
+  readonly access: AccessControl
   /** Whether it may be handled while earlier requests of this kind have no response. */
   isPipelined(buffer: Buffer, at: number): boolean
   /** @throws MqError if the connection must be closed */
@@ -26,8 +29,7 @@ export class Place {
 
 /** A connection of a Kafka client. Responses leave in the order of their requests. */
 export class KafkaConnection extends PeerConnection {
-  /** Set by SASL. */
-  principal: Principal | undefined
+  readonly caller: Caller
   /** The client's library and its version, if it has named them in ApiVersions. */
   software = { name: '', version: '' }
   /** The client ids of its first Produce and its first Fetch. */
@@ -44,11 +46,15 @@ export class KafkaConnection extends PeerConnection {
   #postponedBytes = 0
   #resume: (() => void) | undefined
 
-  /** @param onOpened called before anything is read */
-  constructor(link: PeerLink, sink: RequestSink, onOpened: (connection: KafkaConnection) => void) {
+  /**
+   * @param onOpened called before anything is read
+   * @param user one that has logged in at another broker
+   */
+  constructor(link: PeerLink, sink: RequestSink, onOpened: (connection: KafkaConnection) => void, user?: Principal) {
     super(link)
     this.#link = link
     this.#sink = sink
+    this.caller = new Caller(sink.access, { address: this.address, ip: this.remote.host }, user)
     this.requests = new RequestSplitter(this.input)
     onOpened(this)
     this.start()

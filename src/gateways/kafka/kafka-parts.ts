@@ -1,11 +1,10 @@
-import type { Authority } from '../../auth/authority.ts'
+import type { AccessControl } from '../../access/access-control.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-call.ts'
 import type { KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
-import type { Caller } from './call.ts'
 import type { AnyApi } from './codec/api.ts'
 
 /** Settings of the gateway. They are read at each use. */
@@ -48,11 +47,6 @@ export interface CallWatcher {
   topicRefused(stored: string): void
 }
 
-/** Learns the outcome of each call, also if its client has gone. */
-export interface CallAuditor {
-  responded(api: AnyApi, request: unknown, response: unknown, caller: Caller): void
-}
-
 /** Dependencies of the gateway. */
 export interface KafkaParts {
   readonly turn: Turn
@@ -60,12 +54,8 @@ export interface KafkaParts {
   readonly budget: ConnectionBudget
   readonly settings: KafkaSettings
   readonly cluster: KafkaCluster
-  /** Undefined if clients need no user. */
-  readonly authority: Authority | undefined
-  /** Set in a Raft group. At its leader, it calls back when the group has committed all that it has done so far. */
-  readonly gate?: ((callback: () => void) => void) | undefined
+  readonly access: AccessControl
   readonly watcher?: CallWatcher
-  readonly auditor?: CallAuditor
 }
 
 /** What the parts of the gateway get. */

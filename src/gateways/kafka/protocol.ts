@@ -46,5 +46,6 @@ export const kafka: Protocol<typeof settings> = {
     shown: { separator: ',', hint: 'bootstrap.servers', logField: 'kafkaServers' },
   },
   atFollower: 'serve',
+  awaitsCommits: true,
   start: (context) => new KafkaService(context),
 }

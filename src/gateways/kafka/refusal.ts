@@ -1,6 +1,4 @@
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
-import type { Peer } from '../../base/peer.ts'
 import { ErrorCode } from './codec/error-code.ts'
 
 /** What a call needs the broker to be. Clients repeat a call only for the error codes of its role. */
@@ -96,9 +94,4 @@ export function errorFieldsOf(error: unknown, role: Role): ErrorFields {
 /** The error of a member that is not the master or leader. */
 export function notHere(role: Role): ErrorFields {
   return { errorCode: ELSEWHERE[role], errorMessage: 'this broker is not the leader' }
-}
-
-/** Logs a failed login or a missing permission, with the same text as the other gateways. */
-export function logRefusal(log: Logger, { address }: Peer, reason: string): void {
-  log.warn({ peer: address, protocol: 'kafka', reason }, 'requests refused')
 }

@@ -1,3 +1,4 @@
+import { auditCall } from './audit/call-audit.ts'
 import { topicAccess } from '../../auth/accesses.ts'
 import type { Access, Action } from '../../auth/policy.ts'
 import { MqError } from '../../base/errors.ts'
@@ -8,8 +9,7 @@ import type { WireWriter } from './codec/wire-writer.ts'
 import type { KafkaConnection, Place } from './kafka-connection.ts'
 import type { GatewayParts } from './kafka-parts.ts'
 import { storedTopicOf } from './names.ts'
-import { type ErrorFields, errorFieldsOf, logRefusal, Refusal } from './refusal.ts'
-import { currentUserOf } from './sasl/current-user.ts'
+import { type ErrorFields, errorFieldsOf, Refusal } from './refusal.ts'
 
 /** What all calls of a gateway share. */
 export interface CallParts extends GatewayParts {
@@ -47,6 +47,7 @@ export class RunningCall implements Call<unknown> {
 
   run(): void {
     try {
+      this.connection.caller.admit(this.#handler, this.#request)
       const result = this.#handler.handle(this.#request, this)
       if (result instanceof Promise)
         result.then((response) => this.respond(response)).catch((error) => this.fail(error))
@@ -57,21 +58,11 @@ export class RunningCall implements Call<unknown> {
   }
 
   mayDo(access: Access, isQuiet = false): boolean {
-    const { authority, log } = this.#parts
-    if (!authority) return true
-    const { principal, remote } = this.connection
-    const user = currentUserOf(authority, this.connection)
-    if (typeof user !== 'string' && user.mayDo(access, remote.host)) return true
-    if (isQuiet) return false
-    const { name, type } = access.resource
-    const needed = `${access.anyOf.length > 1 ? 'one of ' : ''}${access.anyOf.join(', ')}`
-    const reason = `User:${principal?.name} has no permission to access ${type}:${name} from ${remote.host}: it needs ${needed}`
-    logRefusal(log, this.connection, typeof user === 'string' ? user : reason)
-    return false
+    return this.connection.caller.mayDo(access, isQuiet)
   }
 
   mayUseTopic(name: string, anyOf: readonly Action[], isQuiet = false): boolean {
-    if (!this.#parts.authority) return true
+    if (!this.#parts.access.authority) return true
     const stored = storedTopicOf(name)
     // an invalid name is refused as that
     return stored === undefined || this.mayDo(topicAccess(stored, anyOf), isQuiet)
@@ -79,18 +70,18 @@ export class RunningCall implements Call<unknown> {
 
   respond(response: Draft<unknown>): void {
     const { connection } = this
-    const { auditor, cluster, gate, watcher, writer } = this.#parts
+    const { cluster, watcher, writer } = this.#parts
     const place = this.#place
     const { api } = this.#handler
     if (!place) return
     if (!connection.isClosed) writeResponse(writer, api, this, response)
     this.#place = undefined
-    auditor?.responded(api, this.#request, response, this)
+    auditCall(this.#handler, this.#request, response, this)
     if (connection.isClosed) return
     if (writer.errorCode !== 0) watcher?.failed(api, writer.errorCode)
-    if (gate && !this.#handler.isUngated && cluster.isLeader) {
+    if (connection.caller.awaitsCommit(this.#handler) && cluster.isLeader) {
       connection.keep(place, writer)
-      gate(() => connection.send(place))
+      connection.caller.afterCommit(this.#handler, () => connection.send(place))
     } else connection.send(place, writer)
   }
 

@@ -23,5 +23,6 @@ export const rocketmq: Protocol<typeof settings> = {
     aliases: [{ what: "the broker's VIP listener", distance: -2 }],
   },
   atFollower: 'relay',
+  awaitsCommits: true,
   start: (context) => new RocketmqService(context),
 }

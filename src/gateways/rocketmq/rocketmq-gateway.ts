@@ -1,12 +1,9 @@
-import type { Authority } from '../../auth/authority.ts'
 import type { Connection } from '../../base/host.ts'
-import { SparseLog } from '../../base/sparse-log.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { CLIENT_BODY_BYTES_MAX } from '../../protocol/json/json-fields.ts'
+import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
@@ -22,8 +19,6 @@ import { pendingHandlers } from './admin/pending-requests.ts'
 import { consumeProgressHandlers } from './admin/progress-requests.ts'
 import { reportHandlers } from './admin/report-requests.ts'
 import { topicHandlers } from './admin/topics.ts'
-import { auditLogHandlers } from './audit/history-requests.ts'
-import { type AuditParts, RequestAudit } from './audit/request-audit.ts'
 import { assignmentHandlers } from './clients/assignments.ts'
 import { ClientChannels } from './clients/client-channels.ts'
 import { clientHandlers } from './clients/clients.ts'
@@ -34,23 +29,22 @@ import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
 import { consumerOffsetHandlers, queueOffsetHandlers } from './consume/offsets.ts'
-import { popHandlers } from './consume/pop.ts'
 import { popNotificationHandlers } from './consume/pop-polling.ts'
 import { popQueryHandlers } from './consume/pop-queries.ts'
+import { popHandlers } from './consume/pop.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
-import { QuotaThrottle } from './guard/quota-throttle.ts'
 import { readableTopics } from './guard/readable-topics.ts'
-import { RequestGuard } from './guard/request-guard.ts'
 import { SlaveGuard } from './guard/slave-guard.ts'
-import type { Sources } from './guard/sources.ts'
+import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import type { MemberPort } from './member/member-port.ts'
+import { declarationOf } from './requests.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
 import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
+import { sendErrorFields, SendResponseWriter } from './send/send-responses.ts'
 import { sendHandlers } from './send/send.ts'
-import { SendResponseWriter, sendErrorFields } from './send/send-responses.ts'
 import { StaticTopics } from './static-topics/static-topics.ts'
 
 /** Send requests. Their error responses have additional fields. */
@@ -59,18 +53,6 @@ const SEND_CODES = [
   ...[RequestCode.SEND_REPLY_MESSAGE, RequestCode.SEND_REPLY_MESSAGE_V2],
 ]
 
-/**
- * Other requests whose bodies are messages. The largest remaining bodies are lists of topics or
- * groups.
- */
-const MESSAGE_BODIES: ReadonlySet<number> = new Set([
-  RequestCode.SEND_REPLY_MESSAGE,
-  RequestCode.SEND_REPLY_MESSAGE_V2,
-  RequestCode.TERN_FORWARD_GRPC_CALL,
-  RequestCode.TERN_IMPORT_MESSAGES,
-  RequestCode.TERN_IMPORT_DELAYS,
-])
-
 /** Dependencies of the gateway. */
 export interface RocketmqGatewayParts {
   readonly turn: Turn
@@ -78,7 +60,7 @@ export interface RocketmqGatewayParts {
   /** Shared by all listeners of the process. */
   readonly budget: ConnectionBudget
   readonly cluster: Cluster
-  readonly audit: AuditParts
+  readonly guard: GuardParts
   /** Returns fields of the extended runtime info, such as those about gRPC. Default: none. */
   readonly extendedFacts?: () => Readonly<Record<string, string>>
   /** Set at a Raft member. It has the connections instead of this gateway, and passes their requests in. */
@@ -92,7 +74,6 @@ export class RocketmqGateway implements Gateway {
   readonly #dispatcher: RequestDispatcher
   readonly #server: RemotingServer
   readonly #cluster: Cluster
-  readonly #sources: Sources
   readonly #statics: StaticTopics
   readonly #memberPort: MemberPort | undefined
 
@@ -100,13 +81,14 @@ export class RocketmqGateway implements Gateway {
     const { turn, budget, cluster } = parts
     this.#broker = broker
     this.#cluster = cluster
-    broker.quotas.onChange(() => this.#quotasChanged())
     const { clock, net, log } = broker.host
-    this.#dispatcher = new RequestDispatcher(new SparseLog(log, clock))
-    if (broker.settings.isSlave && !parts.memberPort) this.#dispatcher.role = new SlaveGuard(broker)
+    this.#dispatcher = new GuardedDispatcher({
+      ...parts.guard,
+      clusterName: broker.settings.brokerClusterName,
+      topicOfRecord: (physicalOffset) => broker.messages.topicAt(physicalOffset),
+    })
+    if (broker.settings.isSlave && !parts.memberPort) this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
     this.#dispatcher.longRequests = broker.longRequests
-    this.#dispatcher.bodyBytesMax = (code) =>
-      MESSAGE_BODIES.has(code) ? Number.POSITIVE_INFINITY : CLIENT_BODY_BYTES_MAX
     this.#server = new RemotingServer({
       clock,
       net,
@@ -120,8 +102,6 @@ export class RocketmqGateway implements Gateway {
     const { client, placements, registration } = cluster
     this.#statics = new StaticTopics(broker, { client, placements, dispatcher: this.#dispatcher })
     registration.onAnnounce = () => this.#statics.start()
-    this.#sources = parts.audit.sources
-    this.#audit(parts.audit)
     this.#addHandlers(parts)
     this.#memberPort = parts.memberPort
     this.#memberPort?.opened({
@@ -129,7 +109,6 @@ export class RocketmqGateway implements Gateway {
       connectionClosed: (id) => broker.connectionClosed(id),
     })
     if (!this.#memberPort) this.#server.watch()
-    this.#quotasChanged()
   }
 
   /**
@@ -138,19 +117,6 @@ export class RocketmqGateway implements Gateway {
    */
   add(family: HandlerFamily): void {
     this.#dispatcher.add(family)
-  }
-
-  /** Enables authorization: from now on, only requests allowed by the authority are handled. */
-  protect(authority: Authority): void {
-    const { host, messages, settings } = this.#broker
-    this.#dispatcher.guard = new RequestGuard({
-      authority,
-      sources: this.#sources,
-      clusterName: settings.brokerClusterName,
-      topicOfRecord: (physicalOffset) => messages.topicAt(physicalOffset),
-      clock: host.clock,
-      log: host.log,
-    })
   }
 
   /** Request codes that have a handler. */
@@ -182,28 +148,7 @@ export class RocketmqGateway implements Gateway {
     if (!this.#memberPort) void this.#server.close()
   }
 
-  #audit(parts: AuditParts): void {
-    const { host, messages, settings } = this.#broker
-    this.#dispatcher.watcher = new RequestAudit({
-      ...parts,
-      clusterName: settings.brokerClusterName,
-      topicOfRecord: (physicalOffset) => messages.topicAt(physicalOffset),
-      log: host.log,
-    })
-    this.add(auditLogHandlers(parts.auditLog, readableTopics(parts.authority, parts.sources)))
-  }
-
-  #quotasChanged(): void {
-    const { quotas, host } = this.#broker
-    const dispatcher = this.#dispatcher
-    const isNeeded = quotas.has('send') || quotas.has('pull')
-    const isSigned = (): boolean => dispatcher.guard !== undefined
-    dispatcher.throttle = isNeeded
-      ? new QuotaThrottle({ quotas, clock: host.clock, sink: dispatcher, isSigned })
-      : undefined
-  }
-
-  #addHandlers({ audit, config, extendedFacts }: RocketmqGatewayParts): void {
+  #addHandlers({ config, extendedFacts, guard }: RocketmqGatewayParts): void {
     const dispatcher = this.#dispatcher
     const broker = this.#broker
     const { calls, placements, registration } = this.#cluster
@@ -241,7 +186,7 @@ export class RocketmqGateway implements Gateway {
       coldReadHandlers(broker, config),
       messageHandlers(broker),
       importHandlers(broker),
-      pendingHandlers(broker, readableTopics(audit.authority, this.#sources)),
+      pendingHandlers(broker, readableTopics(guard.access, guard.sources)),
       retryHandlers(broker),
       recallHandlers(broker),
       transactionHandlers(broker),

@@ -31,13 +31,13 @@ export class RocketmqService implements Service {
     return this.#memberPort
   }
 
-  #gatewayOf({ auditLog, authority, broker, budget, cluster, turn }: GatewayContext): RocketmqGateway {
+  #gatewayOf({ access, broker, budget, cluster, turn }: GatewayContext): RocketmqGateway {
     const { management } = this.#context
     const { alerting, config, leaders, originKey, showsSetting } = management
     const sources = new Sources(originKey)
     const gateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
-      audit: { auditLog, authority, sources, showsSetting },
+      guard: { access, sources, showsSetting },
       memberPort: this.#memberPort,
       extendedFacts: () => ({
         [ADVERTISED_INFO]: endpointText(broker.settings.advertised),
@@ -48,13 +48,12 @@ export class RocketmqService implements Service {
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
     broker.alerting = alerting
     for (const family of management.accountHandlers(broker)) gateway.add(family)
-    gateway.add(permissionTestHandlers(authority, sources))
+    gateway.add(permissionTestHandlers(access.authority, sources))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))
     if (cluster.roleChanges) gateway.add(roleHandlers(cluster.roleChanges, mayChange))
     if (cluster.memberChanges) gateway.add(memberHandlers(cluster.memberChanges, roleCheck(mayChange)))
-    if (authority) gateway.protect(authority)
     return gateway
   }
 }

@@ -1,3 +1,5 @@
+import { onCluster } from '../../auth/requests/rights.ts'
+import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/cluster-info.ts'
@@ -50,6 +52,15 @@ export type SendToPeer = (
  * name. Brokers wait 3 s for the response to a registration.
  */
 const SILENT_MS_MAX = 2000
+
+export const registrationRequests = {
+  REGISTER_BROKER: asTraffic(onCluster('Update'), { atSlave: 'own', hasLargeBody: true }),
+  UNREGISTER_BROKER: asTraffic(onCluster('Update'), { atSlave: 'own' }),
+  BROKER_HEARTBEAT: asQuery(onCluster('Update')),
+  QUERY_DATA_VERSION: asQuery(onCluster('Update')),
+  GET_BROKER_CLUSTER_INFO: asQuery(onCluster('Get'), { audit: 'lookups' }),
+  GET_BROKER_MEMBER_GROUP: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
 
 /** Handlers for registrations, heartbeats and the end of brokers. */
 export function brokerHandlers(port: BrokerPort): HandlerFamily {

@@ -1,3 +1,5 @@
+import { toSeeRoute } from '../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../auth/requests/declaration.ts'
 import {
   encodeTopicRouteData,
   type JsonDialect,
@@ -18,6 +20,10 @@ export interface RoutePort {
   /** `broker:queues;...` of an ordered topic; undefined for other topics. */
   orderTopicConf(topic: string): string | undefined
 }
+
+export const routeRequests = {
+  GET_ROUTEINFO_BY_TOPIC: asQuery(toSeeRoute, { audit: 'lookups' }),
+} satisfies Declarations
 
 /** Handler that returns the route of a topic. Every client sends this request. */
 export function routeHandlers(routes: RoutePort, direct: DirectRoutes): HandlerFamily {

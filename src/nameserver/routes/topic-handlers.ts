@@ -1,3 +1,5 @@
+import { onCluster } from '../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -17,6 +19,19 @@ export interface TopicPort {
   readonly clock: Clock
   readonly log: Logger
 }
+
+export const namesrvTopicRequests = {
+  GET_ALL_TOPIC_LIST_FROM_NAMESERVER: asQuery(onCluster('Get', 'List')),
+  GET_TOPICS_BY_CLUSTER: asQuery(onCluster('Get', 'List')),
+  GET_UNIT_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
+  GET_HAS_UNIT_SUB_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
+  GET_HAS_UNIT_SUB_UNUNIT_TOPIC_LIST: asQuery(onCluster('Get', 'List')),
+  GET_SYSTEM_TOPIC_LIST_FROM_NS: asQuery(onCluster('Get', 'List')),
+  WIPE_WRITE_PERM_OF_BROKER: asLocalChange(onCluster('Update')),
+  ADD_WRITE_PERM_OF_BROKER: asLocalChange(onCluster('Update')),
+  DELETE_TOPIC_IN_NAMESRV: asLocalChange(onCluster('Update')),
+  REGISTER_TOPIC_IN_NAMESRV: asTraffic(onCluster('Update'), { atSlave: 'own' }),
+} satisfies Declarations
 
 /** Handlers that list topics and change their routes. */
 export function topicHandlers({ routes, settings, clock, log }: TopicPort): HandlerFamily {

@@ -1,3 +1,4 @@
+import { AccessControl } from '../../access/access-control.ts'
 import type { Host } from '../../base/host.ts'
 import { Sources } from '../../gateways/rocketmq/guard/sources.ts'
 import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
@@ -38,17 +39,10 @@ export function makeNamesrvGateway({
       ...(config.values.authenticationEnabled && !hasBroker && { [OWN_USERS_SETTING]: 'true' }),
     },
   })
-  const audit = {
-    auditLog: histories.namesrvAudit,
-    authority: auth.authority,
-    sources: new Sources(auth.originKey),
-    showsSetting: (name: string): boolean => config.isShown(name),
-  }
-  const namesrv = new NamesrvGateway(nameServer, { audit, host, turn, budget, clusterName })
-  if (auth.authority) {
-    namesrv.add(auth.handlers)
-    namesrv.protect(auth.authority)
-  }
+  const access = new AccessControl({ protocol: 'rocketmq', host, authority: auth.authority, auditLog: histories.namesrvAudit, quotas: undefined })
+  const guard = { access, sources: new Sources(auth.originKey), showsSetting: (name: string): boolean => config.isShown(name) }
+  const namesrv = new NamesrvGateway(nameServer, { guard, host, turn, budget, clusterName })
+  if (auth.authority) namesrv.add(auth.handlers)
   return namesrv
 }
 

@@ -269,7 +269,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'raft',
     seed: 10,
     file: 'access/commit-barrier.js',
-    find: 'this.isStrict || this.isAlwaysStrict ? this.gate : undefined',
+    find: 'this.isStrict || this.isAlwaysStrict ? this.barrier : undefined',
     replace: 'undefined',
   },
   {

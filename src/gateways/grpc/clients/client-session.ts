@@ -1,3 +1,4 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import type { Timer } from '../../../base/host.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Steps } from '../../../base/steps.ts'
@@ -7,7 +8,6 @@ import { clientOf } from '../../../broker/clients/foreign-client.ts'
 import { retryTopicOf } from '../../../protocol/model/names.ts'
 import type { SubscriptionData } from '../../../protocol/model/subscription-data.ts'
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
-import type { Caller } from '../call.ts'
 import { decode, encode } from '../codec/codec.ts'
 import { ClientType, Code, Language, Settings } from '../codec/generated/definition.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
@@ -47,7 +47,7 @@ interface Consumer {
 /** What the broker knows of one client. To the broker's groups, it is one connection. */
 export class ClientSession {
   readonly id: number
-  readonly caller: Caller
+  readonly caller: GrpcCaller
   /** Connection of the newest stream, or else of the first heartbeat. The session ends when it closes. */
   connection: Http2Connection
   /** The client's Telemetry streams, oldest first. There are several if it knows this broker by several names. */
@@ -68,7 +68,7 @@ export class ClientSession {
   /** @param given.onExpired called when its heartbeats have stopped */
   constructor(
     parts: SessionParts,
-    given: { id: number; caller: Caller; connection: Http2Connection; onExpired: () => void },
+    given: { id: number; caller: GrpcCaller; connection: Http2Connection; onExpired: () => void },
   ) {
     this.#parts = parts
     this.id = given.id

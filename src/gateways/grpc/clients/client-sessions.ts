@@ -1,8 +1,8 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { SetTable } from '../../../base/set-table.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { type Http2Connection, STREAMS_MAX } from '../../../transport/http2/http2-connection.ts'
-import type { Caller } from '../call.ts'
 import { NO_BYTES } from '../codec/codec.ts'
 import { ClientType, Code, type Settings } from '../codec/generated/definition.ts'
 import type { HeartbeatRequest, TelemetryCommand } from '../codec/generated/service.ts'
@@ -24,7 +24,7 @@ interface Parts extends SessionParts {
 /** The connected clients: their Telemetry streams, settings and heartbeats. */
 export class ClientSessions {
   readonly #parts: Parts
-  /** By `Caller.key`. */
+  /** By `GrpcCaller.key`. */
   readonly #sessions = new Map<string, ClientSession>()
   readonly #byConnection = new SetTable<Http2Connection, ClientSession>()
   readonly #streams = new SetTable<Http2Connection, TelemetryStream>()
@@ -77,18 +77,18 @@ export class ClientSessions {
   }
 
   /** Lets a client get the checks of a topic, even if its settings lack the topic or have not arrived. */
-  produces({ key }: Caller, topic: string): void {
+  produces({ key }: GrpcCaller, topic: string): void {
     const session = this.#sessions.get(key)
     if (session?.produces(topic)) this.#counted(session, () => runToEnd(session.registering()))
   }
 
   /** Returns the id by which the broker's groups know a client. */
-  idOf({ key }: Caller): number | undefined {
+  idOf({ key }: GrpcCaller): number | undefined {
     return this.#sessions.get(key)?.id
   }
 
   /** Called when a client shuts down. It closes its streams itself. */
-  terminated({ key }: Caller): void {
+  terminated({ key }: GrpcCaller): void {
     const session = this.#sessions.get(key)
     if (session) this.#end(session)
   }
@@ -107,7 +107,7 @@ export class ClientSessions {
   }
 
   /** @throws Refusal */
-  #sessionOf(caller: Caller, connection: Http2Connection): ClientSession {
+  #sessionOf(caller: GrpcCaller, connection: Http2Connection): ClientSession {
     const known = this.#sessions.get(caller.key)
     if (known) return known
     if (this.#byConnection.countOf(connection) >= STREAMS_MAX)

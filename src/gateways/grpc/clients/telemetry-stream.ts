@@ -1,6 +1,6 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../../transport/http2/http2-connection.ts'
-import type { Caller } from '../call.ts'
 import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
 import { Code, type Status } from '../codec/generated/definition.ts'
 import { TelemetryCommand } from '../codec/generated/service.ts'
@@ -22,13 +22,13 @@ export interface TelemetryOwner {
 
 /** The call Telemetry: a client keeps it open, and both sides send commands on it. */
 export class TelemetryStream extends GrpcStream {
-  readonly caller: Caller
+  readonly caller: GrpcCaller
   readonly #owner: TelemetryOwner
   /** Commands are handled one at a time, because a parsed command takes many times its size. */
   readonly #waiting: Buffer[] = []
   #isInputEnded = false
 
-  constructor(connection: Http2Connection, stream: Http2Stream, caller: Caller, owner: TelemetryOwner) {
+  constructor(connection: Http2Connection, stream: Http2Stream, caller: GrpcCaller, owner: TelemetryOwner) {
     super(connection, stream)
     this.caller = caller
     this.#owner = owner

@@ -1,9 +1,10 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { type PopHandle, popHandleText } from '../../../protocol/message/pop-handle.ts'
 import { delayMsOf } from '../../../protocol/model/retry-backoff.ts'
-import type { Call, Caller } from '../call.ts'
+import type { Call } from '../call.ts'
 import { backoffOf } from './backoff.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
 import {
@@ -95,7 +96,7 @@ export class ReceiptCalls {
   }
 
   /** Early clients for Node.js ask for a wrong delay, or for none. */
-  #retryMsOf({ attempt, group }: HeldDelivery, askedMs: number, { language, version }: Caller): number {
+  #retryMsOf({ attempt, group }: HeldDelivery, askedMs: number, { language, version }: GrpcCaller): number {
     if (!isEarlyNodeClient(language, version)) return askedMs
     const delayMs = Math.floor(delayMsOf(backoffOf(group, this.#broker), attempt))
     return delayMs > askedMs ? Math.min(delayMs, INVISIBLE_MS_MAX) : askedMs

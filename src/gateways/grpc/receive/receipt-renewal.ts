@@ -34,7 +34,7 @@ export class ReceiptRenewal {
   readonly #broker: Broker
   readonly #settings: GrpcSettings
   readonly #runner: StepRunner
-  /** By `Caller.key`, then by the attempt id of the receive if it has one. */
+  /** By `GrpcCaller.key`, then by the attempt id of the receive if it has one. */
   readonly #clients = new Map<string, Map<string | Receipts, Receipts>>()
   #timer: Timer | undefined
   #isStopped = false

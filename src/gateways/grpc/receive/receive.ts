@@ -1,13 +1,12 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { SetTable } from '../../../base/set-table.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { groupWithPullers, queuesForPoppers } from '../../../broker/groups/mixed-groups.ts'
 import type { PopRequest } from '../../../broker/pop/pop-request.ts'
-import { quotaExceeded } from '../../../broker/quotas/quotas.ts'
 import { isReadable } from '../../../protocol/model/permission.ts'
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
-import type { Caller } from '../call.ts'
 import { Code } from '../codec/generated/definition.ts'
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
@@ -32,7 +31,7 @@ interface Parts extends Pick<GrpcParts, 'budget' | 'settings'> {
   readonly routes: Routes
   readonly renewal: ReceiptRenewal
   readonly log: Logger
-  readonly sessionIdOf: (caller: Caller) => number | undefined
+  readonly sessionIdOf: (caller: GrpcCaller) => number | undefined
 }
 
 /**
@@ -62,7 +61,7 @@ export class ReceiveCalls {
       broker.host.clock.monoMs() + pollingMsOf(given.longPollingTimeout, timeoutMsOf(call.timeout))
     if (request.attemptId) renewal.repeated(call.caller.key, request.attemptId)
     const pop = (final: PopRequest): void => this.#pop(call, final, given.autoRenew, untilMs)
-    const isPlain = !broker.quotas.has('pull') && !groupWithPullers(broker, request.group, request.topic)
+    const isPlain = !call.caller.isLimited('pull') && !groupWithPullers(broker, request.group, request.topic)
     return isPlain ? pop(request) : this.#prepared(call, request, untilMs).then(pop)
   }
 
@@ -80,7 +79,7 @@ export class ReceiveCalls {
   }
 
   /** @throws Refusal; MqError groupNotExist */
-  #popRequestOf(given: ReceiveMessageRequest, caller: Caller): PopRequest {
+  #popRequestOf(given: ReceiveMessageRequest, caller: GrpcCaller): PopRequest {
     const { broker, sessionIdOf, settings } = this.#parts
     const { attemptId, autoRenew, batchSize, filterExpression, invisibleDuration } = given
     const [topic, group] = [topicOf(given.messageQueue?.topic), groupOf(given.group)]
@@ -127,22 +126,19 @@ export class ReceiveCalls {
   }
 
   /** @throws MqError busy */
-  async #awaitQuota(call: StreamCall, { group, topic }: PopRequest, untilMs: number): Promise<void> {
-    const { host, quotas } = this.#parts.broker
-    const { clock } = host
-    while (!call.isClosed) {
-      const waitMs = quotas.waitMs('pull', { group, topic }, clock.monoMs())
-      if (waitMs === 0) return
-      if (clock.monoMs() + waitMs > untilMs) throw new MqError('busy', quotaExceeded({ group, topic }))
-      call.waits()
-      await new Promise<void>((resolve) => {
-        const timer = clock.after(waitMs, resolve)
-        call.onClosed = () => {
-          timer.cancel()
-          resolve()
-        }
+  #awaitQuota(call: StreamCall, request: PopRequest, untilMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      call.onClosed = call.caller.awaitQuota({
+        direction: 'pull',
+        uses: [request],
+        pauseMs: (waitMs, nowMs) => {
+          if (nowMs + waitMs > untilMs) return undefined
+          call.waits()
+          return waitMs
+        },
+        ended: (error) => (error ? reject(error) : resolve()),
       })
-    }
+    })
   }
 
   #pop(call: StreamCall, request: PopRequest, isRenewed: boolean, untilMs: number): void {

@@ -1,3 +1,4 @@
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Steps } from '../../../base/steps.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -6,7 +7,6 @@ import { recallHandleText } from '../../../protocol/message/recall-handle.ts'
 import { groupOfTopic } from '../../../protocol/model/names.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
 import type { Call } from '../call.ts'
-import type { ClientSessions } from '../clients/client-sessions.ts'
 import { Code, type Message } from '../codec/generated/definition.ts'
 import type { SendMessageRequest } from '../codec/generated/service.ts'
 import { forward, type RawRequest } from '../forwarding.ts'
@@ -35,7 +35,8 @@ interface Send {
 interface Parts extends Pick<GrpcParts, 'cluster' | 'settings'> {
   readonly broker: Broker
   readonly routes: Routes
-  readonly sessions: ClientSessions
+  /** Notes who can be asked about the transactions of a topic. */
+  readonly sessions: { produces(caller: GrpcCaller, topic: string): void }
 }
 
 /**
@@ -107,14 +108,11 @@ export class SendCalls {
 
   /** @throws MqError busy */
   #admit({ call: { caller }, messages, topic }: Send): void {
-    const { broker, sessions } = this.#parts
+    const { sessions } = this.#parts
     if (messages.some(isTransactional)) sessions.produces(caller, topic)
-    if (!broker.quotas.has('send')) return
+    if (!caller.isLimited('send')) return
     const bytes = messages.reduce((sum, { body }) => sum + body.length, 0)
-    broker.quotas.admitSend(
-      { client: caller.principal?.name ?? caller.host, topic },
-      { messages: messages.length, bytes, nowMs: broker.host.clock.monoMs() },
-    )
+    caller.admitSend({ topic }, messages.length, bytes)
   }
 
   #store(send: Send, queueId: number): void | Promise<void> {

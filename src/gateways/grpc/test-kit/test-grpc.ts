@@ -1,3 +1,5 @@
+import type { AccessParts } from '../../../access/access-control.ts'
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
@@ -17,7 +19,7 @@ import {
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { timeOf } from '../codec/times.ts'
 import { GrpcGateway } from '../grpc-gateway.ts'
-import type { BrokerRoute, GrpcCluster, GrpcParts, GrpcSettings } from '../grpc-parts.ts'
+import type { BrokerRoute, GrpcCluster, GrpcSettings } from '../grpc-parts.ts'
 import type { MethodName, RequestOf } from '../methods.ts'
 import { type ResponseOf, type TestCall, TestGrpcClient, type TestHeaders } from './test-client.ts'
 
@@ -29,7 +31,7 @@ const STEPS_MAX = 20_000
 
 interface Options
   extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
-    Partial<Pick<GrpcParts, 'authority' | 'gate'>> {
+    Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
 }
 
@@ -94,7 +96,7 @@ export class TestGrpc {
   #listener: Listener | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ authority, gate, memoryBytesMax, ...options }: Options) {
+  private constructor({ authority, barrier, memoryBytesMax, ...options }: Options) {
     this.test = BrokerFixture.open(options)
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
@@ -114,8 +116,7 @@ export class TestGrpc {
       budget: this.budget,
       settings: this.settings,
       cluster,
-      authority,
-      gate,
+      access: testAccess(broker, { authority, barrier }),
     })
   }
 

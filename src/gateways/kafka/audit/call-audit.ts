@@ -1,10 +1,7 @@
-import type { Logger } from '../../../base/host.ts'
-import type { AuditLog } from '../../../broker/audit/audit-log.ts'
-import type { Caller } from '../call.ts'
-import type { AnyApi } from '../codec/api.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { AnyHandler, Caller } from '../call.ts'
 import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
-import type { CallAuditor } from '../kafka-parts.ts'
-import { type AuditItem, auditRules } from './audit-items.ts'
+import { type AuditItem } from './audit-items.ts'
 
 /** The client repeats such a call at the leader, which logs it. */
 const REDIRECTIONS: ReadonlySet<number> = new Set([
@@ -16,30 +13,15 @@ const REDIRECTIONS: ReadonlySet<number> = new Set([
 /** An entry has no room for more. */
 const ITEMS_SHOWN_MAX = 500
 
-/** Writes the changes of Kafka clients to the audit log: one entry for each call and outcome. */
-export class CallAudit implements CallAuditor {
-  readonly #auditLog: Pick<AuditLog, 'add'>
-  readonly #log: Logger
-
-  constructor(auditLog: Pick<AuditLog, 'add'>, log: Logger) {
-    this.#auditLog = auditLog
-    this.#log = log
-  }
-
-  responded(api: AnyApi, request: unknown, response: unknown, { clientId, connection }: Caller): void {
-    const rule = auditRules.get(api)
-    if (!rule) return
-    const [user, address] = [connection.principal?.name, connection.remote.host]
-    const name = `KAFKA${api.name.replace(/[A-Z]/g, '_$&').toUpperCase()}`
-    for (const [code, items] of byErrorCode(rule.itemsOf(request, response, clientId))) {
-      const outcome = outcomeOf(code)
-      const subject = [...new Set(items.flatMap(({ subjects }) => subjects))].join(' ')
-      const details = outcome === 'ok' ? detailsOf(items) : `(${errorNameOf(code)})`
-      const event = { user: user ?? '', address, via: 'kafka', request: name, subject, details, outcome }
-      this.#auditLog.add(event, rule.kind)
-      if (rule.kind === 'changes' && user !== undefined && outcome !== 'refused')
-        this.#log.info({ user, request: name, subject, peer: connection.address, address, outcome }, 'audit')
-    }
+/** Writes a call to the audit log as its handler declares: one entry for each outcome of its parts. */
+export function auditCall({ api, audit, isRepeated }: AnyHandler, request: unknown, response: Draft<unknown>, { clientId, connection }: Caller): void {
+  if (audit === 'none') return
+  const name = `KAFKA${api.name.replace(/[A-Z]/g, '_$&').toUpperCase()}`
+  for (const [code, items] of byErrorCode(audit(request, response, clientId))) {
+    const outcome = outcomeOf(code)
+    const subject = [...new Set(items.flatMap(({ subjects }) => subjects))].join(' ')
+    const details = outcome === 'ok' ? detailsOf(items) : `(${errorNameOf(code)})`
+    connection.caller.audit({ request: name, subject, details, outcome }, isRepeated ? 'messages' : 'changes')
   }
 }
 

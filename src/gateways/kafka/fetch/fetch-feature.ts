@@ -30,8 +30,10 @@ export function fetchFeature(given: GatewayParts, coordinator: GroupCoordinator)
   const fetchHandler = defineHandler({
     api: Fetch,
     role: 'leader',
+    permissions: 'perItem',
+    audit: 'none',
     // a fetch returns only records that the Raft group has committed
-    isUngated: true,
+    skipsBarrier: true,
     handle: (request, call) => {
       call.connection.fetchesAs ??= call.clientId
       // each response has the session id 0, with which clients keep sending all their partitions

@@ -58,9 +58,9 @@ export class Gathering {
 
   /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
   quotaWaitMs({ offsets, topic }: FetchedTopic): number {
-    const { host, quotas } = this.#parts.broker
-    if (!quotas.has('pull')) return 0
-    return quotas.waitMs('pull', { topic: topic.name, group: offsets?.group }, host.clock.monoMs())
+    const { caller } = this.#connection
+    if (!caller.isLimited('pull')) return 0
+    return caller.quotaWaitMs('pull', [{ topic: topic.name, group: offsets?.group }])
   }
 
   /**

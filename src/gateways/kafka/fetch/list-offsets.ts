@@ -22,6 +22,8 @@ export class OffsetLister {
   readonly handler: AnyHandler = defineHandler({
     api: ListOffsets,
     role: 'leader',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) => this.#list(request, call),
     refuse: ({ topics }, { errorCode }) => ({
       topics: topics.map(({ partitions, topic }) => ({

@@ -7,7 +7,6 @@ import type { Call } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { hasPartition } from '../partitions.ts'
-import { logRefusal } from '../refusal.ts'
 import type { FetchRequest, FetchResponse, PartitionResponse } from './fetch-api.ts'
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
@@ -116,13 +115,13 @@ export class RunningFetch {
 
   /** Kafka's response has no place for the reason, so the log has it. */
   #isReadable({ config, name }: Topic): boolean {
-    const { broker, log } = this.#parts
+    const { broker } = this.#parts
     const isBrokerReadable = isReadable(broker.settings.brokerPermission)
     if (isBrokerReadable && isReadable(config.perm)) return true
     const reason = isBrokerReadable
       ? `topic ${name} is not readable`
       : 'the broker is not readable (brokerPermission)'
-    logRefusal(log, this.#call.connection, reason)
+    this.#call.connection.caller.logRefusal(reason)
     return false
   }
 
@@ -223,7 +222,7 @@ export class RunningFetch {
 
   /** A client sends nothing to this broker during that time. So it is 0 while one of the topics may be read. */
   #throttleMs(): number {
-    if (this.#partitions.length === 0 || !this.#parts.broker.quotas.has('pull')) return 0
+    if (this.#partitions.length === 0 || !this.#call.connection.caller.isLimited('pull')) return 0
     let throttleMs = THROTTLE_MS_MAX
     for (const topic of new Set(this.#partitions.map(({ of }) => of)))
       throttleMs = Math.min(throttleMs, this.#gathering.quotaWaitMs(topic))

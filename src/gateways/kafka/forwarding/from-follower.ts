@@ -14,7 +14,7 @@ import type { GatewayParts } from '../kafka-parts.ts'
  * @throws MqError connectionLost if the request cannot be read or its user is unknown; timeout
  */
 export async function handleForwarded(
-  { authority, broker, budget, log, turn }: GatewayParts,
+  { access, broker, budget, log, turn }: GatewayParts,
   sink: RequestSink,
   { address, frame, timeoutMs, user }: ForwardedKafkaCall,
 ): Promise<Buffer> {
@@ -22,9 +22,8 @@ export async function handleForwarded(
   const { ip: host, port } = remoteOf({ id: 0, address })
   const connection = new OneExchange({ host, port })
   const link = { clock, turn, log, pool: budget.pool, limits: PEER_LIMITS, id: budget.nextId(), connection }
-  const served = new KafkaConnection({ ...link, onClosed: () => undefined }, sink, (opened) => {
-    opened.principal = authority?.principal(user)
-  })
+  const principal = access.authority?.principal(user)
+  const served = new KafkaConnection({ ...link, onClosed: () => undefined }, sink, () => undefined, principal)
   try {
     return await inTime(clock, connection.exchange(frame), timeoutMs)
   } finally {

@@ -1,3 +1,4 @@
+import { groupSubject } from '../audit/audit-items.ts'
 import { groupAccess } from '../../../auth/accesses.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
@@ -106,6 +107,8 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
     defineHandler({
       api: ListGroups,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: 'none',
       handle: async ({ states, types }, call) => {
         const [isOfState, isOfType] = [filterOf(states), filterOf(types)]
         const names = isOfType('classic') ? parts.broker.groups.configs() : []
@@ -118,6 +121,8 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
     defineHandler({
       api: DescribeGroups,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: 'none',
       handle: async ({ groups, includeAuthorizedOperations }, call) => ({
         groups: await admin.each(groups, (groupId) =>
           admin.described(call, groupId, includeAuthorizedOperations),
@@ -128,6 +133,9 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
     defineHandler({
       api: DeleteGroups,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: (_, { results = [] }) =>
+    results.map(({ errorCode, groupId = '' }) => ({ subjects: [groupSubject(groupId)], errorCode })),
       handle: async ({ groups }, call) => ({
         results: await admin.each(groups, async (groupId) => ({
           groupId,

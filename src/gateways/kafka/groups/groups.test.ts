@@ -1,3 +1,4 @@
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import type { Principal } from '../../../auth/authority.ts'
@@ -369,7 +370,7 @@ describe('a group of both protocols', () => {
       budget,
       settings,
       cluster,
-      authority: undefined,
+      access: testAccess(test.broker),
     })
     await test.clock.settle()
     assert.equal(test.broker.kafkaGroups.hasMembers(GROUP), false)

@@ -115,6 +115,8 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
     defineHandler({
       api: SyncGroup,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: 'none',
       handle: (request, call) => {
         const name = requireGroup(call, request.groupId, ['Sub'])
         const assignments = new Map(request.assignments.map((each) => [each.memberId, each.assignment]))
@@ -128,6 +130,8 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
     defineHandler({
       api: Heartbeat,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: 'none',
       handle: (request, call) => ({
         errorCode: ErrorCode[coordinator.heartbeat(requireGroup(call, request.groupId, ['Sub']), request)],
       }),
@@ -136,6 +140,8 @@ export function memberHandlers(coordinator: GroupCoordinator): AnyHandler[] {
     defineHandler({
       api: LeaveGroup,
       role: 'coordinator',
+      permissions: 'perItem',
+      audit: 'none',
       handle: ({ groupId, memberId, members }, call) => {
         const name = requireGroup(call, groupId, ['Sub', 'Update'])
         if (call.version < 3)
@@ -153,6 +159,8 @@ function joinHandler(coordinator: GroupCoordinator): AnyHandler {
   return defineHandler({
     api: JoinGroup,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) => {
       const { protocols, protocolType, rebalanceTimeoutMs, sessionTimeoutMs } = request
       const name = requireGroup(call, request.groupId, ['Sub'])

@@ -1,3 +1,4 @@
+import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import type { Action } from '../../../auth/policy.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
@@ -21,6 +22,9 @@ import { Refusal } from '../refusal.ts'
 import { CONSUMER } from './consumer-protocol.ts'
 import { requireGroup } from './group-access.ts'
 import type { GroupCoordinator } from './group-coordinator.ts'
+
+/** Kafka's tools have the default client id of Java's admin client. Other commits are the work of applications. */
+const TOOL_PREFIX = 'adminclient-'
 
 /** Kafka's offset.metadata.max.bytes, which it also compares with the number of characters. */
 export const OFFSET_METADATA_LENGTH_MAX = 4096
@@ -89,6 +93,14 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
   return defineHandler({
     api: OffsetCommit,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: ({ groupId, topics }, response, clientId) =>
+      (clientId.startsWith(TOOL_PREFIX) ? topics : []).map(({ name, partitions }, index) => ({
+        subjects: [topicSubject(name), groupSubject(groupId)],
+        errorCode: errorIn(response.topics?.[index]),
+        details: [offsetsText(partitions)],
+      })),
+    isRepeated: true,
     handle: (request, call) => {
       const group = requireGroup(call, request.groupId, COMMITS)
       const error = coordinator.checkCommit(group, request, false)
@@ -121,6 +133,13 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
   return defineHandler({
     api: OffsetDelete,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: ({ groupId, topics }, response) =>
+    topics.map(({ name, partitions }, index) => ({
+      subjects: [topicSubject(name), groupSubject(groupId)],
+      errorCode: response.errorCode || errorIn(response.topics?.[index]),
+      details: [`partitions=${partitions.map(({ partition }) => partition).join()}`],
+    })),
     handle: (request, call) => {
       const name = requireGroup(call, request.groupId, ['Delete'])
       if (!groups.get(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }

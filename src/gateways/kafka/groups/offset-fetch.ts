@@ -80,6 +80,8 @@ export function offsetFetchHandler(parts: GatewayParts, hasPending: HasPendingOf
   return defineHandler({
     api: OffsetFetch,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: async (request, call) => {
       const reading = new OffsetReading(parts, call, request.requireStable ? hasPending : undefined)
       if (call.version < 8) return reading.ofGroup(request)

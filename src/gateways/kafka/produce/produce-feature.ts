@@ -27,8 +27,10 @@ export function produceFeature(given: GatewayParts): Feature {
   const handler = defineHandler({
     api: PRODUCE,
     role: 'leader',
+    permissions: 'perItem',
+    audit: 'none',
     // the store confirms a message only when the group has committed it
-    isUngated: true,
+    skipsBarrier: true,
     isPipelined: true,
     handle: (request, call) => {
       call.connection.producesAs ??= call.clientId

@@ -1,7 +1,5 @@
-import { MqError } from '../../../base/errors.ts'
-import type { Timer } from '../../../base/host.ts'
+import type { QuotaUse } from '../../../access/caller.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { type QuotaSubject, quotaExceeded } from '../../../broker/quotas/quotas.ts'
 import { storedTopicOf } from '../names.ts'
 import type { AdmittedBatch, BatchOwner } from './sent-batch.ts'
 
@@ -17,7 +15,7 @@ const CHECK_MS = 1000
  */
 export class SendQuota {
   readonly #broker: Broker
-  readonly #sleeping = new Map<Timer, () => void>()
+  readonly #waiting = new Map<BatchOwner, () => void>()
   #isStopped = false
 
   constructor(broker: Broker) {
@@ -26,16 +24,8 @@ export class SendQuota {
 
   /** Milliseconds until the quotas allow another request like this one. */
   waitMs(owner: BatchOwner): number {
-    const { host, quotas } = this.#broker
-    if (!quotas.has('send')) return 0
-    const nowMs = host.clock.monoMs()
-    let waitMs = 0
-    for (const { name } of owner.request.topics) {
-      const topic = storedTopicOf(name)
-      const isKnown = topic !== undefined && this.#broker.topics.get(topic) !== undefined
-      if (isKnown) waitMs = Math.max(waitMs, quotas.waitMs('send', subjectOf(owner, topic), nowMs))
-    }
-    return Math.min(waitMs, WAIT_MS_MAX)
+    const { caller } = owner.call.connection
+    return caller.isLimited('send') ? Math.min(caller.quotaWaitMs('send', this.#usesOf(owner)), WAIT_MS_MAX) : 0
   }
 
   /**
@@ -47,43 +37,34 @@ export class SendQuota {
     const { clock } = this.#broker.host
     const { acks, timeoutMs } = owner.request
     const endMs = acks === 0 ? Number.POSITIVE_INFINITY : clock.monoMs() + Math.min(timeoutMs, WAIT_MS_MAX)
-    for (let waitMs = this.waitMs(owner); waitMs > 0 && !this.#isStopped; waitMs = this.waitMs(owner)) {
-      const leftMs = endMs - clock.monoMs()
-      if (leftMs <= 0)
-        throw new MqError('busy', quotaExceeded(subjectOf(owner, owner.request.topics[0]?.name)))
-      await this.#sleep(Math.min(waitMs, leftMs, CHECK_MS))
-    }
+    if (this.#isStopped || this.waitMs(owner) === 0) return
+    await new Promise<void>((resolve, reject) => {
+      const release = owner.call.connection.caller.awaitQuota({
+        direction: 'send',
+        uses: this.#usesOf(owner),
+        shown: { topic: owner.request.topics[0]?.name },
+        pauseMs: (waitMs, nowMs) => (nowMs < endMs ? Math.min(waitMs, endMs - nowMs, CHECK_MS) : undefined),
+        ended: (error) => (error ? reject(error) : resolve()),
+      })
+      this.#waiting.set(owner, release)
+    }).finally(() => this.#waiting.delete(owner))
   }
 
   /** @param bytes size of its records without their compression */
   charge({ header, sent, topic }: AdmittedBatch, bytes: number): void {
-    const { host, quotas } = this.#broker
-    if (!quotas.has('send')) return
-    const passed = { messages: header.count, bytes, nowMs: host.clock.monoMs() }
-    quotas.charge('send', subjectOf(sent.owner, topic.name), passed)
+    const { caller } = sent.owner.call.connection
+    if (caller.isLimited('send')) caller.chargeSend({ topic: topic.name }, header.count, bytes)
   }
 
   /** Lets all requests pass. */
   stop(): void {
     this.#isStopped = true
-    for (const [timer, wake] of this.#sleeping) {
-      timer.cancel()
-      wake()
-    }
-    this.#sleeping.clear()
+    for (const release of this.#waiting.values()) release()
   }
 
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#broker.host.clock.after(ms, () => {
-        this.#sleeping.delete(timer)
-        resolve()
-      })
-      this.#sleeping.set(timer, resolve)
-    })
+  #usesOf({ request }: BatchOwner): QuotaUse[] {
+    return request.topics
+      .map(({ name }) => ({ topic: storedTopicOf(name) }))
+      .filter(({ topic }) => topic !== undefined && this.#broker.topics.get(topic) !== undefined)
   }
-}
-
-function subjectOf({ call: { connection } }: BatchOwner, topic: string | undefined): QuotaSubject {
-  return { client: connection.principal?.name ?? connection.remote.host, topic }
 }

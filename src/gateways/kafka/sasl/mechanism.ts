@@ -1,8 +1,4 @@
-import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Principal } from '../../../auth/authority.ts'
-
-/** The text for a wrong password and for an unknown user. It does not reveal whether the user exists. */
-export const WRONG_CREDENTIALS = 'the user name or the password is wrong'
 
 /** A login that has failed. Its message goes to the client and to the log, so it has no text of the client. */
 export class LoginRefused extends Error {}
@@ -23,17 +19,8 @@ export interface Login {
   step(message: Buffer): LoginStep | Promise<LoginStep>
 }
 
-/** Compares in a time that depends neither on where the secrets differ nor on whether their lengths do. */
-export function isSameSecret(one: Buffer | string, other: Buffer | string): boolean {
-  return timingSafeEqual(digestOf(one), digestOf(other))
-}
-
 /** @throws LoginRefused if a client requests another user's rights (SASL's authorization id) */
 export function checkActsAs(actsAs: string, user: string): void {
   if (actsAs !== '' && actsAs !== user)
     throw new LoginRefused('a user cannot act as another one: leave the authorization id empty')
-}
-
-function digestOf(secret: Buffer | string): Buffer {
-  return createHash('sha256').update(secret).digest()
 }

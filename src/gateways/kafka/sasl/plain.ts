@@ -1,12 +1,6 @@
+import { userWithPassword, WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import type { Authority } from '../../../auth/authority.ts'
-import {
-  checkActsAs,
-  isSameSecret,
-  type Login,
-  LoginRefused,
-  type LoginStep,
-  WRONG_CREDENTIALS,
-} from './mechanism.ts'
+import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
 
 /** PLAIN (RFC 4616): one message with authorization id, user and password, separated by zero bytes. */
 export class PlainLogin implements Login {
@@ -21,8 +15,8 @@ export class PlainLogin implements Login {
     if (!user || !password || rest.length > 0)
       throw new LoginRefused('the message of PLAIN must have a user name and a password')
     checkActsAs(actsAs, user)
-    const principal = this.#authority.principal(user)
-    if (!isSameSecret(password, principal?.secret ?? '') || !principal)
+    const principal = userWithPassword(this.#authority, user, password)
+    if (!principal)
       throw new LoginRefused(WRONG_CREDENTIALS)
     return { reply: Buffer.alloc(0), principal }
   }

@@ -5,7 +5,6 @@ import type { ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { logRefusal } from '../refusal.ts'
 import { type Login, LoginRefused } from './mechanism.ts'
 import { PlainLogin } from './plain.ts'
 import { SaslAuthenticate, SaslHandshake } from './sasl-api.ts'
@@ -29,13 +28,19 @@ export class SaslFeature implements Feature {
   readonly handlers: readonly AnyHandler[] = [
     defineHandler({
       api: SaslHandshake,
-      ...({ role: 'any', isPublic: true, isUngated: true } as const),
+      role: 'any',
+      permissions: 'none',
+      audit: 'none',
+      skipsBarrier: true,
       handle: ({ mechanism }, call) => this.#shakeHands(mechanism, call),
       refuse: (_, { errorCode }) => ({ errorCode, mechanisms: MECHANISMS }),
     }),
     defineHandler({
       api: SaslAuthenticate,
-      ...({ role: 'any', isPublic: true, isUngated: true } as const),
+      role: 'any',
+      permissions: 'none',
+      audit: (_, { errorCode }) => (errorCode ? [{ subjects: [], errorCode }] : []),
+      skipsBarrier: true,
       handle: ({ authBytes }, call) => this.#authenticate(authBytes, call),
       refuse: (_, error) => error,
     }),
@@ -64,7 +69,7 @@ export class SaslFeature implements Feature {
     const { connection } = call
     const session = this.#sessions.get(connection)
     const refuse = (errorCode: number, reason: string): void => {
-      logRefusal(this.#parts.log, connection, reason)
+      connection.caller.logRefusal(reason)
       call.respond({ errorCode, mechanisms: MECHANISMS })
       void connection.finish()
     }
@@ -79,7 +84,7 @@ export class SaslFeature implements Feature {
   }
 
   #loginOf(mechanism: string, connection: KafkaConnection): Login {
-    const { authority } = this.#parts
+    const { authority } = this.#parts.access
     if (!authority) return NO_USERS
     if (mechanism === 'PLAIN') return new PlainLogin(authority)
     const parts = { authority, keys: this.#keys, random: this.#random, isWanted: () => !connection.isClosed }
@@ -100,7 +105,7 @@ export class SaslFeature implements Feature {
       )
     else {
       const reason = 'SaslAuthenticate must follow SaslHandshake'
-      logRefusal(this.#parts.log, connection, reason)
+      connection.caller.logRefusal(reason)
       refuse(ErrorCode.ILLEGAL_SASL_STATE, reason)
     }
   }

@@ -1,3 +1,4 @@
+import { AccessDenied } from '../../../access/caller.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
@@ -5,7 +6,6 @@ import { REQUEST_BYTES_MAX } from '../codec/request-splitter.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import { logRefusal } from '../refusal.ts'
 import { type Login, LoginRefused } from './mechanism.ts'
 
 /** Limits of a client that has not logged in. */
@@ -26,10 +26,10 @@ export class SaslSession {
   constructor(parts: GatewayParts, connection: KafkaConnection) {
     this.#parts = parts
     this.#connection = connection
-    if (!parts.authority) return
+    if (!parts.access.authority) return
     connection.requests.bytesMax = LOGIN_REQUEST_BYTES_MAX
     this.#limit = parts.broker.host.clock.after(LOGIN_MS_MAX, () => {
-      logRefusal(parts.log, connection, `the client has not logged in within ${LOGIN_MS_MAX / 1000} s`)
+      connection.caller.logRefusal(`the client has not logged in within ${LOGIN_MS_MAX / 1000} s`)
       connection.destroy()
     })
   }
@@ -52,7 +52,7 @@ export class SaslSession {
 
   /**
    * Returns the answer to the next message of the mechanism.
-   * @throws LoginRefused, after a delay
+   * @throws LoginRefused or AccessDenied, after a delay
    */
   async answer(message: Buffer): Promise<Buffer> {
     const login = this.#login
@@ -64,8 +64,9 @@ export class SaslSession {
       else this.#login = login
       return reply
     } catch (error) {
-      const { broker, log } = this.#parts
-      if (!this.#connection.isClosed) logRefusal(log, this.#connection, messageOf(error))
+      const { broker } = this.#parts
+      const isLogged = error instanceof AccessDenied
+      if (!this.#connection.isClosed && !isLogged) this.#connection.caller.logRefusal(messageOf(error))
       await new Promise<void>((resolve) => broker.host.clock.after(REFUSAL_DELAY_MS, resolve))
       throw error
     }
@@ -77,9 +78,7 @@ export class SaslSession {
 
   #admit(principal: Principal): void {
     const connection = this.#connection
-    const refusal = principal.refusal(connection.remote.host)
-    if (refusal !== undefined) throw new LoginRefused(refusal)
-    connection.principal = principal
+    connection.caller.logIn(principal)
     connection.requests.onBareFrame = undefined
     connection.requests.bytesMax = REQUEST_BYTES_MAX
     this.#limit?.cancel()

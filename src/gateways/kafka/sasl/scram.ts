@@ -1,7 +1,8 @@
+import { WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { Authority } from '../../../auth/authority.ts'
 import type { Random } from '../../../base/host.ts'
-import { checkActsAs, type Login, LoginRefused, type LoginStep, WRONG_CREDENTIALS } from './mechanism.ts'
+import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'
 import { hmac, SCRAM_ITERATIONS, type ScramHash, type ScramKey, type ScramKeys } from './scram-keys.ts'
 
 /** Header with the authorization id, then the rest with user, nonce and extensions. No channel binding. */

@@ -1,3 +1,5 @@
+import type { AccessParts } from '../../../access/access-control.ts'
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import type { Listener } from '../../../base/host.ts'
@@ -6,7 +8,7 @@ import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection
 import type { Api } from '../codec/api.ts'
 import type { Draft } from '../codec/schema.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
-import type { KafkaCluster, KafkaParts, KafkaSettings } from '../kafka-parts.ts'
+import type { KafkaCluster, KafkaSettings } from '../kafka-parts.ts'
 import { TestKafkaClient } from './test-client.ts'
 
 const ADDRESS = { host: '10.0.0.1', port: 9092 }
@@ -18,7 +20,7 @@ type Changeable<Value> = { -readonly [Name in keyof Value]: Value[Name] }
 
 interface Options
   extends NonNullable<Parameters<typeof BrokerFixture.open>[0]>,
-    Partial<Pick<KafkaParts, 'authority' | 'gate'>> {
+    Partial<Pick<AccessParts, 'authority' | 'barrier'>> {
   readonly memoryBytesMax?: number
 }
 
@@ -43,7 +45,7 @@ export class TestKafka {
   #listener: Listener | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ authority, gate, memoryBytesMax, ...options }: Options) {
+  private constructor({ authority, barrier, memoryBytesMax, ...options }: Options) {
     this.test = BrokerFixture.open(options)
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
@@ -51,7 +53,7 @@ export class TestKafka {
       ...(memoryBytesMax && { memoryBytesMax }),
     })
     const { budget, cluster, settings } = this
-    this.gateway = new KafkaGateway(broker, { turn, budget, settings, cluster, authority, gate })
+    this.gateway = new KafkaGateway(broker, { turn, budget, settings, cluster, access: testAccess(broker, { authority, barrier })})
   }
 
   /** It is closed after the test. For a restart, close it and open another one with its `test.host`. */

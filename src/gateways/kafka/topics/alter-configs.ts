@@ -1,3 +1,4 @@
+import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
@@ -79,6 +80,8 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
     defineHandler({
       api: AlterConfigs,
       role: 'controller',
+      permissions: 'perItem',
+      audit: alteredItems,
       handle: (request, call) =>
         alter(parts, request, call, (configs) =>
           checkedConfigs(configs.filter(({ value }) => value !== null)),
@@ -88,6 +91,8 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
     defineHandler({
       api: IncrementalAlterConfigs,
       role: 'controller',
+      permissions: 'perItem',
+      audit: alteredItems,
       handle: (request, call) =>
         alter(parts, request, call, (changes, before) => changed(parts.broker, before, changes)),
       refuse,
@@ -138,4 +143,26 @@ function changedList(list: string, operation: number, value: string): string {
   }
   items.delete('')
   return [...items].join(',')
+}
+
+interface Alteration {
+  readonly resources: readonly {
+    readonly type: number
+    readonly name: string
+    readonly configs: readonly { readonly name: string; readonly value: string | null; readonly operation?: number }[]
+  }[]
+  readonly validateOnly: boolean
+}
+
+const SIGNS: Readonly<Record<number, string>> = { [Operation.APPEND]: '+=', [Operation.SUBTRACT]: '-=' }
+
+function alteredItems(
+  { resources, validateOnly }: Alteration,
+  response: { readonly resources?: readonly Result[] | undefined },
+): AuditItem[] {
+  return (validateOnly ? [] : resources).map(({ configs, name, type }, index) => ({
+    subjects: type === ResourceType.TOPIC ? [topicSubject(name)] : [],
+    errorCode: response.resources?.[index]?.errorCode,
+    details: configs.map(({ name, operation = Operation.SET, value }) => configText({ name, value: operation === Operation.DELETE ? null : value }, SIGNS[operation])),
+  }))
 }

@@ -121,7 +121,9 @@ export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckPr
   return defineHandler({
     api: FindCoordinator,
     role: 'any',
-    isUngated: true,
+    permissions: 'perItem',
+    audit: 'none',
+    skipsBarrier: true,
     handle: ({ key, keys, keyType }, call) =>
       call.version < 4
         ? find(key, keyType, call)
@@ -134,7 +136,9 @@ export function describeClusterHandler({ broker, cluster }: GatewayParts): AnyHa
   return defineHandler({
     api: DescribeCluster,
     role: 'any',
-    isUngated: true,
+    permissions: 'login',
+    audit: 'none',
+    skipsBarrier: true,
     handle: ({ endpointType, includeOperations }) =>
       endpointType === BROKER_ENDPOINTS
         ? {

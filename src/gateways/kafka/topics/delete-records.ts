@@ -1,3 +1,4 @@
+import { errorIn, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
@@ -38,6 +39,13 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: DeleteRecords,
     role: 'leader',
+    permissions: 'perItem',
+    audit: ({ topics }, response) =>
+    topics.map(({ name, partitions }, index) => ({
+      subjects: [topicSubject(name)],
+      errorCode: errorIn(response.topics?.[index]),
+      details: [offsetsText(partitions)],
+    })),
     handle: async ({ topics }, call) => {
       const items = topics.flatMap(({ name, partitions }) => partitions.map((each) => ({ name, ...each })))
       // each topic is one line of the journal, however many partitions it has

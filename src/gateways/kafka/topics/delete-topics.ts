@@ -1,3 +1,4 @@
+import { topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -40,6 +41,9 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: DeleteTopics,
     role: 'controller',
+    permissions: 'perItem',
+    audit: (_, { topics = [] }) =>
+    topics.map(({ errorCode, name }) => ({ subjects: name ? [topicSubject(name)] : [], errorCode })),
     handle: async (request, call) => {
       const references = referencesOf(request)
       const names = references.map(nameIn)

@@ -54,7 +54,9 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: DescribeConfigs,
     role: 'any',
-    isUngated: true,
+    permissions: 'perItem',
+    audit: 'none',
+    skipsBarrier: true,
     prefersLeader: ({ resources }) => resources.some(({ type }) => type === ResourceType.TOPIC),
     handle: async ({ includeSynonyms, resources }, call) => {
       const results = await resultsOf(parts, resources, ({ keys, name, type }) => {

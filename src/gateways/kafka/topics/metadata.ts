@@ -102,7 +102,9 @@ export function metadataHandler(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: Metadata,
     role: 'any',
-    isUngated: true,
+    permissions: 'perItem',
+    audit: 'none',
+    skipsBarrier: true,
     // All must list the same brokers. librdkafka drops one that a response lacks, and does not repeat its requests there
     prefersLeader: () => true,
     handle: async (request, call) => ({

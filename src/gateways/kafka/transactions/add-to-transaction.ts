@@ -45,6 +45,8 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
   return defineHandler({
     api: AddPartitionsToTxn,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) =>
       coordinator.withProducer(request, call, async (state) => {
         const added = new Map<string, TopicQueue>()
@@ -78,6 +80,8 @@ export function addOffsetsToTxn(
   return defineHandler({
     api: AddOffsetsToTxn,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) =>
       coordinator.withId(request.transactionalId, call, async (known) => {
         // after a refusal of this call librdkafka would keep its id for ever. Its offsets are refused, and then its abort

@@ -71,6 +71,8 @@ export function txnOffsetCommit(
   return defineHandler({
     api: TxnOffsetCommit,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) =>
       coordinator.withProducer(request, call, async (state) => {
         const group = requireGroup(call, request.groupId, ['Sub'])

@@ -55,7 +55,7 @@ export function opened(state: TransactionState, nowMs: number): TransactionState
 
 /** Whether the user has a permission for a transactional id. RocketMQ's policies have no such resource, so it counts as a group. */
 export function mayUseId(
-  { authority }: GatewayParts,
+  { access }: GatewayParts,
   caller: Caller,
   {
     anyOf,
@@ -63,7 +63,7 @@ export function mayUseId(
     isQuiet,
   }: { readonly id: string; readonly anyOf: readonly Action[]; readonly isQuiet?: boolean },
 ): boolean {
-  return !authority || caller.mayDo(groupAccess(storedGroupOf(id) ?? id, anyOf), isQuiet)
+  return !access.authority || caller.mayDo(groupAccess(storedGroupOf(id) ?? id, anyOf), isQuiet)
 }
 
 /** What all calls of transactional producers have in common. */

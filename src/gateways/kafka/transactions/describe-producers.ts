@@ -48,6 +48,8 @@ export function describeProducers(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: DescribeProducers,
     role: 'leader',
+    permissions: 'perItem',
+    audit: 'none',
     handle: ({ topics }, call) => {
       // a partition can have many producers, so it is described once
       const seen = new Set<string>()

@@ -43,6 +43,8 @@ export function endTxn({ broker }: GatewayParts, coordinator: Coordinator): AnyH
   return defineHandler({
     api: EndTxn,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) =>
       coordinator.withId(request.transactionalId, call, (state) => end(state, request, call)),
     refuse: (_, { errorCode }, caller) => ({ errorCode: fencedByVersion(errorCode, caller, 2) }),

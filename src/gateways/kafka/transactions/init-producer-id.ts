@@ -44,6 +44,8 @@ export function initProducerId(parts: GatewayParts, coordinator: Coordinator): A
     api: InitProducerId,
     // an idempotent producer asks any broker, and does not look for another one
     role: 'any',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) => {
       const { transactionalId } = request
       const ids = broker.producerIds

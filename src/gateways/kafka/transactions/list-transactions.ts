@@ -85,6 +85,8 @@ export function describeTransactions(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: DescribeTransactions,
     role: 'coordinator',
+    permissions: 'perItem',
+    audit: 'none',
     handle: ({ transactionalIds }, call) => ({
       states: [...new Set(transactionalIds)].map((id) => ({
         transactionalId: id,
@@ -103,6 +105,8 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
   return defineHandler({
     api: ListTransactions,
     role: 'any',
+    permissions: 'perItem',
+    audit: 'none',
     handle: (request, call) => {
       const [states, producerIds] = [new Set(request.states), new Set(request.producerIds)]
       const beganMsMax = transactions.nowMs - request.durationMsMin

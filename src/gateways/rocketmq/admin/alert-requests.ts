@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import type { Alerting } from '../../../broker/alerts/alerting.ts'
@@ -8,6 +10,11 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 /** Number of alerts that fit into a frame. */
 const LISTED_MAX = 10_000
+
+export const alertRequests = {
+  TERN_GET_ALERTS: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_TEST_ALERT: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+} satisfies Declarations
 
 /** TERN_GET_ALERTS and TERN_TEST_ALERT (docs/protocol/requests.md#administration). */
 export function alertHandlers(broker: Broker, mayChange: (peer: Peer) => boolean): HandlerFamily {

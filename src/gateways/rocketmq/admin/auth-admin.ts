@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { type AclTable, subjectOf, usernameOf } from '../../../auth/acl-table.ts'
 import type { Authority } from '../../../auth/authority.ts'
 import { aclJson, decodeAcl, parsePolicyType } from '../../../auth/policy.ts'
@@ -23,6 +25,19 @@ export interface AuthAdminPort {
   /** Whether they are copied from a master: changes here would be lost. */
   readonly isCopy: () => boolean
 }
+
+export const authAdminRequests = {
+  AUTH_CREATE_USER: asLocalChange(onCluster('Update')),
+  AUTH_UPDATE_USER: asLocalChange(onCluster('Update')),
+  AUTH_DELETE_USER: asLocalChange(onCluster('Update')),
+  AUTH_GET_USER: asQuery(onCluster('Get'), { audit: 'secrets' }),
+  AUTH_LIST_USER: asQuery(onCluster('Get', 'List')),
+  AUTH_CREATE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_UPDATE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_DELETE_ACL: asLocalChange(onCluster('Update')),
+  AUTH_GET_ACL: asQuery(onCluster('Get')),
+  AUTH_LIST_ACL: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
 
 /**
  * Requests for ACL 2.0 users and policies, AUTH_CREATE_USER to AUTH_LIST_ACL

@@ -1,3 +1,5 @@
+import { onCluster, onTopic, onGroup, both, ifPresent } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { QueueRange } from '../../../broker/admin/queue-range.ts'
 import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
@@ -24,6 +26,19 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import type { FastJson } from '../../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { dataVersionJson } from '../../../protocol/model/data-version.ts'
+
+export const brokerInfoRequests = {
+  GET_BROKER_RUNTIME_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
+  VIEW_BROKER_STATS_DATA: asQuery(onCluster('Get'), { atMember: 'own' }),
+  QUERY_CONSUME_QUEUE: asQuery(both(onTopic('topic', 'Get'), ifPresent('consumerGroup', onGroup('consumerGroup', 'Get')))),
+  CLEAN_EXPIRED_CONSUMEQUEUE: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  DELETE_EXPIRED_COMMITLOG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  GET_BROKER_HA_STATUS: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_GET_REPLICATION: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_GET_SLAVE_READS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
+  GET_TIMER_CHECK_POINT: asQuery(onCluster('Get')),
+  GET_TIMER_METRICS: asQuery(onCluster('Get')),
+} satisfies Declarations
 
 /**
  * Requests for the state, statistics and files of the broker

@@ -1,14 +1,23 @@
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { coldLimitOf, coldLimitsText } from '../../../broker/quotas/cold-limits.ts'
 import { parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
-import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import type { BrokerConfigPort } from '../../contract/management.ts'
 import { checkChange } from './config-requests.ts'
 
 /** RocketMQ's values are those of madvise on Linux. */
 const ReadMode = { NORMAL: 0, RANDOM: 1 } as const
+
+export const coldReadRequests = {
+  UPDATE_COLD_DATA_FLOW_CTR_CONFIG: asLocalChange(onCluster('Update')),
+  REMOVE_COLD_DATA_FLOW_CTR_CONFIG: asLocalChange(onCluster('Update')),
+  GET_COLD_DATA_FLOW_CTR_INFO: asQuery(onCluster('Get')),
+  SET_COMMITLOG_READ_MODE: asLocalChange(onCluster('Update')),
+} satisfies Declarations
 
 /** Requests for the control of cold reads. They change settings, so their effect survives a restart. */
 export function coldReadHandlers({ coldReads }: Broker, config: BrokerConfigPort): HandlerFamily {

@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { shownAddressOf } from '../../../base/peer.ts'
 import { javaPropertiesText, parseJavaProperties } from '../../../protocol/bytes/java-properties.ts'
@@ -16,6 +18,11 @@ const TEXT_BYTES_MAX = 65_536
 function forVersion4({ tlsEnable = 'false' }: Record<string, string>): Record<string, string> {
   return { filterServerNums: '0', useTLS: tlsEnable }
 }
+
+export const brokerConfigRequests = {
+  GET_BROKER_CONFIG: asQuery(onCluster('Get'), { atMember: 'own' }),
+  UPDATE_BROKER_CONFIG: asLocalChange(onCluster('Update')),
+} satisfies Declarations
 
 /**
  * Requests that read and change the broker's configuration

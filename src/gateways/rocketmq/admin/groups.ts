@@ -1,3 +1,6 @@
+import { groupConfigAccesses, groupListAccesses } from '../../../auth/requests/body-rights.ts'
+import { onCluster, onTopic, onGroup, both } from '../../../auth/requests/rights.ts'
+import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { GroupAdmin } from '../../../broker/admin/group-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { TablePages } from '../../../broker/metadata/metadata-page.ts'
@@ -16,6 +19,16 @@ import {
 import { inSteps } from '../in-steps.ts'
 import { pageRequestOf } from './page-request.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+
+export const groupRequests = {
+  UPDATE_AND_CREATE_SUBSCRIPTIONGROUP: asChange({ ofBody: groupConfigAccesses }),
+  UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST: asChange({ ofBody: groupListAccesses }),
+  TERN_CHECK_GROUP_LIST: asQuery({ ofBody: groupListAccesses }, { atSlave: 'change' }),
+  GET_SUBSCRIPTIONGROUP_CONFIG: asQuery(onGroup('group', 'Get')),
+  DELETE_SUBSCRIPTIONGROUP: asChange(onGroup('groupName', 'Delete')),
+  UPDATE_AND_GET_GROUP_FORBIDDEN: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),
+  GET_ALL_SUBSCRIPTIONGROUP_CONFIG: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
 
 /** Consumer group requests of admin tools (docs/protocol/requests.md#administration). */
 export function groupHandlers(broker: Broker): HandlerFamily {

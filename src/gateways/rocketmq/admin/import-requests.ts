@@ -1,3 +1,5 @@
+import { onCluster, onTopic, both } from '../../../auth/requests/rights.ts'
+import { asChange, asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { ImportSearch } from '../../../broker/import/import-search.ts'
@@ -10,6 +12,17 @@ import {
 } from '../../../protocol/body/import-bodies.ts'
 import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+export const importRequests = {
+  // these concern all groups
+  TERN_GET_COMMITTED_RANGES: asQuery(both(onCluster('Get'), onTopic('topic', 'Get')), { audit: 'lookups', atSlave: 'change' }),
+  TERN_READ_COMMITTED: asQuery(both(onCluster('Get'), onTopic('topic', 'Sub')), { audit: 'reads', atSlave: 'change' }),
+  TERN_BEGIN_IMPORT: asChange(onCluster('Update')),
+  TERN_GET_IMPORT_PROGRESS: asQuery(onCluster('Get')),
+  TERN_IMPORT_MESSAGES: asTraffic(onCluster('Update'), { atSlave: 'change', hasLargeBody: true }),
+  TERN_IMPORT_DELAYS: asTraffic(onCluster('Update'), { atSlave: 'change', hasLargeBody: true }),
+  TERN_IMPORT_OFFSETS: asTraffic(onCluster('Update'), { atSlave: 'change' }),
+} satisfies Declarations
 
 /** Requests of `ternmq import` to its source and its target (docs/migration/import.md#requests). */
 export function importHandlers(broker: Broker): HandlerFamily {

@@ -1,3 +1,5 @@
+import { onTopicOrConsumed, onRecord, offsetField, READS } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
@@ -5,6 +7,11 @@ import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 
 /** Field that marks a key as a unique key (MixAll.UNIQUE_MSG_QUERY_FLAG). */
 const UNIQUE_KEY_FLAG = '_UNIQUE_KEY_QUERY'
+
+export const messageRequests = {
+  VIEW_MESSAGE_BY_ID: asQuery(onRecord(offsetField('offset'), ...READS), { audit: 'reads' }),
+  QUERY_MESSAGE: asQuery(onTopicOrConsumed(...READS), { audit: 'reads' }),
+} satisfies Declarations
 
 /**
  * Requests for single messages by offset or key (docs/protocol/requests.md#offsets-and-messages).

@@ -1,3 +1,5 @@
+import { onCluster, onTopic, onConsumed, oneOrAll, READS } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import {
   kindOfRecord,
@@ -14,6 +16,15 @@ import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pen
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { ReadableTopics } from '../guard/readable-topics.ts'
+
+export const pendingRequests = {
+  TERN_LIST_DELAYS: asQuery(onCluster('Get')),
+  TERN_COUNT_DELAYS: asQuery(onCluster('Get')),
+  TERN_LIST_TRANSACTIONS: asQuery(onCluster('Get')),
+  TERN_LIST_KAFKA_TRANSACTIONS: asQuery(oneOrAll('topic', onTopic('topic', ...READS))),
+  TERN_GET_RECORD_KIND: asQuery(onTopic('topic', ...READS)),
+  TERN_GET_MESSAGE_PROGRESS: asQuery(onConsumed('Get')),
+} satisfies Declarations
 
 /** Requests about messages that wait: for their time, their producer, or a group. */
 export function pendingHandlers(broker: Broker, readable: ReadableTopics): HandlerFamily {

@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { topicAccess } from '../../../auth/accesses.ts'
 import { isAddressRange } from '../../../auth/address-range.ts'
 import type { Authority, Verdict } from '../../../auth/authority.ts'
@@ -7,6 +9,10 @@ import { MqError } from '../../../base/errors.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Sources } from '../guard/sources.ts'
+
+export const permissionTestRequests = {
+  TERN_TEST_PERMISSION: asQuery(onCluster('Get')),
+} satisfies Declarations
 
 /**
  * TERN_TEST_PERMISSION: what the guard would decide (docs/protocol/requests.md#administration).

@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { PlainAccount } from '../../../auth/plain-accounts.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
@@ -22,6 +24,14 @@ export interface PlainAclPort {
   /** @throws MqError notFound */
   delete(accessKey: string): void
 }
+
+export const plainAclAdminRequests = {
+  UPDATE_AND_CREATE_ACL_CONFIG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  DELETE_ACL_CONFIG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  GET_BROKER_CLUSTER_ACL_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
+  UPDATE_GLOBAL_WHITE_ADDRS_CONFIG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
+  GET_BROKER_CLUSTER_ACL_CONFIG: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
 
 /**
  * Requests for ACL 1.0 accounts: codes 50 to 54 of RocketMQ 4.4 to 5.3.2. Responses never

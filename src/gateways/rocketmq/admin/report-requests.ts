@@ -1,3 +1,5 @@
+import { onCluster, onTopic, onGroup, both, ifPresent, oneOrAll } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
@@ -8,6 +10,15 @@ import { type ReportDetail, reportDetails } from '../../../protocol/body/reports
 import type { HandlerFamily, Request, Response } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
+
+export const reportRequests = {
+  TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'))),
+  TERN_REPORT_GROUPS: asQuery(oneOrAll(
+    'group',
+    both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))),
+  )),
+  TERN_COUNT_PARKED: asQuery(onCluster('Get')),
+} satisfies Declarations
 
 /** Requests for summaries of all topics and groups (docs/protocol/requests.md#administration). */
 export function reportHandlers(broker: Broker): HandlerFamily {

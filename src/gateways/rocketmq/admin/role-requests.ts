@@ -1,8 +1,17 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf, shownAddressOf } from '../../../base/peer.ts'
 import type { RoleChanges } from '../../../broker/replication/role-changes.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+export const roleRequests = {
+  TERN_PROMOTE_SLAVE: asLocalChange(onCluster('Update')),
+  TERN_HAND_OVER: asLocalChange(onCluster('Update')),
+  TERN_LEAVE_MASTER: asLocalChange(onCluster('Update')),
+  TERN_REBUILD_SLAVE: asLocalChange(onCluster('Update')),
+} satisfies Declarations
 
 /**
  * Requests that change the place of a broker in its group.

@@ -1,3 +1,6 @@
+import { topicListAccesses } from '../../../auth/requests/body-rights.ts'
+import { onCluster, onTopic } from '../../../auth/requests/rights.ts'
+import { asChange, asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import { TopicAdmin } from '../../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -22,6 +25,21 @@ import {
 import { inSteps } from '../in-steps.ts'
 import { pageRequestOf } from './page-request.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+
+export const topicRequests = {
+  UPDATE_AND_CREATE_TOPIC: asChange(onTopic('topic', 'Create')),
+  UPDATE_AND_CREATE_TOPIC_LIST: asChange({ ofBody: topicListAccesses }),
+  TERN_CHECK_TOPIC_LIST: asQuery({ ofBody: topicListAccesses }, { atSlave: 'change' }),
+  UPDATE_AND_CREATE_STATIC_TOPIC: asChange(onTopic('topic', 'Create')),
+  DELETE_TOPIC_IN_BROKER: asLocalChange(onTopic('topic', 'Delete')),
+  GET_TOPIC_CONFIG: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
+  GET_TOPIC_STATS_INFO: asQuery(onTopic('topic', 'Get'), { audit: 'lookups' }),
+  TERN_GET_TOPIC_ENDS: asQuery(onCluster('Get')),
+  GET_SYSTEM_TOPIC_LIST_FROM_BROKER: asQuery(onCluster('Get', 'List')),
+  QUERY_TOPIC_CONSUME_BY_WHO: asQuery(onTopic('topic', 'Get')),
+  CLEAN_UNUSED_TOPIC: asLocalChange(onCluster('Update')),
+  GET_ALL_TOPIC_CONFIG: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
 
 /** Topic requests of admin tools (docs/protocol/requests.md#administration). */
 export function topicHandlers(broker: Broker): HandlerFamily {

@@ -1,8 +1,14 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+
+export const upgradeRequests = {
+  TERN_RAISE_FEATURE_LEVEL: asChange(onCluster('Update')),
+} satisfies Declarations
 
 /**
  * The request of `ternmq cluster upgrade`. It checks the replicas again, because one may have changed since the

@@ -1,3 +1,5 @@
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { AuditLog } from '../../../broker/audit/audit-log.ts'
 import type { LeaderHistory } from '../../../broker/audit/leader-history.ts'
@@ -8,8 +10,13 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { ReadableTopics } from '../guard/readable-topics.ts'
 import { withoutKeys } from './entry-texts.ts'
 
+export const historyRequests = {
+  TERN_GET_AUDIT_LOG: asQuery(onCluster('Get'), { atMember: 'own' }),
+  TERN_GET_LEADER_CHANGES: asQuery(onCluster('Get'), { atMember: 'own' }),
+} satisfies Declarations
+
 /** TERN_GET_AUDIT_LOG (docs/protocol/requests.md#administration). */
-export function auditLogHandlers(auditLog: AuditLog, readable: ReadableTopics): HandlerFamily {
+export function auditLogHandlers(auditLog: Pick<AuditLog, 'page'>, readable: ReadableTopics): HandlerFamily {
   return {
     [RequestCode.TERN_GET_AUDIT_LOG]: async (request) => {
       const part = AUDIT_PARTS.find((each) => each === request.text('part'))

@@ -1,10 +1,10 @@
-import type { Authority } from '../../../auth/authority.ts'
+import type { AuditRule } from '../../../auth/requests/declaration.ts'
+import type { RequestGuardParts } from '../guard/request-guard.ts'
+import { Caller } from '../../../access/caller.ts'
 import type { Access } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
-import type { Logger } from '../../../base/host.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
-import type { AuditLog } from '../../../broker/audit/audit-log.ts'
 import type { AuditOutcome } from '../../../protocol/body/audit-entries.ts'
 import { KEPT_OUT_NAMESPACE } from '../../../protocol/body/cluster-info.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
@@ -15,9 +15,6 @@ import { ResponseCode, responseCodeName } from '../../../protocol/frame/response
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
-import { rightOf } from '../../../auth/requests/rights.ts'
-import type { Sources } from '../guard/sources.ts'
-import { type AuditRule, auditRuleOf } from './audited.ts'
 import {
   bodyDetails,
   headerDetails,
@@ -32,23 +29,12 @@ const NO_BODY = Buffer.alloc(0)
 
 const INCOMPLETE = 'an entry of the audit log lacks details'
 
-/** What a server gives its gateway for the audit log. */
-export type AuditParts = Omit<RequestAuditParts, 'clusterName' | 'log' | 'topicOfRecord'>
-
-interface RequestAuditParts {
-  readonly auditLog: AuditLog
-  readonly sources: Sources
-  /** Undefined without authentication. */
-  readonly authority: Authority | undefined
-  readonly clusterName: string
-  /** See `RightsRequest`. */
-  readonly topicOfRecord: (physicalOffset: number) => string | undefined
+export interface RequestAuditParts extends RequestGuardParts {
   /** Whether the value of a setting is known to be no secret. */
   readonly showsSetting: (name: string) => boolean
-  readonly log: Logger
 }
 
-/** Writes the requests that `audited` names to the audit log, when their outcome is known. */
+/** Writes requests to the audit log as they are declared, when their outcome is known. */
 export class RequestAudit implements Watcher {
   readonly #parts: RequestAuditParts
   /** Connections that have asked for the progress of a group. mqadmin does so before it commits offsets. */
@@ -66,10 +52,10 @@ export class RequestAudit implements Watcher {
   ): Watch | undefined {
     if (connection.origin === undefined && !this.#mayGetEntry(connection, header)) return undefined
     const { code } = header
-    const rule = auditRuleOf(code)
+    const rule = this.#parts.declarationOf(code)?.audit ?? 'none'
     if (rule === 'none') return undefined
     // a check of a login is sent without a signature too, to learn whether there are users
-    if (rule === 'lookups' && (!this.#parts.authority || header.optionalText(LOGIN_CHECK) !== undefined))
+    if (rule === 'lookups' && (!this.#parts.access.authority || header.optionalText(LOGIN_CHECK) !== undefined))
       return undefined
     const fields = header.fields()
     if (code === RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN && fields.readable === undefined) return undefined
@@ -98,7 +84,7 @@ export class RequestAudit implements Watcher {
         // brokers write to this namespace
         return header.optionalText('namespace') !== KEPT_OUT_NAMESPACE
       default:
-        return auditRuleOf(header.code) !== 'ofTools'
+        return this.#parts.declarationOf(header.code)?.audit !== 'ofTools'
     }
   }
 }
@@ -111,20 +97,20 @@ interface Watched extends SeenRequest {
 class WatchedRequest implements Watch {
   readonly reading: BodyCheck | undefined
   readonly #parts: RequestAuditParts
-  readonly #connection: RemotingConnection
+  readonly #caller: Caller
   readonly #request: Watched
-  /** Only a name that exists: another one may be a secret in the wrong field. */
-  readonly #user: string | undefined
   #ofLargeBody: readonly Access[] = []
   /** What an undo has changed. Its request has only an id. */
   #undone: readonly Named[] = []
 
   constructor(parts: RequestAuditParts, connection: RemotingConnection, request: Watched) {
     this.#parts = parts
-    this.#connection = connection
     this.#request = request
-    this.#user = parts.authority?.principal(request.fields[ACCESS_KEY] ?? '')?.name
-    const right = request.isLarge && request.rule === 'changes' ? rightOf(request.code) : undefined
+    const { access, declarationOf, sources } = parts
+    const source = { address: connection.address, via: connection.origin?.via ?? '', ...sources.of(connection) }
+    // only a name that exists: another one may be a secret in the wrong field
+    this.#caller = new Caller(access, source, access.authority?.principal(request.fields[ACCESS_KEY] ?? ''))
+    const right = request.isLarge && request.rule === 'changes' ? declarationOf(request.code)?.right : undefined
     this.reading = typeof right === 'object' ? (body) => this.#read(right.ofBody(body)) : undefined
   }
 
@@ -155,45 +141,33 @@ class WatchedRequest implements Watch {
   }
 
   #end(outcome: AuditOutcome, reason?: string): void {
-    const { auditLog, log, showsSetting, sources } = this.#parts
+    const { showsSetting } = this.#parts
     const { code, fields, rule } = this.#request
     if (rule === 'lookups' && outcome !== 'refused') return
-    const [user, connection] = [this.#user, this.#connection]
-    const { claimed, ip } = sources.of(connection)
     const isChange = rule === 'changes' || rule === 'secrets'
     const request = requestCodeName(code) ?? String(code)
     const resources = this.#orNothing(() => this.#accesses())
     const secretOf = rule === 'secrets' ? fields.username : undefined
     const details = [
+      ...(reason === undefined ? [] : [`(${reason})`]),
       // retries at other offsets would each get an entry
       ...(isChange || outcome === 'ok' ? headerDetails(this.#request) : []),
       ...this.#orNothing(() => bodyDetails(this.#request, showsSetting)),
       ...(secretOf === undefined ? [] : [`secretOf=${secretOf}`]),
-      ...(claimed === undefined ? [] : [`claimedAddress=${claimed}`]),
     ]
-    auditLog.add(
-      {
-        ...{ user: user ?? '', address: ip, via: connection.origin?.via ?? '', request, outcome },
-        subject: subjectText(this.#request, [...resources, ...this.#undone]),
-        details: [...(reason === undefined ? [] : [`(${reason})`]), ...details].join(' '),
-      },
-      isChange ? 'changes' : 'messages',
-    )
-    if (isChange && user !== undefined && outcome !== 'refused')
-      log.info(
-        { user, request, resources, peer: connection.address, address: ip, outcome, secretOf },
-        'audit',
-      )
+    const subject = subjectText(this.#request, [...resources, ...this.#undone])
+    const entry = { request, subject, details: details.join(' '), outcome }
+    this.#caller.audit(entry, isChange ? 'changes' : 'messages', { resources, secretOf })
   }
 
   #accesses(): readonly Access[] {
-    const { authority, clusterName } = this.#parts
+    const { access, clusterName, declarationOf } = this.#parts
     const { body, code, fields, isLarge, rule } = this.#request
-    const right = rightOf(code)
+    const right = declarationOf(code)?.right
     if (typeof right === 'object')
       return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
     // an unknown user must not cause reads of the log
-    const topicOfRecord = authority && this.#user === undefined ? () => undefined : this.#parts.topicOfRecord
+    const topicOfRecord = access.authority && this.#caller.user === undefined ? () => undefined : this.#parts.topicOfRecord
     return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []
   }
 
@@ -202,7 +176,7 @@ class WatchedRequest implements Watch {
     try {
       return read()
     } catch (error) {
-      this.#parts.log.debug({ error: error instanceof MqError ? error.kind : messageOf(error) }, INCOMPLETE)
+      this.#parts.access.host.log.debug({ error: error instanceof MqError ? error.kind : messageOf(error) }, INCOMPLETE)
       return []
     }
   }

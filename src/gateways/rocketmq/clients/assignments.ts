@@ -1,3 +1,6 @@
+import { assignmentAccesses, requestModeAccesses } from '../../../auth/requests/body-rights.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
+import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { assigningQueues } from '../../../broker/pop/queue-assignment.ts'
 import { decodeMessageRequestMode } from '../../../protocol/body/message-request-mode.ts'
@@ -15,6 +18,12 @@ export interface TopicQueuesPort {
   /** @returns undefined if no broker has the topic */
   queuesOf(topic: string): Promise<readonly MessageQueue[] | undefined>
 }
+
+export const assignmentRequests = {
+  QUERY_ASSIGNMENT: asQuery({ ofBody: assignmentAccesses }),
+  SET_MESSAGE_REQUEST_MODE: asChange({ ofBody: requestModeAccesses }),
+  GET_ALL_MESSAGE_REQUEST_MODE: asQuery(onCluster('Get', 'List')),
+} satisfies Declarations
 
 /**
  * Requests for queue assignments, and for the choice between pull and pop

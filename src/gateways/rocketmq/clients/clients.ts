@@ -1,3 +1,6 @@
+import { clientConfigCheckAccesses, heartbeatAccesses } from '../../../auth/requests/body-rights.ts'
+import { onGroup, ifPresent, READS } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { readingClientConfigCheck } from '../../../protocol/body/client-config-check.ts'
@@ -10,6 +13,13 @@ import type { GroupStarts } from '../consume/group-starts.ts'
 import { inSteps } from '../in-steps.ts'
 import type { ClientChannels } from './client-channels.ts'
 import { clientChannelOf } from './client-requests.ts'
+
+export const clientRequests = {
+  HEART_BEAT: asQuery({ ofBody: heartbeatAccesses }),
+  UNREGISTER_CLIENT: asQuery(ifPresent('consumerGroup', onGroup('consumerGroup', 'Sub'))),
+  GET_CONSUMER_LIST_BY_GROUP: asQuery(onGroup('consumerGroup', ...READS)),
+  CHECK_CLIENT_CONFIG: asQuery({ ofBody: clientConfigCheckAccesses }),
+} satisfies Declarations
 
 /** Heartbeats, unregistering, and lists of clients (docs/protocol/requests.md#clients). */
 export function clientHandlers(broker: Broker, channels: ClientChannels, starts: GroupStarts): HandlerFamily {

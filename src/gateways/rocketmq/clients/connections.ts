@@ -1,3 +1,5 @@
+import { onCluster, onTopic, onGroup, both, onRecord, READS } from '../../../auth/requests/rights.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -30,6 +32,20 @@ export type ClientCalls = Pick<ClientChannels, 'invoke' | 'sendOneway'>
 /** Timeout for requests of tools that are forwarded to a client (Broker2Client). */
 const FORWARD_TIMEOUT_MS = 10_000
 const STATUS_TIMEOUT_MS = 5000
+
+export const connectionRequests = {
+  GET_CONSUMER_CONNECTION_LIST: asQuery(onGroup('consumerGroup', 'Get')),
+  GET_PRODUCER_CONNECTION_LIST: asQuery(onCluster('Get')),
+  GET_ALL_PRODUCER_INFO: asQuery(onCluster('Get', 'List')),
+  QUERY_TOPICS_BY_CONSUMER: asQuery(onGroup('group', 'Get')),
+  QUERY_SUBSCRIPTION_BY_CONSUMER: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
+  GET_CONSUMER_RUNNING_INFO: asQuery(onGroup('consumerGroup', 'Get')),
+  CONSUME_MESSAGE_DIRECTLY: asLocalChange(both(
+    onGroup('consumerGroup', 'Sub'),
+    onRecord(({ field }) => parseOffsetMessageId(field('msgId') ?? '').offset, ...READS),
+  )),
+  INVOKE_BROKER_TO_GET_CONSUMER_STATUS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
+} satisfies Declarations
 
 /**
  * Requests for connected clients, and requests that only a client can answer

@@ -1,3 +1,6 @@
+import { batchAckAccesses } from '../../../auth/requests/body-rights.ts'
+import { onConsumed } from '../../../auth/requests/rights.ts'
+import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { AckDone, HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { readingBatchAcks } from '../../../protocol/body/batch-ack.ts'
@@ -9,6 +12,12 @@ import { parsePopHandle } from '../../../protocol/message/pop-handle.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { inSteps } from '../in-steps.ts'
+
+export const ackRequests = {
+  ACK_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop' }),
+  CHANGE_MESSAGE_INVISIBLETIME: asTraffic(onConsumed('Sub'), { atMember: 'pop' }),
+  BATCH_ACK_MESSAGE: asTraffic({ ofBody: batchAckAccesses }, { atMember: 'pop' }),
+} satisfies Declarations
 
 /**
  * Requests that acknowledge popped messages or change their invisible time

@@ -1,3 +1,5 @@
+import { lockAccesses } from '../../../auth/requests/body-rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { forPartsInSteps } from '../../../base/steps.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { checkClientId } from '../../../broker/clients/client-registry.ts'
@@ -7,6 +9,11 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { writeInSteps } from '../../../protocol/json/sliced-json.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { inSteps } from '../in-steps.ts'
+
+export const lockRequests = {
+  LOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
+  UNLOCK_BATCH_MQ: asQuery({ ofBody: lockAccesses }),
+} satisfies Declarations
 
 /**
  * Requests that lock and unlock queues for ordered consumers (docs/protocol/semantics.md#order).

@@ -1,3 +1,5 @@
+import { onTopic, onConsumed, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
+import { asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { noOffset } from '../../../broker/offsets/offset-queries.ts'
@@ -13,6 +15,15 @@ import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import type { StaticTopics } from '../static-topics/static-topics.ts'
 import type { GroupStarts } from './group-starts.ts'
 import type { StartEnds } from './start-ends.ts'
+
+export const offsetRequests = {
+  QUERY_CONSUMER_OFFSET: asQuery(onConsumed(...READS), { atSlave: 'copied' }),
+  UPDATE_CONSUMER_OFFSET: asTraffic(onConsumed('Sub', 'Update'), { atSlave: 'own' }),
+  GET_MAX_OFFSET: asQuery(onTopicOrConsumed(...READS), { audit: 'lookups' }),
+  GET_MIN_OFFSET: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
+  GET_EARLIEST_MSG_STORETIME: asQuery(onTopic('topic', ...READS)),
+  SEARCH_OFFSET_BY_TIMESTAMP: asQuery(onTopic('topic', ...READS), { audit: 'lookups' }),
+} satisfies Declarations
 
 /**
  * Offset requests that consumers send with nearly every pull

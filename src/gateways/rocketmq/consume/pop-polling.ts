@@ -1,3 +1,5 @@
+import { onConsumed } from '../../../auth/requests/rights.ts'
+import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { NotificationWaiter } from '../../../broker/pop/pop-notifications.ts'
@@ -5,6 +7,10 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
+
+export const popPollingRequests = {
+  NOTIFICATION: asQuery(onConsumed('Sub'), { atSlave: 'write', atMember: 'poll', isLongPoll: true }),
+} satisfies Declarations
 
 /** NOTIFICATION: responds as soon as there are messages to pop. */
 export function popNotificationHandlers(broker: Broker): Readonly<Record<number, FastHandler>> {

@@ -1,8 +1,17 @@
+import { onCluster, onConsumed, READS } from '../../../auth/requests/rights.ts'
+import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { GroupQueue } from '../../../broker/pop/pop-order.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+
+export const popQueryRequests = {
+  PEEK_MESSAGE: asQuery(onConsumed('Sub'), { audit: 'reads', atSlave: 'write' }),
+  POLLING_INFO: asQuery(onConsumed(...READS)),
+  // mqadmin exportPopRecord: changes the storage format for all groups
+  POP_ROLLBACK: asChange(onCluster('Update')),
+} satisfies Declarations
 
 /**
  * Requests of tools and gateways about messages to pop, which take none

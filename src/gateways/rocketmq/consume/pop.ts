@@ -1,3 +1,5 @@
+import { onConsumed } from '../../../auth/requests/rights.ts'
+import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'
@@ -8,6 +10,10 @@ import type { RemotingConnection } from '../../../remoting/remoting-connection.t
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
 import { responseCodeOf } from '../../../remoting/response-code-of.ts'
 import { popFieldsOf, popRequestOf } from './pop-fields.ts'
+
+export const popMessageRequests = {
+  POP_MESSAGE: asTraffic(onConsumed('Sub'), { atMember: 'pop', quota: 'pull', isLongPoll: true }),
+} satisfies Declarations
 
 /**
  * POP_MESSAGE (docs/protocol/requests.md#pop). Measures `pollTime` from the arrival of the request.

@@ -1,8 +1,14 @@
+import { toSendBack } from '../../../auth/requests/rights.ts'
+import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
+
+export const retryRequests = {
+  CONSUMER_SEND_MSG_BACK: asTraffic(toSendBack),
+} satisfies Declarations
 
 /**
  * Requests for a retry of messages that a group could not consume

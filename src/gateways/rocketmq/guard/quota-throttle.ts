@@ -1,8 +1,7 @@
-import type { Clock } from '../../../base/host.ts'
-import { type QuotaSubject, type Quotas, quotaExceeded } from '../../../broker/quotas/quotas.ts'
+import type { RequestGuardParts } from './request-guard.ts'
+import { Caller } from '../../../access/caller.ts'
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import { BATCH_ENTRY_BYTES_MIN } from '../../../protocol/message/message-batch.ts'
@@ -16,110 +15,71 @@ import { isBatch } from '../send/send-fields.ts'
  */
 const HELD_MS_MAX = 10_000
 
-const sends: ReadonlySet<number> = new Set([
-  ...[RequestCode.SEND_MESSAGE, RequestCode.SEND_MESSAGE_V2, RequestCode.SEND_BATCH_MESSAGE],
-  ...[RequestCode.SEND_REPLY_MESSAGE, RequestCode.SEND_REPLY_MESSAGE_V2],
-])
-
-const pulls: ReadonlySet<number> = new Set([
-  ...[RequestCode.PULL_MESSAGE, RequestCode.LITE_PULL_MESSAGE, RequestCode.POP_MESSAGE],
-])
-
 /**
  * Enforces the broker's quotas before the handlers run. A send that exceeds its quota gets
  * SYSTEM_BUSY, RocketMQ's response for flow control. A pull waits until its quota allows it. Pulled
  * messages are charged when their number is known.
  */
 export class QuotaThrottle implements Throttle {
-  readonly #quotas: Quotas
-  readonly #clock: Clock
+  readonly #parts: RequestGuardParts
   readonly #sink: RequestSink
-  /** Whether access keys are verified. If not, clients are identified by their address. */
-  readonly #isSigned: () => boolean
   readonly #scan = new HeaderScan()
   /** True while a request that has waited is dispatched. */
   #isDispatchingHeld = false
 
-  /** @param parts `sink` handles requests after they have waited */
-  constructor(parts: { quotas: Quotas; clock: Clock; sink: RequestSink; isSigned: () => boolean }) {
-    this.#quotas = parts.quotas
-    this.#clock = parts.clock
-    this.#sink = parts.sink
-    this.#isSigned = parts.isSigned
+  /** @param sink handles requests after they have waited */
+  constructor(parts: RequestGuardParts, sink: RequestSink) {
+    this.#parts = parts
+    this.#sink = sink
   }
 
   holds(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): boolean {
-    const { code } = header
-    if (sends.has(code)) {
-      if (this.#quotas.has('send')) this.#admitSend(connection, header, bodyAt, bodyEnd)
-      return false
+    const { access, declarationOf } = this.#parts
+    const direction = declarationOf(header.code)?.quota
+    if (!direction || this.#isDispatchingHeld || !access.quotas?.has(direction)) return false
+    // the guard has checked the signature
+    const user = access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
+    const caller = new Caller(access, { address: connection.address, ip: connection.remote.host }, user)
+    if (direction === 'pull') return this.#holdsPull(caller, connection, header, bodyEnd)
+    const isShort = header.find('b') >= 0
+    const group = header.optionalText(isShort ? 'a' : 'producerGroup')
+    const topic = header.optionalText(isShort ? 'b' : 'topic')
+    const messages = isBatch(header) ? entriesOf(header.buffer, bodyAt, bodyEnd) : 1
+    caller.admitSend({ group, topic }, messages, bodyEnd - bodyAt)
+    return false
+  }
+
+  #holdsPull(caller: Caller, connection: RemotingConnection, header: HeaderScan, bodyEnd: number): boolean {
+    const uses = [{ group: header.optionalText('consumerGroup'), topic: header.optionalText('topic') }]
+    if (caller.quotaWaitMs('pull', uses) === 0) return false
+    const { at, end, opaque, serializeType } = header
+    const frame = Buffer.from(header.buffer.subarray(at, bodyEnd))
+    let untilMs: number | undefined
+    const pauseMs = (waitMs: number, nowMs: number): number | undefined => {
+      if (untilMs !== undefined && (connection.isClosed || nowMs + waitMs > untilMs)) return undefined
+      untilMs ??= nowMs + HELD_MS_MAX
+      return Math.min(waitMs, HELD_MS_MAX)
     }
-    if (this.#isDispatchingHeld || !pulls.has(code) || !this.#quotas.has('pull')) return false
-    const subject = { group: header.optionalText('consumerGroup'), topic: header.optionalText('topic') }
-    const nowMs = this.#clock.monoMs()
-    const waitMs = this.#quotas.waitMs('pull', subject, nowMs)
-    if (waitMs === 0) return false
-    this.#hold(new HeldRequest(connection, header, bodyEnd, nowMs), subject, waitMs)
+    const ended = (error?: Error): void => {
+      if (error) connection.respond(opaque, { code: ResponseCode.SYSTEM_BUSY, remark: error.message })
+      else if (!connection.isClosed) this.#dispatch(connection, frame, end - at, serializeType)
+      connection.countKept(-frame.length)
+      connection.ended()
+    }
+    connection.began()
+    connection.countKept(frame.length)
+    caller.awaitQuota({ direction: 'pull', uses, pauseMs, ended })
     return true
   }
 
-  /** @throws MqError busy */
-  #admitSend(connection: RemotingConnection, header: HeaderScan, bodyAt: number, bodyEnd: number): void {
-    const isShort = header.find('b') >= 0
-    const subject = {
-      client: (this.#isSigned() && header.optionalText(ACCESS_KEY)) || connection.remote.host,
-      group: header.optionalText(isShort ? 'a' : 'producerGroup'),
-      topic: header.optionalText(isShort ? 'b' : 'topic'),
+  #dispatch(connection: RemotingConnection, frame: Buffer, headerBytes: number, serializeType: number): void {
+    this.#scan.read(frame, 0, headerBytes, serializeType)
+    this.#isDispatchingHeld = true
+    try {
+      this.#sink.dispatch(connection, this.#scan, headerBytes, frame.length)
+    } finally {
+      this.#isDispatchingHeld = false
     }
-    const messages = isBatch(header) ? entriesOf(header.buffer, bodyAt, bodyEnd) : 1
-    this.#quotas.admitSend(subject, { messages, bytes: bodyEnd - bodyAt, nowMs: this.#clock.monoMs() })
-  }
-
-  #hold(request: HeldRequest, subject: QuotaSubject, waitMs: number): void {
-    request.connection.began()
-    request.connection.countKept(request.frame.length)
-    this.#clock.after(Math.min(waitMs, HELD_MS_MAX), () => {
-      this.#resume(request, subject)
-      request.connection.countKept(-request.frame.length)
-      request.connection.ended()
-    })
-  }
-
-  #resume(request: HeldRequest, subject: QuotaSubject): void {
-    const { connection, frame, headerBytes, heldSinceMs } = request
-    if (connection.isClosed) return
-    const nowMs = this.#clock.monoMs()
-    const waitMs = this.#quotas.waitMs('pull', subject, nowMs)
-    this.#scan.read(frame, 0, headerBytes, request.serializeType)
-    if (waitMs === 0) {
-      this.#isDispatchingHeld = true
-      try {
-        this.#sink.dispatch(connection, this.#scan, headerBytes, frame.length)
-      } finally {
-        this.#isDispatchingHeld = false
-      }
-    } else if (nowMs + waitMs - heldSinceMs <= HELD_MS_MAX) this.#hold(request, subject, waitMs)
-    else {
-      const remark = quotaExceeded(subject)
-      connection.respond(this.#scan.opaque, { code: ResponseCode.SYSTEM_BUSY, remark })
-    }
-  }
-}
-
-/** A waiting request with a copy of its frame. */
-class HeldRequest {
-  readonly connection: RemotingConnection
-  readonly frame: Buffer
-  readonly headerBytes: number
-  readonly serializeType: number
-  readonly heldSinceMs: number
-
-  constructor(connection: RemotingConnection, header: HeaderScan, bodyEnd: number, nowMs: number) {
-    this.connection = connection
-    this.frame = Buffer.from(header.buffer.subarray(header.at, bodyEnd))
-    this.headerBytes = header.end - header.at
-    this.serializeType = header.serializeType
-    this.heldSinceMs = nowMs
   }
 }
 

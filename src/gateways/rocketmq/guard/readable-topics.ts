@@ -1,5 +1,6 @@
+import { Caller } from '../../../access/caller.ts'
+import type { AccessControl } from '../../../access/access-control.ts'
 import { topicAccess } from '../../../auth/accesses.ts'
-import type { Authority } from '../../../auth/authority.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'
 import type { Sources } from './sources.ts'
@@ -7,16 +8,11 @@ import type { Sources } from './sources.ts'
 /** For responses about many topics: whether the sender of a request may see the keys and ids of one. */
 export type ReadableTopics = (request: Request) => (topic: string) => boolean
 
-/**
- * The right is that of a query by key. The guard has checked the signature.
- * @param authority undefined without authentication
- */
-export function readableTopics(authority: Authority | undefined, sources: Sources): ReadableTopics {
-  if (!authority) return () => () => true
+/** The right is that of a query by key. The guard has checked the signature. */
+export function readableTopics(access: AccessControl, sources: Sources): ReadableTopics {
   return (request) => {
-    const principal = authority.principal(request.text(ACCESS_KEY))
-    const { claimed, ip } = sources.ofRequest(request)
-    return (topic) =>
-      [ip, claimed ?? ip].every((address) => principal?.mayDo(topicAccess(topic, ['Get', 'Sub']), address))
+    const source = { address: request.peer.address, ...sources.ofRequest(request) }
+    const caller = new Caller(access, source, access.authority?.principal(request.text(ACCESS_KEY)))
+    return (topic) => caller.mayDo(topicAccess(topic, ['Get', 'Sub']), true)
   }
 }

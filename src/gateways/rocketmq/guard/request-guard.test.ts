@@ -1,3 +1,5 @@
+import { declarationOf } from '../requests.ts'
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { AclTable } from '../../../auth/acl-table.ts'
@@ -18,7 +20,6 @@ import { encodeCommand } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode, type RequestCodeName, requestCodeName } from '../../../protocol/frame/request-code.ts'
 import { RequestSigner } from '../../../protocol/frame/signature.ts'
 import { RequestGuard } from './request-guard.ts'
-import { rightOf } from '../../../auth/requests/rights.ts'
 import { Sources } from './sources.ts'
 
 interface Entry {
@@ -66,13 +67,13 @@ class Bench {
     }
     users.create('root', { password: 'root', userType: 'Super' })
     const note = (fields: object, text: string): number => this.logged.push([text, fields])
+    const host = { clock: new VirtualClock(0), log: { debug() {}, info: note, warn: note, error: note } }
     this.guard = new RequestGuard({
-      authority: new UserAuthority(users, acls, true),
+      access: testAccess({ host, quotas: undefined }, { authority: new UserAuthority(users, acls, true) }),
+      declarationOf,
       sources: new Sources('key'),
       clusterName: 'c',
       topicOfRecord,
-      clock: new VirtualClock(0),
-      log: { debug() {}, info: note, warn: note, error: note },
     })
   }
 
@@ -226,7 +227,7 @@ describe('the rights to requests', () => {
     const wide = Array.from({ length: 300 }, (_, index) => 200_000 + index)
     for (const code of [...Array(65_536).keys(), ...wide, -1, 2 ** 31 - 1]) {
       if (known.has(code)) continue
-      assert.equal(rightOf(code), undefined, `code ${code}`)
+      assert.equal(declarationOf(code), undefined, `code ${code}`)
       // checks complete requests for some of the codes
       if (code % 61 !== 0) continue
       assert.match(

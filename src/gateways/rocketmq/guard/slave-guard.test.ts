@@ -1,11 +1,12 @@
+import type { SlaveRule } from '../../../auth/requests/declaration.ts'
+import { declarationOf } from '../requests.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { runToEnd } from '../../../base/steps.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { prettyFastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
-import { slaveRules } from './slave-guard.ts'
 
 const MASTER = '10.0.0.9:10911'
 
@@ -24,17 +25,24 @@ async function connectToSlave(t: TestContext, slaveReadEnable: boolean) {
   return Object.assign(ask, { topics: broker.topics })
 }
 
+function namesWith(rule: SlaveRule): RequestCodeName[] {
+  const all = Object.keys(RequestCode) as RequestCodeName[]
+  const names = all.filter((name) => declarationOf(RequestCode[name])?.atSlave === rule)
+  assert.notDeepEqual(names, [])
+  return names
+}
+
 describe('SlaveGuard', () => {
   it('refuses requests that only a master can handle, with the codes of RocketMQ', async (t) => {
     const ask = await connectToSlave(t, true)
-    for (const name of slaveRules.write) {
+    for (const name of namesWith('write')) {
       const response = await ask(RequestCode[name])
       assert.equal(response?.code, ResponseCode.SYSTEM_BUSY, name)
       assert.match(response.remark ?? '', new RegExp(`slave of ${MASTER}`))
       // an overloaded master has the same code, but clients need not search for another one then
       assert.equal(response.extFields.isSlave, 'true', name)
     }
-    for (const name of slaveRules.change) {
+    for (const name of namesWith('change')) {
       const response = await ask(RequestCode[name])
       assert.equal(response?.code, ResponseCode.SLAVE_NOT_AVAILABLE, name)
       assert.match(response.remark ?? '', new RegExp(`slave of ${MASTER}. Send this request to the master`))
@@ -44,7 +52,7 @@ describe('SlaveGuard', () => {
   it('refuses pulls unless slaveReadEnable is on', async (t) => {
     for (const isReadable of [false, true]) {
       const ask = await connectToSlave(t, isReadable)
-      for (const name of slaveRules.read) {
+      for (const name of namesWith('read')) {
         const response = await ask(RequestCode[name])
         assert.equal(response?.code === ResponseCode.SYSTEM_BUSY, !isReadable, `${name} ${response?.remark}`)
       }

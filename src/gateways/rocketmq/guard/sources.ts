@@ -1,3 +1,4 @@
+import type { CallerSource } from '../../../access/caller.ts'
 import type { Endpoint } from '../../../base/host.ts'
 import { type Peer, remoteOf, type StatedOrigin } from '../../../base/peer.ts'
 import { isLoopback } from '../../../base/written/address.ts'
@@ -6,12 +7,7 @@ import { isProven } from '../../../protocol/frame/origin.ts'
 export type SourcePeer = Pick<Peer, 'isLocal' | 'origin'> & { readonly remote: Endpoint }
 
 /** Where the requests of a connection come from. */
-export interface Source {
-  /** IP address for policies and for the audit log. */
-  readonly ip: string
-  /** An address that the connection has stated without a valid proof. Policies must allow it too. */
-  readonly claimed?: string | undefined
-}
+type Source = Pick<CallerSource, 'claimed' | 'ip'>
 
 /** Decides whether a connection counts as the address that it has stated (docs/tools/audit-log.md#addresses). */
 export class Sources {

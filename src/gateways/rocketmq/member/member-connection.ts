@@ -1,4 +1,4 @@
-import { type Gate, GatedConnection } from '../../../access/commit-barrier.ts'
+import { BarrierConnection, type CommitBarrier } from '../../../access/commit-barrier.ts'
 import { type Buffers, NEW_BUFFERS } from '../../../base/buffers.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Leader } from '../../../cluster/client-ports.ts'
@@ -35,7 +35,7 @@ export interface Routing {
   /** `self`: that broker. Undefined while there is no leader. */
   readonly leader: Leader
   /** Set while that broker is the leader, also while it hands over. */
-  readonly gate: Gate | undefined
+  readonly gate: CommitBarrier | undefined
   /** Whether requests wait for a leader. They do not if there has been none for a while. */
   readonly waitsForLeader: boolean
   /** Why there is no leader, for clients. */
@@ -61,7 +61,7 @@ const sink: RequestSink = {
 export class MemberConnection extends RemotingConnection {
   readonly #routing: Routing
   readonly #link: PeerLink
-  readonly #gated: GatedConnection
+  readonly #gated: BarrierConnection
   readonly #held: Held[] = []
   /** Has the memory for their frames. */
   readonly #buffers: Buffers
@@ -80,13 +80,13 @@ export class MemberConnection extends RemotingConnection {
   #isSettling = false
 
   constructor(link: PeerLink, routing: Routing) {
-    const gated = new GatedConnection(link.connection)
+    const gated = new BarrierConnection(link.connection)
     super({ ...link, connection: gated, scan: liveScan, dispatcher: sink, limits: CONNECTION_LIMITS })
     this.#routing = routing
     this.#link = link
     this.#gated = gated
     this.#buffers = link.budget?.buffers ?? NEW_BUFFERS
-    gated.gate = routing.gate
+    gated.barrier = routing.gate
   }
 
   /** Whether the broker of this member owes it responses, other than to long polls. */
@@ -139,7 +139,7 @@ export class MemberConnection extends RemotingConnection {
   /** Called when the broker of this member has begun or stopped to lead. */
   brokerChanged(): void {
     const { gate } = this.#routing
-    this.#gated.gate = gate
+    this.#gated.barrier = gate
     this.#gated.isAlwaysStrict = false
     this.attachment = undefined
   }

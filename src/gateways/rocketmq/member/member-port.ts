@@ -1,4 +1,4 @@
-import type { Gate } from '../../../access/commit-barrier.ts'
+import type { CommitBarrier } from '../../../access/commit-barrier.ts'
 import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
@@ -24,7 +24,7 @@ export class MemberPort implements Router, Routing {
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
-  gate: Gate | undefined
+  gate: CommitBarrier | undefined
   readonly #group: GroupState
   #broker: OwnBroker | undefined
   #isSettled = false
@@ -78,7 +78,7 @@ export class MemberPort implements Router, Routing {
   }
 
   /** Called when the broker of this member begins to lead. */
-  leads(gate: Gate): void {
+  leads(gate: CommitBarrier): void {
     this.gate = gate
     for (const connection of this.server.connections.values()) connection.brokerChanged()
   }

@@ -1,6 +1,13 @@
+import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
-import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
+import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+
+export const memberRequests = {
+  TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),
+  TERN_REMOVE_MEMBER: asLocalChange(onCluster('Update')),
+} satisfies Declarations
 
 /** @param check throws if the sender of a request may not change the group */
 export function memberHandlers(changes: MemberChanges, check: (request: Request) => void): HandlerFamily {

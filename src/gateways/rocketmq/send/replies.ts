@@ -1,3 +1,5 @@
+import { toSend } from '../../../auth/requests/rights.ts'
+import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -30,6 +32,11 @@ const PASSED_ON = [
 type Place =
   | { readonly queueId: number; readonly queueOffset: number; readonly physicalOffset: number }
   | undefined
+
+export const replyRequests = {
+  SEND_REPLY_MESSAGE: asTraffic(toSend, { quota: 'send', hasLargeBody: true }),
+  SEND_REPLY_MESSAGE_V2: asTraffic(toSend, { quota: 'send', hasLargeBody: true }),
+} satisfies Declarations
 
 /**
  * Handles replies to requests (docs/protocol/requests.md#replies). Pushes the reply to the

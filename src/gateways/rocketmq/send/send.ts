@@ -1,3 +1,5 @@
+import { toSend } from '../../../auth/requests/rights.ts'
+import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { IncomingMessage } from '../../../broker/message/incoming-message.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
@@ -15,6 +17,12 @@ import { isBatch, SendFields, sendFields } from './send-fields.ts'
 import { SendResponses, type SendResponseWriter } from './send-responses.ts'
 import { TimerResponse } from './timer-response.ts'
 import { TopicCache } from './topic-cache.ts'
+
+export const sendRequests = {
+  SEND_MESSAGE: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
+  SEND_MESSAGE_V2: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
+  SEND_BATCH_MESSAGE: asTraffic(toSend, { atMember: 'send', quota: 'send' }),
+} satisfies Declarations
 
 /**
  * SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE (docs/protocol/requests.md#send). Passes

@@ -1,0 +1,244 @@
+import type { Principal } from '../auth/authority.ts'
+import type { Access } from '../auth/policy.ts'
+import { MqError } from '../base/errors.ts'
+import type { Timer } from '../base/host.ts'
+import type { QuotaDirection } from '../broker/quotas/quota-rules.ts'
+import { type QuotaSubject, quotaExceeded } from '../broker/quotas/quotas.ts'
+import type { AuditEvent } from '../protocol/body/audit-entries.ts'
+import type { AccessControl } from './access-control.ts'
+import type { Operation } from './operation.ts'
+
+/** Where the requests of a caller come from. */
+export interface CallerSource {
+  /** `ip:port` of the connection. */
+  readonly address: string
+  /** IP address for policies, quotas and the audit log. */
+  readonly ip: string
+  /** An address that the client has stated without a valid proof. Policies must allow it too. */
+  readonly claimed?: string | undefined
+  /** The program, for the audit log. Default: the protocol. */
+  readonly via?: string
+  /** The request's code for the log, in a protocol that signs each request. */
+  readonly code?: number
+}
+
+/** The topic and the group of a request, as far as they are known. */
+export type QuotaUse = Omit<QuotaSubject, 'client'>
+
+/** A request that waits for its quotas. */
+export interface QuotaWait {
+  readonly direction: QuotaDirection
+  readonly uses: readonly QuotaUse[]
+  /** The names for the error. Default: the first use. */
+  readonly shown?: QuotaUse
+  /**
+   * Returns the time until the next check, or undefined to give up. Clients of each protocol have their own timeouts.
+   * @param waitMs time until the quotas allow the request
+   */
+  pauseMs(waitMs: number, nowMs: number): number | undefined
+  /** Called once, at once if no wait is needed. The error is `busy`. */
+  ended(error?: MqError): void
+}
+
+/** An entry of the audit log, without its sender. */
+export type AuditedRequest = Omit<AuditEvent, 'user' | 'address' | 'via'>
+
+/** The refusal of a user. Other errors of the kind `noPermission` are about the settings of a topic or group. */
+export class AccessDenied extends MqError {
+  constructor(reason: string) {
+    super('noPermission', reason)
+  }
+}
+
+/**
+ * A client of any protocol, with its permissions, quotas, audit entries and commit barrier. Each check looks the
+ * user up again, so a change of users applies to open connections.
+ */
+export class Caller {
+  readonly #control: AccessControl
+  readonly #source: CallerSource
+  /** The user as it was at the login. */
+  #principal: Principal | undefined
+
+  /** @param principal a user whose credentials are checked elsewhere. Default: none until `logIn` */
+  constructor(control: AccessControl, source: CallerSource, principal?: Principal) {
+    this.#control = control
+    this.#source = source
+    this.#principal = principal
+  }
+
+  /** Undefined before the login, and if clients need no user. */
+  get user(): string | undefined {
+    return this.#principal?.name
+  }
+
+  /** Whether the user has not changed in any way since the login. */
+  get isUnchanged(): boolean {
+    const { authority } = this.#control
+    const known = this.#principal
+    return !authority || (known !== undefined && authority.principal(known.name) === known)
+  }
+
+  /**
+   * Called when the client has proved that it knows the secret of a user.
+   * @throws AccessDenied if the user is disabled, or not allowed from this address
+   */
+  logIn(principal: Principal): void {
+    const refusal = this.#refusalOf(principal)
+    if (refusal !== undefined) throw this.deny(refusal)
+    this.#principal = principal
+  }
+
+  /** Whether the client has the login that an operation needs, so that its request may be parsed. Logs a refusal. */
+  mayAsk({ permissions }: Operation<never>): boolean {
+    if (!this.#control.authority || permissions === 'none') return true
+    const user = this.#currentUser()
+    if (typeof user === 'string') this.logRefusal(user)
+    return typeof user !== 'string'
+  }
+
+  /** @throws AccessDenied unless the client has the login and the permissions that an operation declares */
+  admit<Request>({ permissions }: Operation<Request>, request: Request): void {
+    if (!this.#control.authority || permissions === 'none') return
+    this.require(typeof permissions === 'function' ? permissions(request) : [])
+  }
+
+  /** @throws AccessDenied unless the client has a valid login and all these permissions */
+  require(accesses: readonly Access[]): void {
+    if (!this.#control.authority) return
+    const user = this.#currentUser()
+    if (typeof user === 'string') throw this.deny(user)
+    for (const access of accesses) {
+      const denial = this.#denialOf(user, access)
+      if (denial !== undefined) throw this.deny(denial)
+    }
+  }
+
+  /** Like `require`, for one item of a request. Logs a refusal, unless `isQuiet`. */
+  mayDo(access: Access, isQuiet = false): boolean {
+    if (!this.#control.authority) return true
+    const user = this.#currentUser()
+    const denial = typeof user === 'string' ? user : this.#denialOf(user, access)
+    if (denial === undefined) return true
+    const needed = `${access.anyOf.length > 1 ? 'one of ' : ''}${access.anyOf.join(', ')}`
+    if (!isQuiet) this.logRefusal(typeof user === 'string' ? denial : `${denial}: it needs ${needed}`)
+    return false
+  }
+
+  /** Logs a refusal, and returns its error. */
+  deny(reason: string): AccessDenied {
+    this.logRefusal(reason)
+    return new AccessDenied(reason)
+  }
+
+  logRefusal(reason: string): void {
+    const { protocol, refusals } = this.#control
+    const { address: peer, code } = this.#source
+    refusals.warn({ peer, protocol, ...(code !== undefined && { code }), reason }, 'requests refused')
+  }
+
+  /** Whether there are such quotas. Paths that run for each message ask this before they build a `QuotaUse`. */
+  isLimited(direction: QuotaDirection): boolean {
+    return this.#control.quotas?.has(direction) === true
+  }
+
+  /** Returns the time until the quotas allow a request with all these uses; 0 if they do now. */
+  quotaWaitMs(direction: QuotaDirection, uses: readonly QuotaUse[]): number {
+    const { host, quotas } = this.#control
+    if (!quotas?.has(direction)) return 0
+    const nowMs = host.clock.monoMs()
+    return uses.reduce((ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(direction, use), nowMs)), 0)
+  }
+
+  /** @returns a function that ends the wait at once, without an error */
+  awaitQuota({ direction, ended, pauseMs, uses, shown = uses[0] ?? {} }: QuotaWait): () => void {
+    const { clock } = this.#control.host
+    let timer: Timer | undefined
+    const check = (): void => {
+      const waitMs = this.quotaWaitMs(direction, uses)
+      const nextMs = waitMs === 0 ? undefined : pauseMs(waitMs, clock.monoMs())
+      timer = nextMs === undefined ? undefined : clock.after(nextMs, check)
+      if (waitMs === 0) ended()
+      else if (!timer) ended(new MqError('busy', quotaExceeded(this.#subjectOf(direction, shown))))
+    }
+    check()
+    return () => {
+      if (!timer) return
+      timer.cancel()
+      timer = undefined
+      ended()
+    }
+  }
+
+  /**
+   * Charges a send, if the quotas allow it now. The broker charges consumed messages itself.
+   * @throws MqError busy
+   */
+  admitSend(use: QuotaUse, messages: number, bytes: number): void {
+    const waitMs = this.quotaWaitMs('send', [use])
+    if (waitMs > 0)
+      throw new MqError('busy', `${quotaExceeded(this.#subjectOf('send', use))}; retry in ${waitMs} ms`)
+    this.chargeSend(use, messages, bytes)
+  }
+
+  /** Charges a send that has waited for its quotas. */
+  chargeSend(use: QuotaUse, messages: number, bytes: number): void {
+    const { host, quotas } = this.#control
+    quotas?.charge('send', this.#subjectOf('send', use), { messages, bytes, nowMs: host.clock.monoMs() })
+  }
+
+  /**
+   * Writes an entry to the audit log. Call it before the response is sent.
+   * @param kind `messages`: repeats are counted in one entry. The `changes` of users also go to the process's log
+   * @param logged describes the request there
+   */
+  audit(entry: AuditedRequest, kind: 'changes' | 'messages', logged: object = { subject: entry.subject }): void {
+    const { auditLog, host, protocol } = this.#control
+    const { address: peer, claimed, ip: address, via = protocol } = this.#source
+    const { outcome, request, subject } = entry
+    const { user } = this
+    const details = claimed === undefined ? entry.details : `${entry.details} claimedAddress=${claimed}`.trimStart()
+    auditLog.add({ user: user ?? '', address, via, request, subject, details, outcome }, kind)
+    if (kind === 'changes' && user !== undefined && outcome !== 'refused')
+      host.log.info({ user, request, ...logged, peer, address, outcome }, 'audit')
+  }
+
+  /** Whether `afterCommit` would wait. If not, a response needs no copy and no closure. */
+  awaitsCommit({ skipsBarrier }: Operation<never>): boolean {
+    return this.#control.barrier !== undefined && !skipsBarrier
+  }
+
+  /** Calls back when the response to an operation may be sent. Never, if the leadership ends before the commit. */
+  afterCommit(operation: Operation<never>, respond: () => void): void {
+    if (this.awaitsCommit(operation)) this.#control.barrier?.(respond)
+    else respond()
+  }
+
+  /** Returns the user as it is now, or why the client may do nothing. */
+  #currentUser(): Principal | string {
+    const known = this.#principal
+    if (!known) return 'the client has not logged in. Give it a user and a password, for example for SASL'
+    const current = this.#control.authority?.principal(known.name)
+    if (!current) return `User:${known.name} was deleted`
+    if (current.secret !== known.secret) return `the password of User:${known.name} was changed`
+    return this.#refusalOf(current) ?? current
+  }
+
+  #refusalOf(user: Principal): string | undefined {
+    const { claimed, ip } = this.#source
+    return user.refusal(ip) ?? (claimed === undefined ? undefined : user.refusal(claimed))
+  }
+
+  #denialOf(user: Principal, access: Access): string | undefined {
+    const { claimed, ip } = this.#source
+    const isAllowedHere = user.mayDo(access, ip)
+    if (isAllowedHere && (claimed === undefined || user.mayDo(access, claimed))) return undefined
+    const { name, type } = access.resource
+    return `User:${user.name} has no permission to access ${type}:${name} from ${isAllowedHere ? claimed : ip}`
+  }
+
+  /** Only sends have quotas by client. */
+  #subjectOf(direction: QuotaDirection, { group, topic }: QuotaUse): QuotaSubject {
+    return { client: direction === 'send' ? (this.user ?? this.#source.ip) : undefined, group, topic }
+  }
+}

@@ -1,0 +1,112 @@
+import { MqError } from '../../base/errors.ts'
+import type { Declaration } from '../../auth/requests/declaration.ts'
+import { sendRequests } from './send/send.ts'
+import { replyRequests } from './send/replies.ts'
+import { recallRequests } from './send/recall.ts'
+import { endTransactionRequests } from './send/end-transaction.ts'
+import { memberRequests } from './member/member-requests.ts'
+import { retryRequests } from './consume/retry.ts'
+import { pullRequests } from './consume/pull.ts'
+import { popMessageRequests } from './consume/pop.ts'
+import { popQueryRequests } from './consume/pop-queries.ts'
+import { popPollingRequests } from './consume/pop-polling.ts'
+import { offsetRequests } from './consume/offsets.ts'
+import { lockRequests } from './consume/locks.ts'
+import { ackRequests } from './consume/ack-requests.ts'
+import { peerRequests } from './clients/peer-requests.ts'
+import { connectionRequests } from './clients/connections.ts'
+import { clientRequests } from './clients/clients.ts'
+import { assignmentRequests } from './clients/assignments.ts'
+import { historyRequests } from './audit/history-requests.ts'
+import { upgradeRequests } from './admin/upgrade-request.ts'
+import { topicRequests } from './admin/topics.ts'
+import { roleRequests } from './admin/role-requests.ts'
+import { reportRequests } from './admin/report-requests.ts'
+import { progressRequests } from './admin/progress-requests.ts'
+import { plainAclAdminRequests } from './admin/plain-acl-admin.ts'
+import { permissionTestRequests } from './admin/permission-test.ts'
+import { pendingRequests } from './admin/pending-requests.ts'
+import { messageRequests } from './admin/messages.ts'
+import { importRequests } from './admin/import-requests.ts'
+import { groupRequests } from './admin/groups.ts'
+import { brokerConfigRequests } from './admin/config-requests.ts'
+import { coldReadRequests } from './admin/cold-read-requests.ts'
+import { brokerInfoRequests } from './admin/broker-info.ts'
+import { authAdminRequests } from './admin/auth-admin.ts'
+import { alertRequests } from './admin/alert-requests.ts'
+import { namesrvTopicRequests } from '../../nameserver/routes/topic-handlers.ts'
+import { routeRequests } from '../../nameserver/routes/route-handlers.ts'
+import { registrationRequests } from '../../nameserver/routes/broker-handlers.ts'
+import { kvRequests } from '../../nameserver/kv-handlers.ts'
+import { namesrvConfigRequests } from '../../nameserver/config-handlers.ts'
+import { RequestCode, type RequestCodeName } from '../../protocol/frame/request-code.ts'
+import { unsupportedRequests } from './unsupported-requests.ts'
+
+/** The declarations of all files with handlers. A member of a Raft group needs them also while it has no broker. */
+const families = [
+  namesrvConfigRequests,
+  kvRequests,
+  registrationRequests,
+  routeRequests,
+  namesrvTopicRequests,
+  alertRequests,
+  authAdminRequests,
+  brokerInfoRequests,
+  coldReadRequests,
+  brokerConfigRequests,
+  groupRequests,
+  importRequests,
+  messageRequests,
+  pendingRequests,
+  permissionTestRequests,
+  plainAclAdminRequests,
+  progressRequests,
+  reportRequests,
+  roleRequests,
+  topicRequests,
+  upgradeRequests,
+  historyRequests,
+  assignmentRequests,
+  clientRequests,
+  connectionRequests,
+  peerRequests,
+  ackRequests,
+  lockRequests,
+  offsetRequests,
+  popPollingRequests,
+  popQueryRequests,
+  popMessageRequests,
+  pullRequests,
+  retryRequests,
+  memberRequests,
+  endTransactionRequests,
+  recallRequests,
+  replyRequests,
+  sendRequests,
+] as const
+
+type NamesOf<Family> = Family extends unknown ? keyof Family : never
+
+/** The type makes the compiler name each request code without a declaration. */
+const unsupported: Record<Exclude<RequestCodeName, NamesOf<(typeof families)[number]>>, Declaration> = unsupportedRequests
+
+const byCode = new Map<number, Declaration>()
+const supportedCodes = new Set<number>()
+for (const family of [...families, unsupported]) {
+  for (const [name, declaration] of Object.entries(family)) {
+    const code = RequestCode[name as RequestCodeName]
+    if (byCode.has(code)) throw new MqError('internal', `request ${name} has two declarations`)
+    byCode.set(code, declaration)
+    if (family !== unsupported) supportedCodes.add(code)
+  }
+}
+
+/** Undefined for a code that RocketMQ does not have. No user may send it. */
+export function declarationOf(code: number): Declaration | undefined {
+  return byCode.get(code)
+}
+
+/** Whether a file with handlers declares this request. */
+export function isSupported(code: number): boolean {
+  return supportedCodes.has(code)
+}
