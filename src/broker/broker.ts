@@ -308,7 +308,7 @@ export class Broker {
       readersAhead,
     })
     this.#notices = new RebalanceNotices(clock)
-    this.#expiry = new ClientExpiry({ ...core, members: this.members, previousHolders: this.previousHolders })
+    this.#expiry = new ClientExpiry({ ...core, previousHolders: this.previousHolders })
     this.closingQueues = new ClosingQueues({ ...core, queries: this.queries })
     this.messages = new MessageQuery(store, this.producers)
     this.files = new StoreAdmin(core)
@@ -371,7 +371,7 @@ export class Broker {
 
   /** Connects the parts that depend on clients, groups and queue locks. */
   #followClients(addWork: (callback: () => void) => void): void {
-    const { clients, consumerFilters, previousHolders, groups, locks, members, pulls } = this
+    const { clients, consumerFilters, previousHolders, groups, locks, pulls } = this
     clients.onSubscribed = function* (group, subscriptions) {
       yield* consumerFilters.registering(group, subscriptions)
       pulls.subscribed()
@@ -379,7 +379,6 @@ export class Broker {
     clients.onGroupChanged = (group) => {
       // deferred, so that a joining member is not notified of its own change
       addWork(() => {
-        members.changed(group.name)
         if (groups.get(group.name)?.notifyConsumerIdsChangedEnable ?? true) this.#notices.changed(group)
       })
     }
@@ -389,7 +388,6 @@ export class Broker {
     locks.onTaken = (group, queue, clientId) => previousHolders.taken(group, queue, clientId)
     locks.onReleased = (group, queue) => {
       previousHolders.released(group, queue)
-      members.released(group)
     }
   }
 
@@ -608,7 +606,6 @@ export class Broker {
     this.pulls.forget(connectionId)
     this.popRequests.connectionClosed(connectionId)
     this.popNotifications.connectionClosed(connectionId)
-    this.members.connectionClosed(connectionId)
     this.clients.connectionClosed(connectionId)
   }
 

@@ -17,7 +17,10 @@ export class LineClient {
 
   constructor(socket: Socket) {
     this.#socket = socket
-    createInterface({ input: socket }).on('line', (line) => {
+    const lines = createInterface({ input: socket })
+    // a reset ends the waiting requests as any other close does
+    lines.on('error', () => socket.destroy())
+    lines.on('line', (line) => {
       const next = this.#waiting.shift()
       if (next) next(line)
       else this.#lines.push(line)

@@ -1,6 +1,5 @@
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
-import type { GroupMembers } from '../groups/group-members.ts'
 import type { PreviousLockHolders } from '../locks/previous-lock-holders.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
 import type { ClientRegistry } from './client-registry.ts'
@@ -12,7 +11,6 @@ interface Parts {
   readonly clock: Clock
   readonly log: Logger
   readonly clients: ClientRegistry
-  readonly members: GroupMembers
   readonly locks: QueueLocks
   readonly previousHolders: PreviousLockHolders
 }
@@ -46,9 +44,8 @@ export class ClientExpiry {
   }
 
   *#expire(): Steps {
-    const { clients, clock, locks, members, previousHolders } = this.#parts
+    const { clients, clock, locks, previousHolders } = this.#parts
     const now = (): number => clock.nowMs()
-    yield* members.renew(now)
     yield* clients.expire(now)
     this.#contradictions.check(clients.consumerGroups)
     yield* locks.expire(now)

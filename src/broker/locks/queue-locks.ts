@@ -64,12 +64,6 @@ export class QueueLocks {
     })
   }
 
-  /** Renews all locks of a client in the group. */
-  renew(group: string, clientId: string, nowMs: number): void {
-    for (const lock of this.#groups.get(group)?.values() ?? [])
-      if (lock.clientId === clientId && nowMs - lock.lockedMs <= LOCK_MS_MAX) lock.lockedMs = nowMs
-  }
-
   /** Unlocks those of the queues that the client holds. */
   unlock(group: string, clientId: string, queues: readonly TopicQueue[]): void {
     const locks = this.#groups.get(group)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { BrokerFixture, silentChannel, testHost } from '../test-kit/broker-fixture.ts'
+import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
 import type { PopWaiter } from './pop-requests.ts'
 import { TestPops } from './test-pops.ts'
 
@@ -34,14 +34,14 @@ describe('PopRequests', () => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     test.topic('orders', 1)
-    const { members, popRequests } = test.broker
+    const { clients, popRequests } = test.broker
     const [ofLeft, ofOther]: [string[], string[]] = [[], []]
     const waiter = waiterOf(1, ofLeft)
-    members.join({ peer: waiter.peer, clientId: 'left', channel: silentChannel }, 'billing', 'orders')
+    test.consume('billing', ['orders'], 1)
     const { request } = new TestPops(test)
     popRequests.pop(request, 10_000, waiter)
     popRequests.pop(request, 10_000, waiterOf(2, ofOther))
-    members.leave(1, 'billing')
+    clients.unregisterConsumer('billing', 1)
     await test.send({ topic: 'orders' })
     await test.clock.settle()
     assert.deepEqual([ofLeft, ofOther], [['none'], ['1 messages']])

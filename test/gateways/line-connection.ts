@@ -1,0 +1,143 @@
+import type { AccessControl } from '#ternmq/access/access-control.ts'
+import { AccessDenied, Caller } from '#ternmq/access/caller.ts'
+import type { Operation } from '#ternmq/access/operation.ts'
+import { userWithPassword, WRONG_CREDENTIALS } from '#ternmq/access/passwords.ts'
+import { consumingAccess, topicAccess } from '#ternmq/auth/accesses.ts'
+import { MqError, messageOf } from '#ternmq/base/errors.ts'
+import type { Broker } from '#ternmq/broker/broker.ts'
+import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
+import { PeerConnection } from '#ternmq/transport/peer-connection.ts'
+import type { PeerLink } from '#ternmq/transport/peer-link.ts'
+import { LineConsumer } from './line-consumer.ts'
+
+type Words = readonly string[]
+
+interface Verb extends Operation<Words> {
+  /** Whether it changes the topic in its first word, and so gets an audit entry. */
+  readonly isAudited?: boolean
+  handle(words: Words): void
+}
+
+const consuming: Verb['permissions'] = ([group = '', topic = '']) => consumingAccess(topic, group, ['Sub'])
+
+/**
+ * A client of the line protocol. Requests and responses are lines. <text> is JSON.
+ *
+ *     login <user> <password>                   welcome
+ *     create <topic>                            created
+ *     send <topic> <text>                       sent <queueId> <offset>
+ *     receive <group> <topic>                   message <topic> <queueId> <offset> <text>; none after a minute
+ *     ack <group> <topic> <queueId> <offset>    acked
+ *
+ * There is no code for Raft here: the connection that the gateway accepts holds all output until the commit.
+ */
+export class LineConnection extends PeerConnection {
+  readonly #access: AccessControl
+  readonly #broker: Broker
+  readonly #caller: Caller
+  readonly #consumer: LineConsumer
+  #text = ''
+
+  readonly #verbs: Readonly<Record<string, Verb>> = {
+    login: {
+      permissions: 'none',
+      handle: ([user = '', password = '']) => {
+        const { authority } = this.#access
+        const principal = authority && userWithPassword(authority, user, password)
+        if (!principal) throw this.#caller.deny(WRONG_CREDENTIALS)
+        this.#caller.logIn(principal)
+        this.#write('welcome')
+      },
+    },
+    create: {
+      permissions: ([topic = '']) => [topicAccess(topic, ['Create'])],
+      isAudited: true,
+      handle: ([topic = '']) => {
+        this.#broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
+        this.#write('created')
+      },
+    },
+    send: {
+      permissions: ([topic = '']) => [topicAccess(topic, ['Pub'])],
+      handle: ([topic = '', ...text]) => this.#send(topic, Buffer.from(String(JSON.parse(text.join(' '))))),
+    },
+    receive: {
+      permissions: consuming,
+      handle: ([group = '', topic = '']) => {
+        if (this.#caller.quotaWaitMs('pull', [{ group, topic }]) > 0) throw new MqError('busy', 'quota exceeded')
+        this.#consumer.receive(group, topic)
+      },
+    },
+    ack: {
+      permissions: consuming,
+      handle: ([group = '', topic = '', queueId, offset]) => {
+        this.#broker.members.commit(this.id, group, { topic, queueId: Number(queueId) }, Number(offset) + 1)
+        this.#write('acked')
+      },
+    },
+  }
+
+  constructor({ access, broker }: { readonly access: AccessControl; readonly broker: Broker }, link: PeerLink) {
+    super(link)
+    this.#access = access
+    this.#broker = broker
+    this.#caller = new Caller(access, { address: this.address, ip: this.remote.host })
+    this.#consumer = new LineConsumer(broker, this, (...words) => this.#write(...words))
+    this.start()
+  }
+
+  protected override received(chunk: Buffer): void {
+    this.#text += chunk.toString('latin1')
+  }
+
+  protected override get restBytes(): number {
+    return this.#text.length
+  }
+
+  protected override handleNext(): boolean {
+    const end = this.#text.indexOf('\n')
+    if (end < 0 && this.#text.length > 65_536) throw new MqError('badFrame', 'the line is too long')
+    if (end < 0) return false
+    const [name = '', ...words] = Buffer.from(this.#text.slice(0, end), 'latin1').toString().trimEnd().split(' ')
+    this.#text = this.#text.slice(end + 1)
+    const verb = Object.hasOwn(this.#verbs, name) ? this.#verbs[name] : undefined
+    if (verb) this.#handle(name, verb, words)
+    else this.#write('error', 'notSupported', `the requests are ${Object.keys(this.#verbs).join(', ')}`)
+    return true
+  }
+
+  protected override closed(): void {
+    this.#consumer.leave()
+  }
+
+  #handle(name: string, verb: Verb, words: Words): void {
+    let outcome: 'ok' | 'refused' | 'failed' = 'ok'
+    try {
+      this.#caller.admit(verb, words)
+      verb.handle(words)
+    } catch (error) {
+      outcome = error instanceof AccessDenied ? 'refused' : 'failed'
+      this.#write('error', error instanceof MqError ? error.kind : 'badBody', messageOf(error))
+    }
+    if (!verb.isAudited) return
+    const request = `LINE_${name.toUpperCase()}`
+    this.#caller.audit({ request, subject: `Topic:${words[0]}`, details: '', outcome }, 'changes')
+  }
+
+  #write(...words: (string | number)[]): void {
+    this.output.append(Buffer.from(`${words.join(' ')}\n`))
+    this.markDirty()
+  }
+
+  #send(topic: string, body: Buffer): void {
+    this.#caller.admitSend({ topic }, 1, body.length)
+    const message = { topic, body, peer: this }
+    this.#broker.sends.send(message, {
+      appended: (outcome, _token, queueId, offset) => {
+        this.#write(...(outcome === 'notWritable' ? ['error', outcome] : ['sent', queueId, offset]))
+        this.ended()
+      },
+    })
+    this.began()
+  }
+}
