@@ -1,0 +1,48 @@
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import type { Connection } from '#ternmq/base/host.ts'
+import { endpointOf } from '#ternmq/base/written/address.ts'
+import type { Credentials } from '#ternmq/protocol/frame/signature.ts'
+import { FaultLog } from '../../harness/test-system.ts'
+
+/** Lets the contract suite use one protocol. */
+export interface Driver {
+  readonly protocol: string
+  /** The codes of the protocol's refusals. `CLOSED` if it closes the connection instead. */
+  readonly codes: Readonly<Record<'noPermission' | 'deletedUser' | 'quota', number | string>>
+  /** The name of `Client.createTopic` in the audit log, and whether a success gets an entry. */
+  readonly creation: { readonly request: string; readonly isChange: boolean }
+  /** @param address `ip:port` */
+  connect(address: string, user?: Credentials): Promise<Client>
+}
+
+/** One connection, for topics with one queue. It repeats no request, and its methods reject with `Refused`. */
+export interface Client {
+  createTopic(topic: string): Promise<void>
+  send(topic: string, text: string): Promise<void>
+  /** Waits for the first message that the group has not acknowledged. */
+  receive(group: string, topic: string): Promise<{ readonly text: string; ack(): Promise<void> }>
+  close(): Promise<void>
+}
+
+export const CLOSED = 'closed'
+
+/** How long a request may wait at the broker. */
+export const WAIT_MS = 15_000
+
+export class Refused extends Error {
+  readonly code: number | string
+
+  constructor(code: number | string | undefined, reason: unknown = '') {
+    super(`refused with ${code}: ${reason}`)
+    this.code = code ?? CLOSED
+  }
+}
+
+/** For a request that has ended without a response. */
+export function closed(error: unknown): never {
+  throw new Refused(CLOSED, error)
+}
+
+export function dial(address: string): Promise<Connection> {
+  return new RealNet(new FaultLog()).connect(endpointOf(address), WAIT_MS)
+}

@@ -1,0 +1,8 @@
+import type { Driver } from './driver.ts'
+import { grpc } from './grpc.ts'
+import { kafka } from './kafka.ts'
+import { line } from './line.ts'
+import { rocketmq } from './rocketmq.ts'
+
+/** A new protocol adds its driver here. */
+export const drivers: readonly Driver[] = [rocketmq, grpc, kafka, line]
