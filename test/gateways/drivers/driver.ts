@@ -18,7 +18,8 @@ export interface Driver {
 /** One connection, for topics with one queue. It repeats no request, and its methods reject with `Refused`. */
 export interface Client {
   createTopic(topic: string): Promise<void>
-  send(topic: string, text: string): Promise<void>
+  /** @param waitMs for a protocol whose sends wait for their quota. Default: `WAIT_MS` */
+  send(topic: string, text: string, waitMs?: number): Promise<void>
   /** Waits for the first message that the group has not acknowledged. */
   receive(group: string, topic: string): Promise<{ readonly text: string; ack(): Promise<void> }>
   close(): Promise<void>

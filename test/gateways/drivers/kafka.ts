@@ -26,9 +26,8 @@ export const kafka: Driver = {
       async createTopic(name) {
         checked((await ask(CreateTopics, { topics: [{ name, partitionCount: 1, replicationFactor: -1 }] })).topics[0])
       },
-      async send(topic, text) {
-        // this timeout limits only the wait for a quota
-        const request = produceOf(topic, [batchOf([text], { baseTimeMs: Date.now() })], { timeoutMs: 10 })
+      async send(topic, text, timeoutMs = WAIT_MS) {
+        const request = produceOf(topic, [batchOf([text], { baseTimeMs: Date.now() })], { timeoutMs })
         checked((await ask(PRODUCE, request)).topics[0]?.partitions[0])
       },
       async receive(groupId, name) {

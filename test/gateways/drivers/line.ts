@@ -1,7 +1,4 @@
-import { once } from 'node:events'
-import { connect } from 'node:net'
-import { endpointOf } from '#ternmq/base/written/address.ts'
-import { LineClient } from '../line-client.ts'
+import { connectLine } from '../line-client.ts'
 import { CLOSED, type Driver, Refused } from './driver.ts'
 
 export const line: Driver = {
@@ -10,9 +7,7 @@ export const line: Driver = {
   creation: { request: 'LINE_CREATE', isChange: true },
 
   async connect(address, user) {
-    const socket = connect(endpointOf(address))
-    await once(socket, 'connect')
-    const client = new LineClient(socket)
+    const client = await connectLine(address)
     const ask = async (expected: string, ...request: string[]): Promise<string[]> => {
       const [first, ...words] = (await client.ask(...request)).split(' ')
       if (first !== expected) throw new Refused(words[0] ?? (first || CLOSED), words.join(' '))
