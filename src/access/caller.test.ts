@@ -22,7 +22,12 @@ function setUp(claimed?: string) {
   const [clock, quotas, users] = [new VirtualClock(0), new Quotas(), new Map([['alice', ALICE]])]
   const host = { clock, log: { debug() {}, info() {}, warn() {}, error() {} } }
   const access = testAccess({ host, quotas }, { authority: { principal: (name) => users.get(name) } })
-  return { clock, quotas, users, caller: new Caller(access, { address: '10.0.0.1:1', ip: '10.0.0.1', claimed }) }
+  return {
+    clock,
+    quotas,
+    users,
+    caller: new Caller(access, { address: '10.0.0.1:1', ip: '10.0.0.1', claimed }),
+  }
 }
 
 describe('Caller', () => {
@@ -61,7 +66,8 @@ describe('Caller', () => {
     caller.admitSend({}, 2, 0)
     const ends: unknown[] = []
     const ended: QuotaWait['ended'] = (error) => ends.push(error?.kind ?? clock.nowMs())
-    const wait = (pauseMs: QuotaWait['pauseMs']) => caller.awaitQuota({ direction: 'send', uses: [{}], pauseMs, ended })
+    const wait = (pauseMs: QuotaWait['pauseMs']) =>
+      caller.awaitQuota({ direction: 'send', uses: [{}], pauseMs, ended })
     const releases = [wait(() => undefined), wait(() => 500), wait((waitMs) => waitMs)]
     releases[1]?.()
     await clock.advance(5000)

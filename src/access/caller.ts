@@ -147,7 +147,10 @@ export class Caller {
     const { host, quotas } = this.#control
     if (!quotas?.has(direction)) return 0
     const nowMs = host.clock.monoMs()
-    return uses.reduce((ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(direction, use), nowMs)), 0)
+    return uses.reduce(
+      (ms, use) => Math.max(ms, quotas.waitMs(direction, this.#subjectOf(direction, use), nowMs)),
+      0,
+    )
   }
 
   /** @returns a function that ends the wait at once, without an error */
@@ -192,12 +195,17 @@ export class Caller {
    * @param kind `messages`: repeats are counted in one entry. The `changes` of users also go to the process's log
    * @param logged describes the request there
    */
-  audit(entry: AuditedRequest, kind: 'changes' | 'messages', logged: object = { subject: entry.subject }): void {
+  audit(
+    entry: AuditedRequest,
+    kind: 'changes' | 'messages',
+    logged: object = { subject: entry.subject },
+  ): void {
     const { auditLog, host, protocol } = this.#control
     const { address: peer, claimed, ip: address, via = protocol } = this.#source
     const { outcome, request, subject } = entry
     const { user } = this
-    const details = claimed === undefined ? entry.details : `${entry.details} claimedAddress=${claimed}`.trimStart()
+    const details =
+      claimed === undefined ? entry.details : `${entry.details} claimedAddress=${claimed}`.trimStart()
     auditLog.add({ user: user ?? '', address, via, request, subject, details, outcome }, kind)
     if (kind === 'changes' && user !== undefined && outcome !== 'refused')
       host.log.info({ user, request, ...logged, peer, address, outcome }, 'audit')

@@ -5,7 +5,11 @@ import type { Authority, Principal } from '../auth/authority.ts'
 export const WRONG_CREDENTIALS = 'the user name or the password is wrong'
 
 /** Returns the user if the password is right. An unknown user takes the same time. */
-export function userWithPassword(authority: Authority, name: string, password: string): Principal | undefined {
+export function userWithPassword(
+  authority: Authority,
+  name: string,
+  password: string,
+): Principal | undefined {
   const principal = authority.principal(name)
   return isSameSecret(password, principal?.secret ?? '') ? principal : undefined
 }

@@ -1,5 +1,5 @@
-import { onCluster } from '../auth/requests/rights.ts'
 import { asLocalChange, asQuery, type Declarations } from '../auth/requests/declaration.ts'
+import { onCluster } from '../auth/requests/rights.ts'
 import { encodeKvTable } from '../protocol/body/kv-table.ts'
 import type { HandlerFamily, Response } from '../protocol/frame/request.ts'
 import { RequestCode } from '../protocol/frame/request-code.ts'

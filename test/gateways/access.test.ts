@@ -24,10 +24,15 @@ async function start(t: TestContext, driver: Driver, quotas = '') {
   const { admin } = await system.client(ROOT)
   const ask = (code: number, extFields: Record<string, string>, body: object = {}) =>
     admin.ask(system.addressOf('rocketmq'), { code, extFields, body: Buffer.from(JSON.stringify(body)) })
-  const entries = ['Topic:orders', 'Topic:new', 'Group:billing'].map((resource) => ({ resource, actions: ['All'], decision: 'Allow' }))
+  const entries = ['Topic:orders', 'Topic:new', 'Group:billing'].map((resource) => ({
+    resource,
+    actions: ['All'],
+    decision: 'Allow',
+  }))
   await ask(RequestCode.AUTH_CREATE_USER, { username: 'alice' }, { password: ALICE.secretKey })
   await ask(RequestCode.AUTH_CREATE_ACL, { subject: 'User:alice' }, { policies: [{ entries }] })
-  for (const topic of ['orders', 'secret']) broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
+  for (const topic of ['orders', 'secret'])
+    broker.topics.put(topicConfig(topic, { readQueueNums: 1, writeQueueNums: 1 }))
   broker.groups.put(subscriptionGroupConfig('billing'))
   const connect = async (user?: typeof ALICE) => {
     const client = await driver.connect(system.addressOf(driver.protocol), user)
@@ -84,7 +89,9 @@ for (const driver of drivers) {
       assert.ok(broker.topics.get('new') && !broker.topics.get('other'))
       const entriesOf = async (part: AuditPart): Promise<string[]> => {
         const { body } = await ask(RequestCode.TERN_GET_AUDIT_LOG, { part, max: '10', user: 'alice' })
-        return decodeAuditPage(body).entries.map((each) => `${each.address} ${each.request} ${each.subject} ${each.outcome}`)
+        return decodeAuditPage(body).entries.map(
+          (each) => `${each.address} ${each.request} ${each.subject} ${each.outcome}`,
+        )
       }
       const sender = `127.0.0.1 ${creation.request}`
       assert.deepEqual(await entriesOf('changes'), creation.isChange ? [`${sender} Topic:new ok`] : [])
@@ -117,7 +124,11 @@ describe('the gateways of a Raft leader', () => {
     // the requests end when the leader steps down
     await Promise.all(Object.entries(changes).map(([what, change]) => assert.rejects(change, Refused, what)))
     for (const { protocol } of drivers)
-      assert.equal(broker.offsets.find(protocol, protocol)?.get(0), 2, `the leader has applied the ack of ${protocol}`)
+      assert.equal(
+        broker.offsets.find(protocol, protocol)?.get(0),
+        2,
+        `the leader has applied the ack of ${protocol}`,
+      )
     group.heal()
   })
 })

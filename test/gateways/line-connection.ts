@@ -64,7 +64,8 @@ export class LineConnection extends PeerConnection {
     receive: {
       permissions: consuming,
       handle: ([group = '', topic = '']) => {
-        if (this.#caller.quotaWaitMs('pull', [{ group, topic }]) > 0) throw new MqError('busy', 'quota exceeded')
+        if (this.#caller.quotaWaitMs('pull', [{ group, topic }]) > 0)
+          throw new MqError('busy', 'quota exceeded')
         this.#consumer.receive(group, topic)
       },
     },
@@ -77,7 +78,10 @@ export class LineConnection extends PeerConnection {
     },
   }
 
-  constructor({ access, broker }: { readonly access: AccessControl; readonly broker: Broker }, link: PeerLink) {
+  constructor(
+    { access, broker }: { readonly access: AccessControl; readonly broker: Broker },
+    link: PeerLink,
+  ) {
     super(link)
     this.#access = access
     this.#broker = broker
@@ -98,7 +102,10 @@ export class LineConnection extends PeerConnection {
     const end = this.#text.indexOf('\n')
     if (end < 0 && this.#text.length > 65_536) throw new MqError('badFrame', 'the line is too long')
     if (end < 0) return false
-    const [name = '', ...words] = Buffer.from(this.#text.slice(0, end), 'latin1').toString().trimEnd().split(' ')
+    const [name = '', ...words] = Buffer.from(this.#text.slice(0, end), 'latin1')
+      .toString()
+      .trimEnd()
+      .split(' ')
     this.#text = this.#text.slice(end + 1)
     const verb = Object.hasOwn(this.#verbs, name) ? this.#verbs[name] : undefined
     if (verb) this.#handle(name, verb, words)

@@ -51,7 +51,11 @@ export class LineConsumer {
       }
     }
     this.#join(group, topic, again)
-    const queues = Array.from({ length }, (_, queueId) => ({ topic, brokerName: settings.brokerName, queueId }))
+    const queues = Array.from({ length }, (_, queueId) => ({
+      topic,
+      brokerName: settings.brokerName,
+      queueId,
+    }))
     const clientIds = clients.consumerGroup(group)?.clientIds ?? [clientId]
     const own = allocateAveragely({ clientId, queues, clientIds })
     const others = queues.filter((queue) => !own.includes(queue))
@@ -60,7 +64,16 @@ export class LineConsumer {
     if (locked.length < own.length) this.#retry = host.clock.after(LOCK_RETRY_MS, again)
     for (const { queueId } of locked) {
       const queueOffset = Math.max(offsets.find(group, topic)?.get(queueId) ?? 0, 0)
-      const pull = { ...PLAIN_PULL, topic, queueId, queueOffset, connectionId, group, countMax: 1, bytesMax: 1 }
+      const pull = {
+        ...PLAIN_PULL,
+        topic,
+        queueId,
+        queueOffset,
+        connectionId,
+        group,
+        countMax: 1,
+        bytesMax: 1,
+      }
       if (round === this.#round) pulls.pull(pull, 60_000, this.#waiter(round))
     }
   }
@@ -74,7 +87,14 @@ export class LineConsumer {
   #join(groupName: string, topic: string, groupChanged: () => void): void {
     const [clientId, peer] = [this.#clientId, this.#peer]
     const channel = { protocol: 'line', groupChanged, checkTransaction() {}, close: () => peer.destroy() }
-    const client = { clientId, connectionId: peer.id, address: peer.address, language: OTHER, version: 0, channel }
+    const client = {
+      clientId,
+      connectionId: peer.id,
+      address: peer.address,
+      language: OTHER,
+      version: 0,
+      channel,
+    }
     const all = parseTagExpression(SUBSCRIBE_ALL)
     const consumer = {
       groupName,

@@ -1,7 +1,7 @@
-import { LineConnection } from './line-connection.ts'
 import type { Connection } from '#ternmq/base/host.ts'
 import type { Gateway, GatewayContext } from '#ternmq/gateways/contract/gateway.ts'
 import { ConnectionServer } from '#ternmq/transport/connection-server.ts'
+import { LineConnection } from './line-connection.ts'
 
 /** Example of a gateway with a small protocol, which runs next to RocketMQ's. */
 export class LineGateway implements Gateway {

@@ -1,7 +1,5 @@
 // The permissions for requests whose bodies name topics and groups. They read a body as its handler does.
 
-import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
-import type { Access } from '../policy.ts'
 import { pushAll } from '../../base/lists.ts'
 import { forEachInSteps, mapInSteps, type Steps } from '../../base/steps.ts'
 import { readingBatchAcks } from '../../protocol/body/batch-ack.ts'
@@ -16,6 +14,8 @@ import {
   readingSubscriptionGroupList,
 } from '../../protocol/model/subscription-group-config.ts'
 import { readingTopicConfigList } from '../../protocol/model/topic-config.ts'
+import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
+import type { Access } from '../policy.ts'
 
 export function* heartbeatAccesses(body: Buffer): Steps<Access[]> {
   const accesses: Access[] = []

@@ -1,11 +1,11 @@
 // The rights that RocketMQ requests declare. They follow DefaultAuthorizationContextBuilder and the annotations of 5.x
 // headers, but are stricter where RocketMQ allows every user: for requests without fields, or with a message's offset.
 
-import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
-import type { Access, Action } from '../policy.ts'
 import { pushAll } from '../../base/lists.ts'
 import type { Steps } from '../../base/steps.ts'
 import { isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
+import { consumingAccess, groupAccess, topicAccess } from '../accesses.ts'
+import type { Access, Action } from '../policy.ts'
 
 /** Input for computing the right to a request: the same fields that its handler reads. */
 export interface RightsRequest {

@@ -1,4 +1,4 @@
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { waitUntil } from '../../base/wait-until.ts'

@@ -184,7 +184,14 @@ export class Listeners implements ClientPorts, GroupState {
     const { broker, cluster } = this.#opened
     const { auditLog, authority, budget, turn } = this.#parts
     const { host, quotas } = broker
-    const access = new AccessControl({ protocol: port.protocol.name, host, authority, auditLog, quotas, barrier })
+    const access = new AccessControl({
+      protocol: port.protocol.name,
+      host,
+      authority,
+      auditLog,
+      quotas,
+      barrier,
+    })
     port.slot.serve({ broker, cluster, turn, budget, access })
     port.router.tick()
   }

@@ -61,7 +61,12 @@ export class Port implements PortState {
     this.values = listenerValues(listener, settings)
     this.offReason = listener.modeSetting && `${listener.modeSetting} is disabled`
     this.isProxied = group !== undefined && atFollower === 'proxy'
-    const slot = new GatewaySlot({ awaitsCommits: protocol.awaitsCommits ?? false, log: host.log, title, load: () => this.service.load() })
+    const slot = new GatewaySlot({
+      awaitsCommits: protocol.awaitsCommits ?? false,
+      log: host.log,
+      title,
+      load: () => this.service.load(),
+    })
     this.slot = slot
     this.service = protocol.start({ budget, host, management, settings, turn, port: this })
     this.router =

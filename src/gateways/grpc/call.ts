@@ -1,5 +1,5 @@
-import type { GrpcCaller } from './grpc-caller.ts'
 import type { Codec, Draft } from './codec/codec.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
 
 /** A call with one request and one response. One of its methods is called, once. */
 export interface Call {

@@ -1,6 +1,6 @@
-import type { GrpcCaller } from './grpc-caller.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
 import type { BrokerRoute } from './grpc-parts.ts'
 import { isEarlyNodeClient, NODE_JS } from './node-client.ts'
 

@@ -1,5 +1,4 @@
 import { AccessDenied } from '../../access/caller.ts'
-import { GrpcCaller } from './grpc-caller.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Http2Headers, Http2Stream } from '../../transport/http2/http2-connection.ts'
@@ -9,6 +8,7 @@ import { type Codec, decode } from './codec/codec.ts'
 import { Code, type Status } from './codec/generated/definition.ts'
 import { methods, SERVICE, TelemetryCommand } from './codec/generated/service.ts'
 import { ArrivedCall, forward, type RawRequest } from './forwarding.ts'
+import { GrpcCaller } from './grpc-caller.ts'
 import { type GrpcConnection, textOf } from './grpc-connection.ts'
 import type { ForwardedCall, GrpcParts } from './grpc-parts.ts'
 import { refuseForMemory, refuseStream, STREAM_BYTES } from './grpc-stream.ts'
@@ -54,7 +54,8 @@ export class Dispatcher implements TelemetryOwner {
     this.#parts = parts
     const forwardable = entriesOf(messageHandlers(parts))
     this.#forwardable = new Map(forwardable.map(([name, handler]) => [name, this.#serveOf(name, handler)]))
-    for (const [name, handler] of [...forwardable, ...entriesOf(clientHandlers(parts))]) this.#addService(name, handler)
+    for (const [name, handler] of [...forwardable, ...entriesOf(clientHandlers(parts))])
+      this.#addService(name, handler)
   }
 
   /** Begins a call of a client. */
@@ -211,8 +212,14 @@ function admit(caller: GrpcCaller, handler: Handler<unknown, never>, request: un
     caller.admit(handler, request)
   } catch (error) {
     if (handler.lookup !== undefined && error instanceof AccessDenied) {
-      const subject = handler.permissions(request).map(({ resource }) => `${resource.type}:${resource.name}`).join(' ')
-      caller.audit({ request: handler.lookup, subject, details: `(${error.message})`, outcome: 'refused' }, 'messages')
+      const subject = handler
+        .permissions(request)
+        .map(({ resource }) => `${resource.type}:${resource.name}`)
+        .join(' ')
+      caller.audit(
+        { request: handler.lookup, subject, details: `(${error.message})`, outcome: 'refused' },
+        'messages',
+      )
     }
     throw error
   }

@@ -1,8 +1,8 @@
 import type { AccessControl } from '../../access/access-control.ts'
-import { GrpcCaller } from './grpc-caller.ts'
 import type { Call } from './call.ts'
 import { type Codec, type Draft, encode } from './codec/codec.ts'
 import type { Status } from './codec/generated/definition.ts'
+import { GrpcCaller } from './grpc-caller.ts'
 import type { ForwardedCall, GrpcCluster } from './grpc-parts.ts'
 import { StatusOnly } from './stream-call.ts'
 

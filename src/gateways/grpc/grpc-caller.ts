@@ -1,4 +1,3 @@
-import type { GrpcCaller } from './grpc-caller.ts'
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { AccessControl } from '../../access/access-control.ts'
 import { Caller } from '../../access/caller.ts'

@@ -1,5 +1,4 @@
 import type { AccessControl } from '../../access/access-control.ts'
-import { GrpcCaller, type Signature } from './grpc-caller.ts'
 import { checkClientId } from '../../broker/clients/client-registry.ts'
 import {
   Http2Connection,
@@ -9,6 +8,7 @@ import {
 } from '../../transport/http2/http2-connection.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
 import { Code } from './codec/generated/definition.ts'
+import { GrpcCaller, type Signature } from './grpc-caller.ts'
 import { Refusal } from './status.ts'
 
 /** What a connection needs of its gateway. */

@@ -1,4 +1,3 @@
-import type { GrpcCaller } from './grpc-caller.ts'
 import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
@@ -19,6 +18,7 @@ import {
   type QueryRouteRequest,
   QueryRouteResponse,
 } from './codec/generated/service.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
 import type { BrokerRoute, GrpcCluster } from './grpc-parts.ts'
 import { groupOf, missingTopic, topicOf } from './names.ts'
 import { acceptedTypesOf } from './send/message-types.ts'

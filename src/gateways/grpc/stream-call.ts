@@ -1,11 +1,11 @@
 import type { Operation } from '../../access/operation.ts'
-import type { GrpcCaller } from './grpc-caller.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../transport/http2/http2-connection.ts'
 import type { Call } from './call.ts'
 import { type Codec, type Draft, encodeFramed } from './codec/codec.ts'
 import type { Status } from './codec/generated/definition.ts'
 import { HeartbeatResponse } from './codec/generated/service.ts'
+import type { GrpcCaller } from './grpc-caller.ts'
 import { GrpcStream } from './grpc-stream.ts'
 import { GrpcStatus } from './status.ts'
 

@@ -1,6 +1,6 @@
-import type { AuditItem } from './audit/audit-items.ts'
 import type { Operation } from '../../access/operation.ts'
 import type { Access, Action } from '../../auth/policy.ts'
+import type { AuditItem } from './audit/audit-items.ts'
 import type { Api } from './codec/api.ts'
 import type { Draft } from './codec/schema.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
@@ -37,7 +37,9 @@ export interface Handler<Request, Response> extends Operation<Request> {
   /** Unless it is `any`, only the master or leader handles the call. */
   readonly role: Role
   /** Returns the parts of a change with their outcomes. `none` for reads, and for the work of applications. */
-  readonly audit: ((request: Request, response: Draft<Response>, clientId: string) => readonly AuditItem[]) | 'none'
+  readonly audit:
+    | ((request: Request, response: Draft<Response>, clientId: string) => readonly AuditItem[])
+    | 'none'
   /** Whether the audit log counts repeats in one entry. Default: false. */
   readonly isRepeated?: boolean
   /** Whether it need not wait for earlier calls of the same kind. Default: false. */

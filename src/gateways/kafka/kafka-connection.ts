@@ -1,5 +1,5 @@
-import { Caller } from '../../access/caller.ts'
 import type { AccessControl } from '../../access/access-control.ts'
+import { Caller } from '../../access/caller.ts'
 import type { Principal } from '../../auth/authority.ts'
 import { keptBytes } from '../../base/own-memory.ts'
 import { PeerConnection } from '../../transport/peer-connection.ts'
@@ -50,7 +50,12 @@ export class KafkaConnection extends PeerConnection {
    * @param onOpened called before anything is read
    * @param user one that has logged in at another broker
    */
-  constructor(link: PeerLink, sink: RequestSink, onOpened: (connection: KafkaConnection) => void, user?: Principal) {
+  constructor(
+    link: PeerLink,
+    sink: RequestSink,
+    onOpened: (connection: KafkaConnection) => void,
+    user?: Principal,
+  ) {
     super(link)
     this.#link = link
     this.#sink = sink

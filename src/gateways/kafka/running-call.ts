@@ -1,7 +1,7 @@
-import { auditCall } from './audit/call-audit.ts'
 import { topicAccess } from '../../auth/accesses.ts'
 import type { Access, Action } from '../../auth/policy.ts'
 import { MqError } from '../../base/errors.ts'
+import { auditCall } from './audit/call-audit.ts'
 import type { AnyHandler, Call } from './call.ts'
 import { type CallHeader, writeResponse } from './codec/api.ts'
 import type { Draft } from './codec/schema.ts'

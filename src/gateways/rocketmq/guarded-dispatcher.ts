@@ -34,6 +34,9 @@ export class GuardedDispatcher extends RequestDispatcher {
   protected override checkNew(code: number): void {
     super.checkNew(code)
     if (!isSupported(code))
-      throw new MqError('internal', `request code ${code} has no declaration beside its handler: see requests.ts`)
+      throw new MqError(
+        'internal',
+        `request code ${code} has no declaration beside its handler: see requests.ts`,
+      )
   }
 }

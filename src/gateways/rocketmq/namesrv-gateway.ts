@@ -1,4 +1,3 @@
-import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Endpoint, Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -7,6 +6,7 @@ import type { HandlerFamily } from '../../protocol/frame/request.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
 import type { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
+import { GuardedDispatcher, type GuardParts } from './guarded-dispatcher.ts'
 
 /** A NameServer has no messages. */
 const topicOfRecord = (): undefined => undefined

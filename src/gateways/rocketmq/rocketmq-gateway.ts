@@ -2,10 +2,10 @@ import type { Connection } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { RemotingServer } from '../../remoting/remoting-server.ts'
-import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
+import type { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { Gateway } from '../contract/gateway.ts'
 import type { BrokerConfigPort } from '../contract/management.ts'
@@ -29,9 +29,9 @@ import { batchAckHandlers, popAckHandlers } from './consume/ack-requests.ts'
 import { GroupStarts } from './consume/group-starts.ts'
 import { lockHandlers } from './consume/locks.ts'
 import { consumerOffsetHandlers, queueOffsetHandlers } from './consume/offsets.ts'
+import { popHandlers } from './consume/pop.ts'
 import { popNotificationHandlers } from './consume/pop-polling.ts'
 import { popQueryHandlers } from './consume/pop-queries.ts'
-import { popHandlers } from './consume/pop.ts'
 import { pullHandlers } from './consume/pull.ts'
 import { retryHandlers } from './consume/retry.ts'
 import { StartEnds } from './consume/start-ends.ts'
@@ -43,8 +43,8 @@ import { declarationOf } from './requests.ts'
 import { endTransactionHandlers, transactionHandlers } from './send/end-transaction.ts'
 import { recallHandlers } from './send/recall.ts'
 import { replyHandlers } from './send/replies.ts'
-import { sendErrorFields, SendResponseWriter } from './send/send-responses.ts'
 import { sendHandlers } from './send/send.ts'
+import { SendResponseWriter, sendErrorFields } from './send/send-responses.ts'
 import { StaticTopics } from './static-topics/static-topics.ts'
 
 /** Send requests. Their error responses have additional fields. */
@@ -87,7 +87,8 @@ export class RocketmqGateway implements Gateway {
       clusterName: broker.settings.brokerClusterName,
       topicOfRecord: (physicalOffset) => broker.messages.topicAt(physicalOffset),
     })
-    if (broker.settings.isSlave && !parts.memberPort) this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
+    if (broker.settings.isSlave && !parts.memberPort)
+      this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
     this.#dispatcher.longRequests = broker.longRequests
     this.#server = new RemotingServer({
       clock,

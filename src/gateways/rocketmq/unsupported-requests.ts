@@ -1,5 +1,5 @@
-import { forbidden, onCluster } from '../../auth/requests/rights.ts'
 import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
+import { forbidden, onCluster } from '../../auth/requests/rights.ts'
 
 /**
  * Requests without a handler. Their rights are checked and their attempts are audited before they are refused.

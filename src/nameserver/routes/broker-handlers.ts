@@ -1,5 +1,5 @@
-import { onCluster } from '../../auth/requests/rights.ts'
 import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
+import { onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { encodeBrokerMemberGroup, encodeClusterInfo } from '../../protocol/body/cluster-info.ts'

@@ -1,5 +1,5 @@
-import { toSeeRoute } from '../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../auth/requests/declaration.ts'
+import { toSeeRoute } from '../../auth/requests/rights.ts'
 import {
   encodeTopicRouteData,
   type JsonDialect,

@@ -1,5 +1,5 @@
-import { onCluster } from '../../auth/requests/rights.ts'
 import { asLocalChange, asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
+import { onCluster } from '../../auth/requests/rights.ts'
 import type { Clock, Logger } from '../../base/host.ts'
 import { SparseLog } from '../../base/sparse-log.ts'
 import { WorkSlices } from '../../base/work-slices.ts'

@@ -39,8 +39,18 @@ export function makeNamesrvGateway({
       ...(config.values.authenticationEnabled && !hasBroker && { [OWN_USERS_SETTING]: 'true' }),
     },
   })
-  const access = new AccessControl({ protocol: 'rocketmq', host, authority: auth.authority, auditLog: histories.namesrvAudit, quotas: undefined })
-  const guard = { access, sources: new Sources(auth.originKey), showsSetting: (name: string): boolean => config.isShown(name) }
+  const access = new AccessControl({
+    protocol: 'rocketmq',
+    host,
+    authority: auth.authority,
+    auditLog: histories.namesrvAudit,
+    quotas: undefined,
+  })
+  const guard = {
+    access,
+    sources: new Sources(auth.originKey),
+    showsSetting: (name: string): boolean => config.isShown(name),
+  }
   const namesrv = new NamesrvGateway(nameServer, { guard, host, turn, budget, clusterName })
   if (auth.authority) namesrv.add(auth.handlers)
   return namesrv

@@ -15,7 +15,8 @@ export const grpc: Driver = {
     const client = new TestGrpcClient(await dial(address), user && signedBy(user.accessKey, user.secretKey))
     return {
       createTopic: async (name) => client.ask('QueryRoute', { topic: { name } }).then(check, closed),
-      send: async (topic, text) => client.ask('SendMessage', { messages: [message(topic, text)] }).then(check, closed),
+      send: async (topic, text) =>
+        client.ask('SendMessage', { messages: [message(topic, text)] }).then(check, closed),
       async receive(group, topic) {
         const request = receiveRequest(group, topic, { batchSize: 1, longPollingTimeout: timeOf(WAIT_MS) })
         const call = await client.post('ReceiveMessage', request).ended

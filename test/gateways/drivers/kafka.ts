@@ -12,7 +12,11 @@ import { CLOSED, closed, type Driver, dial, Refused, WAIT_MS } from './driver.ts
 
 export const kafka: Driver = {
   protocol: 'kafka',
-  codes: { noPermission: ErrorCode.TOPIC_AUTHORIZATION_FAILED, deletedUser: CLOSED, quota: ErrorCode.REQUEST_TIMED_OUT },
+  codes: {
+    noPermission: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    deletedUser: CLOSED,
+    quota: ErrorCode.REQUEST_TIMED_OUT,
+  },
   creation: { request: 'KAFKA_CREATE_TOPICS', isChange: true },
 
   async connect(address, user) {
@@ -20,11 +24,16 @@ export const kafka: Driver = {
     const ask: TestKafkaClient['ask'] = (...given) => client.ask(...given).catch(closed)
     if (user) {
       checked(await ask(SaslHandshake, { mechanism: 'PLAIN' }))
-      checked(await ask(SaslAuthenticate, { authBytes: Buffer.from(`\0${user.accessKey}\0${user.secretKey}`) }))
+      checked(
+        await ask(SaslAuthenticate, { authBytes: Buffer.from(`\0${user.accessKey}\0${user.secretKey}`) }),
+      )
     }
     return {
       async createTopic(name) {
-        checked((await ask(CreateTopics, { topics: [{ name, partitionCount: 1, replicationFactor: -1 }] })).topics[0])
+        checked(
+          (await ask(CreateTopics, { topics: [{ name, partitionCount: 1, replicationFactor: -1 }] }))
+            .topics[0],
+        )
       },
       async send(topic, text, timeoutMs = WAIT_MS) {
         const request = produceOf(topic, [batchOf([text], { baseTimeMs: Date.now() })], { timeoutMs })
@@ -37,7 +46,8 @@ export const kafka: Driver = {
         const [record] = fetchedRecords(checked(partitionsOf(fetched)[0]))
         if (!record) throw new Refused(ErrorCode.NONE, 'no record')
         const topics = [{ name, partitions: [{ partition: 0, offset: record.offset + 1 }] }]
-        const ack = async () => void checked((await ask(OffsetCommit, { groupId, topics })).topics[0]?.partitions[0])
+        const ack = async () =>
+          void checked((await ask(OffsetCommit, { groupId, topics })).topics[0]?.partitions[0])
         return { text: String(record.value), ack }
       },
       close: async () => client.close(),

@@ -33,15 +33,24 @@ export const rocketmq: Driver = {
     const client = new RemotingClient({ clock, log, net, dispatcher, signer, turn: new Turn(clock) })
     const connection = await client.connection(address)
     const ask = async (code: number, fields: Record<string, string | number>, text = '') => {
-      const extFields = Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, String(value)]))
-      const response = await connection.invoke({ code, extFields, body: Buffer.from(text) }, 2 * WAIT_MS).catch(closed)
+      const extFields = Object.fromEntries(
+        Object.entries(fields).map(([name, value]) => [name, String(value)]),
+      )
+      const response = await connection
+        .invoke({ code, extFields, body: Buffer.from(text) }, 2 * WAIT_MS)
+        .catch(closed)
       const isNewGroup = code === RequestCode.QUERY_CONSUMER_OFFSET && response.code === QUERY_NOT_FOUND
       if (response.code !== SUCCESS && !isNewGroup) throw new Refused(response.code, response.remark)
       return response
     }
     return {
       async createTopic(topic) {
-        await ask(RequestCode.UPDATE_AND_CREATE_TOPIC, { topic, readQueueNums: 1, writeQueueNums: 1, perm: 6 })
+        await ask(RequestCode.UPDATE_AND_CREATE_TOPIC, {
+          topic,
+          readQueueNums: 1,
+          writeQueueNums: 1,
+          perm: 6,
+        })
       },
       async send(topic, text) {
         await ask(RequestCode.SEND_MESSAGE, { ...SEND, topic, queueId: 0, bornTimestamp: Date.now() }, text)
@@ -52,7 +61,10 @@ export const rocketmq: Driver = {
         const pulled = await ask(RequestCode.PULL_MESSAGE, { ...PULL, ...queue, queueOffset: offset })
         const { body, queueOffset } = decodeMessages(pulled.body, assert.fail)[0] ?? assert.fail('no message')
         const commit = { ...queue, commitOffset: queueOffset + 1 }
-        return { text: body.toString(), ack: async () => void (await ask(RequestCode.UPDATE_CONSUMER_OFFSET, commit)) }
+        return {
+          text: body.toString(),
+          ack: async () => void (await ask(RequestCode.UPDATE_CONSUMER_OFFSET, commit)),
+        }
       },
       close: () => client.close(),
     }

@@ -1,4 +1,3 @@
-import type { GrpcCaller } from '../grpc-caller.ts'
 import type { Timer } from '../../../base/host.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Steps } from '../../../base/steps.ts'
@@ -10,6 +9,7 @@ import type { SubscriptionData } from '../../../protocol/model/subscription-data
 import type { Http2Connection } from '../../../transport/http2/http2-connection.ts'
 import { decode, encode } from '../codec/codec.ts'
 import { ClientType, Code, Language, Settings } from '../codec/generated/definition.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 import { groupOf, topicOf } from '../names.ts'
 import { subscriptionOf } from '../receive/filters.ts'

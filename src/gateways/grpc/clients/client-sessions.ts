@@ -1,4 +1,3 @@
-import type { GrpcCaller } from '../grpc-caller.ts'
 import { SetTable } from '../../../base/set-table.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
@@ -6,6 +5,7 @@ import { type Http2Connection, STREAMS_MAX } from '../../../transport/http2/http
 import { NO_BYTES } from '../codec/codec.ts'
 import { ClientType, Code, type Settings } from '../codec/generated/definition.ts'
 import type { HeartbeatRequest, TelemetryCommand } from '../codec/generated/service.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { groupOf } from '../names.ts'
 import { OK, Refusal } from '../status.ts'
 import { StatusOnly, type StreamCall } from '../stream-call.ts'

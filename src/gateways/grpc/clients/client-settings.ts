@@ -5,9 +5,9 @@ import { Language, type Settings } from '../codec/generated/definition.ts'
 import { timeOf } from '../codec/times.ts'
 import type { GrpcSettings } from '../grpc-parts.ts'
 import { isEarlyNodeClient } from '../node-client.ts'
+import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from '../receive/backoff.ts'
 import { POLLING_MS_MAX } from '../receive/polling-time.ts'
 import { BATCH_SIZE_MAX } from '../receive/receive.ts'
-import { backoffOf, earlyNodePolicyOf, retryPolicyOf } from '../receive/backoff.ts'
 
 /** Both as in RocketMQ. */
 const PRODUCER_POLICY = retryPolicyOf({ initial: 10, max: 1000, multiplier: 2 }, 3)

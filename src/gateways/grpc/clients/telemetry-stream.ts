@@ -1,9 +1,9 @@
-import type { GrpcCaller } from '../grpc-caller.ts'
 import { keptBytes } from '../../../base/own-memory.ts'
 import type { Http2Connection, Http2Stream } from '../../../transport/http2/http2-connection.ts'
 import { type Draft, encodeFramed, NO_BYTES } from '../codec/codec.ts'
 import { Code, type Status } from '../codec/generated/definition.ts'
 import { TelemetryCommand } from '../codec/generated/service.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { GrpcStream } from '../grpc-stream.ts'
 import { GrpcStatus } from '../status.ts'
 

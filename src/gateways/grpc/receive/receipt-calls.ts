@@ -1,11 +1,9 @@
-import type { GrpcCaller } from '../grpc-caller.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { type PopHandle, popHandleText } from '../../../protocol/message/pop-handle.ts'
 import { delayMsOf } from '../../../protocol/model/retry-backoff.ts'
 import type { Call } from '../call.ts'
-import { backoffOf } from './backoff.ts'
 import { Code, type Resource, type Status } from '../codec/generated/definition.ts'
 import {
   type AckMessageRequest,
@@ -15,10 +13,12 @@ import {
   type ForwardMessageToDeadLetterQueueRequest,
 } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
 import { groupOf, topicOf } from '../names.ts'
 import { isEarlyNodeClient } from '../node-client.ts'
 import { commonStatus, OK, Refusal, statusOf } from '../status.ts'
 import { StatusOnly } from '../stream-call.ts'
+import { backoffOf } from './backoff.ts'
 import { checkInvisibleTime, heldMessageOf, INVISIBLE_MS_MAX, parseReceiptHandle } from './receipt-handle.ts'
 import type { HeldDelivery, ReceiptRenewal } from './receipt-renewal.ts'
 

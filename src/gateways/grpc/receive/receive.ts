@@ -1,4 +1,3 @@
-import type { GrpcCaller } from '../grpc-caller.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { SetTable } from '../../../base/set-table.ts'
@@ -10,6 +9,7 @@ import type { Http2Connection } from '../../../transport/http2/http2-connection.
 import { Code } from '../codec/generated/definition.ts'
 import type { ReceiveMessageRequest } from '../codec/generated/service.ts'
 import { msOf } from '../codec/times.ts'
+import type { GrpcCaller } from '../grpc-caller.ts'
 import type { GrpcParts } from '../grpc-parts.ts'
 import { groupOf, missingTopic, topicOf } from '../names.ts'
 import type { Routes } from '../routes.ts'

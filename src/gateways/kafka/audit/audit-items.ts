@@ -30,7 +30,9 @@ export function configText({ name, value }: Config, sign = '='): string {
   return value === null ? `-${name}` : name + sign + value
 }
 
-export function offsetsText(partitions: readonly { readonly partition: number; readonly offset: number }[]): string {
+export function offsetsText(
+  partitions: readonly { readonly partition: number; readonly offset: number }[],
+): string {
   return `offsets=${partitions.map(({ offset, partition }) => `${partition}:${offset}`).join()}`
 }
 

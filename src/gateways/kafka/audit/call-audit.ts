@@ -1,7 +1,7 @@
-import type { Draft } from '../codec/schema.ts'
 import type { AnyHandler, Caller } from '../call.ts'
 import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
-import { type AuditItem } from './audit-items.ts'
+import type { Draft } from '../codec/schema.ts'
+import type { AuditItem } from './audit-items.ts'
 
 /** The client repeats such a call at the leader, which logs it. */
 const REDIRECTIONS: ReadonlySet<number> = new Set([
@@ -14,7 +14,12 @@ const REDIRECTIONS: ReadonlySet<number> = new Set([
 const ITEMS_SHOWN_MAX = 500
 
 /** Writes a call to the audit log as its handler declares: one entry for each outcome of its parts. */
-export function auditCall({ api, audit, isRepeated }: AnyHandler, request: unknown, response: Draft<unknown>, { clientId, connection }: Caller): void {
+export function auditCall(
+  { api, audit, isRepeated }: AnyHandler,
+  request: unknown,
+  response: Draft<unknown>,
+  { clientId, connection }: Caller,
+): void {
   if (audit === 'none') return
   const name = `KAFKA${api.name.replace(/[A-Z]/g, '_$&').toUpperCase()}`
   for (const [code, items] of byErrorCode(audit(request, response, clientId))) {

@@ -1,9 +1,9 @@
-import { groupSubject } from '../audit/audit-items.ts'
 import { groupAccess } from '../../../auth/accesses.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
 import { isRetryTopic, isSystemGroup } from '../../../protocol/model/names.ts'
+import { groupSubject } from '../audit/audit-items.ts'
 import {
   AclOperation,
   authorizedOperations,
@@ -135,7 +135,7 @@ export function groupAdminHandlers(parts: GatewayParts, coordinator: GroupCoordi
       role: 'coordinator',
       permissions: 'perItem',
       audit: (_, { results = [] }) =>
-    results.map(({ errorCode, groupId = '' }) => ({ subjects: [groupSubject(groupId)], errorCode })),
+        results.map(({ errorCode, groupId = '' }) => ({ subjects: [groupSubject(groupId)], errorCode })),
       handle: async ({ groups }, call) => ({
         results: await admin.each(groups, async (groupId) => ({
           groupId,

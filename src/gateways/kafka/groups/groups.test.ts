@@ -1,6 +1,6 @@
-import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'

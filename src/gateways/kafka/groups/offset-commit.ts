@@ -1,6 +1,6 @@
-import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import type { Action } from '../../../auth/policy.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -135,11 +135,11 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
     role: 'coordinator',
     permissions: 'perItem',
     audit: ({ groupId, topics }, response) =>
-    topics.map(({ name, partitions }, index) => ({
-      subjects: [topicSubject(name), groupSubject(groupId)],
-      errorCode: response.errorCode || errorIn(response.topics?.[index]),
-      details: [`partitions=${partitions.map(({ partition }) => partition).join()}`],
-    })),
+      topics.map(({ name, partitions }, index) => ({
+        subjects: [topicSubject(name), groupSubject(groupId)],
+        errorCode: response.errorCode || errorIn(response.topics?.[index]),
+        details: [`partitions=${partitions.map(({ partition }) => partition).join()}`],
+      })),
     handle: (request, call) => {
       const name = requireGroup(call, request.groupId, ['Delete'])
       if (!groups.get(name)) return { errorCode: ErrorCode.GROUP_ID_NOT_FOUND }

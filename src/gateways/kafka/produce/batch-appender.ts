@@ -10,8 +10,8 @@ import type { GatewayParts } from '../kafka-parts.ts'
 import { RecordWalk } from '../records/record-walk.ts'
 import { StoredForm, storedBytesMax } from '../records/stored-form.ts'
 import { Refusal } from '../refusal.ts'
-import { verifyTransactional } from './verification.ts'
 import type { AdmittedBatch } from './sent-batch.ts'
+import { verifyTransactional } from './verification.ts'
 
 /** Kafka's value for a record without a time. */
 const NO_TIME = -1

@@ -25,7 +25,9 @@ export class SendQuota {
   /** Milliseconds until the quotas allow another request like this one. */
   waitMs(owner: BatchOwner): number {
     const { caller } = owner.call.connection
-    return caller.isLimited('send') ? Math.min(caller.quotaWaitMs('send', this.#usesOf(owner)), WAIT_MS_MAX) : 0
+    return caller.isLimited('send')
+      ? Math.min(caller.quotaWaitMs('send', this.#usesOf(owner)), WAIT_MS_MAX)
+      : 0
   }
 
   /**

@@ -1,9 +1,9 @@
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
-import type { AdmittedBatch } from './sent-batch.ts'
 import { Refusal } from '../refusal.ts'
 import { mayUseId } from '../transactions/coordinator.ts'
+import type { AdmittedBatch } from './sent-batch.ts'
 
 /**
  * Checks that a batch belongs to an open transaction that has its partition. Nothing would end any other one, and

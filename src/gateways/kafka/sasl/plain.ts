@@ -16,8 +16,7 @@ export class PlainLogin implements Login {
       throw new LoginRefused('the message of PLAIN must have a user name and a password')
     checkActsAs(actsAs, user)
     const principal = userWithPassword(this.#authority, user, password)
-    if (!principal)
-      throw new LoginRefused(WRONG_CREDENTIALS)
+    if (!principal) throw new LoginRefused(WRONG_CREDENTIALS)
     return { reply: Buffer.alloc(0), principal }
   }
 }

@@ -1,5 +1,5 @@
-import { WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import { createHash, timingSafeEqual } from 'node:crypto'
+import { WRONG_CREDENTIALS } from '../../../access/passwords.ts'
 import type { Authority } from '../../../auth/authority.ts'
 import type { Random } from '../../../base/host.ts'
 import { checkActsAs, type Login, LoginRefused, type LoginStep } from './mechanism.ts'

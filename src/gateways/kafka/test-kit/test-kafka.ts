@@ -1,7 +1,7 @@
-import type { AccessParts } from '../../../access/access-control.ts'
-import { testAccess } from '../../../access/test-kit/test-access.ts'
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
+import type { AccessParts } from '../../../access/access-control.ts'
+import { testAccess } from '../../../access/test-kit/test-access.ts'
 import type { Listener } from '../../../base/host.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../../../transport/connection-budget.ts'
@@ -53,7 +53,13 @@ export class TestKafka {
       ...(memoryBytesMax && { memoryBytesMax }),
     })
     const { budget, cluster, settings } = this
-    this.gateway = new KafkaGateway(broker, { turn, budget, settings, cluster, access: testAccess(broker, { authority, barrier })})
+    this.gateway = new KafkaGateway(broker, {
+      turn,
+      budget,
+      settings,
+      cluster,
+      access: testAccess(broker, { authority, barrier }),
+    })
   }
 
   /** It is closed after the test. For a restart, close it and open another one with its `test.host`. */

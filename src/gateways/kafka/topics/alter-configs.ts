@@ -1,6 +1,6 @@
-import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
+import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -149,7 +149,11 @@ interface Alteration {
   readonly resources: readonly {
     readonly type: number
     readonly name: string
-    readonly configs: readonly { readonly name: string; readonly value: string | null; readonly operation?: number }[]
+    readonly configs: readonly {
+      readonly name: string
+      readonly value: string | null
+      readonly operation?: number
+    }[]
   }[]
   readonly validateOnly: boolean
 }
@@ -163,6 +167,8 @@ function alteredItems(
   return (validateOnly ? [] : resources).map(({ configs, name, type }, index) => ({
     subjects: type === ResourceType.TOPIC ? [topicSubject(name)] : [],
     errorCode: response.resources?.[index]?.errorCode,
-    details: configs.map(({ name, operation = Operation.SET, value }) => configText({ name, value: operation === Operation.DELETE ? null : value }, SIGNS[operation])),
+    details: configs.map(({ name, operation = Operation.SET, value }) =>
+      configText({ name, value: operation === Operation.DELETE ? null : value }, SIGNS[operation]),
+    ),
   }))
 }

@@ -1,5 +1,5 @@
-import { configText, topicSubject } from '../audit/audit-items.ts'
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
+import { configText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
@@ -105,11 +105,14 @@ export function createTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: ({ topics, validateOnly }, response) =>
-    (validateOnly ? [] : topics).map(({ configs, name, partitionCount }, index) => ({
-      subjects: [topicSubject(name)],
-      errorCode: response.topics?.[index]?.errorCode,
-      details: [...(partitionCount > 0 ? [`partitions=${partitionCount}`] : []), ...configs.map((config) => configText(config))],
-    })),
+      (validateOnly ? [] : topics).map(({ configs, name, partitionCount }, index) => ({
+        subjects: [topicSubject(name)],
+        errorCode: response.topics?.[index]?.errorCode,
+        details: [
+          ...(partitionCount > 0 ? [`partitions=${partitionCount}`] : []),
+          ...configs.map((config) => configText(config)),
+        ],
+      })),
     handle: async ({ topics, validateOnly }, call) => {
       await parts.cluster.lookUp?.(storedTopicsOf(topics.map(({ name }) => name)))
       const results = await resultsOf(parts, topics, (wanted) =>
@@ -127,11 +130,11 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: ({ topics, validateOnly }, response) =>
-    (validateOnly ? [] : topics).map(({ count, name }, index) => ({
-      subjects: [topicSubject(name)],
-      errorCode: response.topics?.[index]?.errorCode,
-      details: [`partitions=${count}`],
-    })),
+      (validateOnly ? [] : topics).map(({ count, name }, index) => ({
+        subjects: [topicSubject(name)],
+        errorCode: response.topics?.[index]?.errorCode,
+        details: [`partitions=${count}`],
+      })),
     handle: async ({ topics, validateOnly }, call) => {
       const errors = await resultsOf(parts, topics, ({ count, name }): undefined => {
         requireRight(call, name, ['Update', 'Create'])

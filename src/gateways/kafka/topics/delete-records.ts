@@ -1,5 +1,5 @@
-import { errorIn, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
+import { errorIn, offsetsText, topicSubject } from '../audit/audit-items.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -41,11 +41,11 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
     role: 'leader',
     permissions: 'perItem',
     audit: ({ topics }, response) =>
-    topics.map(({ name, partitions }, index) => ({
-      subjects: [topicSubject(name)],
-      errorCode: errorIn(response.topics?.[index]),
-      details: [offsetsText(partitions)],
-    })),
+      topics.map(({ name, partitions }, index) => ({
+        subjects: [topicSubject(name)],
+        errorCode: errorIn(response.topics?.[index]),
+        details: [offsetsText(partitions)],
+      })),
     handle: async ({ topics }, call) => {
       const items = topics.flatMap(({ name, partitions }) => partitions.map((each) => ({ name, ...each })))
       // each topic is one line of the journal, however many partitions it has

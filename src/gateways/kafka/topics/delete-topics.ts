@@ -43,7 +43,7 @@ export function deleteTopicsHandler(parts: GatewayParts): AnyHandler {
     role: 'controller',
     permissions: 'perItem',
     audit: (_, { topics = [] }) =>
-    topics.map(({ errorCode, name }) => ({ subjects: name ? [topicSubject(name)] : [], errorCode })),
+      topics.map(({ errorCode, name }) => ({ subjects: name ? [topicSubject(name)] : [], errorCode })),
     handle: async (request, call) => {
       const references = referencesOf(request)
       const names = references.map(nameIn)

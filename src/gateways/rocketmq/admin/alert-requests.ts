@@ -1,5 +1,5 @@
-import { onCluster } from '../../../auth/requests/rights.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Peer } from '../../../base/peer.ts'
 import type { Alerting } from '../../../broker/alerts/alerting.ts'

@@ -1,5 +1,5 @@
-import { onCluster, onTopic, onGroup, both, ifPresent } from '../../../auth/requests/rights.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, ifPresent, onCluster, onGroup, onTopic } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { QueueRange } from '../../../broker/admin/queue-range.ts'
 import { runtimeInfo } from '../../../broker/admin/runtime-info.ts'
@@ -30,7 +30,9 @@ import { dataVersionJson } from '../../../protocol/model/data-version.ts'
 export const brokerInfoRequests = {
   GET_BROKER_RUNTIME_INFO: asQuery(onCluster('Get'), { atMember: 'own' }),
   VIEW_BROKER_STATS_DATA: asQuery(onCluster('Get'), { atMember: 'own' }),
-  QUERY_CONSUME_QUEUE: asQuery(both(onTopic('topic', 'Get'), ifPresent('consumerGroup', onGroup('consumerGroup', 'Get')))),
+  QUERY_CONSUME_QUEUE: asQuery(
+    both(onTopic('topic', 'Get'), ifPresent('consumerGroup', onGroup('consumerGroup', 'Get'))),
+  ),
   CLEAN_EXPIRED_CONSUMEQUEUE: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   DELETE_EXPIRED_COMMITLOG: asLocalChange(onCluster('Update'), { atMember: 'own' }),
   GET_BROKER_HA_STATUS: asQuery(onCluster('Get'), { atMember: 'own' }),

@@ -1,6 +1,6 @@
 import { groupConfigAccesses, groupListAccesses } from '../../../auth/requests/body-rights.ts'
-import { onCluster, onTopic, onGroup, both } from '../../../auth/requests/rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, onCluster, onGroup, onTopic } from '../../../auth/requests/rights.ts'
 import { GroupAdmin } from '../../../broker/admin/group-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { TablePages } from '../../../broker/metadata/metadata-page.ts'
@@ -17,8 +17,8 @@ import {
   subscriptionGroupTableJson,
 } from '../../../protocol/model/subscription-group-config.ts'
 import { inSteps } from '../in-steps.ts'
-import { pageRequestOf } from './page-request.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { pageRequestOf } from './page-request.ts'
 
 export const groupRequests = {
   UPDATE_AND_CREATE_SUBSCRIPTIONGROUP: asChange({ ofBody: groupConfigAccesses }),

@@ -1,5 +1,5 @@
-import { onCluster, onTopic, both } from '../../../auth/requests/rights.ts'
 import { asChange, asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { CommittedRecords } from '../../../broker/import/committed-records.ts'
 import { ImportSearch } from '../../../broker/import/import-search.ts'
@@ -15,8 +15,14 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 export const importRequests = {
   // these concern all groups
-  TERN_GET_COMMITTED_RANGES: asQuery(both(onCluster('Get'), onTopic('topic', 'Get')), { audit: 'lookups', atSlave: 'change' }),
-  TERN_READ_COMMITTED: asQuery(both(onCluster('Get'), onTopic('topic', 'Sub')), { audit: 'reads', atSlave: 'change' }),
+  TERN_GET_COMMITTED_RANGES: asQuery(both(onCluster('Get'), onTopic('topic', 'Get')), {
+    audit: 'lookups',
+    atSlave: 'change',
+  }),
+  TERN_READ_COMMITTED: asQuery(both(onCluster('Get'), onTopic('topic', 'Sub')), {
+    audit: 'reads',
+    atSlave: 'change',
+  }),
   TERN_BEGIN_IMPORT: asChange(onCluster('Update')),
   TERN_GET_IMPORT_PROGRESS: asQuery(onCluster('Get')),
   TERN_IMPORT_MESSAGES: asTraffic(onCluster('Update'), { atSlave: 'change', hasLargeBody: true }),

@@ -1,5 +1,5 @@
-import { onTopicOrConsumed, onRecord, offsetField, READS } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { offsetField, onRecord, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'

@@ -1,5 +1,5 @@
-import { onCluster, onTopic, onConsumed, oneOrAll, READS } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster, onConsumed, oneOrAll, onTopic, READS } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import {
   kindOfRecord,

@@ -1,6 +1,6 @@
-import { onCluster } from '../../../auth/requests/rights.ts'
-import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import type { PlainAccount } from '../../../auth/plain-accounts.ts'
+import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'

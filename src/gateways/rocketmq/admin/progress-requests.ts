@@ -1,5 +1,5 @@
-import { onCluster, onTopic, onGroup, both, ifPresent, onTopics } from '../../../auth/requests/rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, ifPresent, onCluster, onGroup, onTopic, onTopics } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Steps } from '../../../base/steps.ts'
 import { ConsumeProgress, type ProgressRequest } from '../../../broker/admin/consume-progress.ts'
@@ -30,19 +30,23 @@ import { queuesResponse, tableBody, tooLarge, WholeTable } from '../reply/whole-
 const PAGE_BYTES = 512 * 1024
 
 export const progressRequests = {
-  GET_CONSUME_STATS: asQuery(both(
-    onGroup('consumerGroup', 'Get'),
-    ifPresent('topic', onTopic('topic', 'Get')),
-    onTopics('topicList', 'Get'),
-  )),
+  GET_CONSUME_STATS: asQuery(
+    both(
+      onGroup('consumerGroup', 'Get'),
+      ifPresent('topic', onTopic('topic', 'Get')),
+      onTopics('topicList', 'Get'),
+    ),
+  ),
   GET_BROKER_CONSUME_STATS: asQuery(onCluster('Get')),
   QUERY_CONSUME_TIME_SPAN: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
   QUERY_CORRECTION_OFFSET: asQuery(both(onTopic('topic', 'Get'), onGroup('compareGroup', 'Get'))),
-  CLONE_GROUP_OFFSET: asChange(both(
-    onGroup('srcGroup', 'Get', 'Update'),
-    onGroup('destGroup', 'Update'),
-    ifPresent('topic', onTopic('topic', 'Update')),
-  )),
+  CLONE_GROUP_OFFSET: asChange(
+    both(
+      onGroup('srcGroup', 'Get', 'Update'),
+      onGroup('destGroup', 'Update'),
+      ifPresent('topic', onTopic('topic', 'Update')),
+    ),
+  ),
   GET_ALL_CONSUMER_OFFSET: asQuery(onCluster('Get', 'List')),
   GET_ALL_DELAY_OFFSET: asQuery(onCluster('Get', 'List')),
   INVOKE_BROKER_TO_RESET_OFFSET: asChange(both(onTopic('topic', 'Update'), onGroup('group', 'Update'))),

@@ -1,5 +1,5 @@
-import { onCluster, onTopic, onGroup, both, ifPresent, oneOrAll } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, ifPresent, onCluster, oneOrAll, onGroup, onTopic } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
@@ -13,10 +13,9 @@ import { BODY_BYTES_MAX, tooLarge } from '../reply/whole-tables.ts'
 
 export const reportRequests = {
   TERN_REPORT_TOPICS: asQuery(oneOrAll('topic', onTopic('topic', 'Get'))),
-  TERN_REPORT_GROUPS: asQuery(oneOrAll(
-    'group',
-    both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get'))),
-  )),
+  TERN_REPORT_GROUPS: asQuery(
+    oneOrAll('group', both(onGroup('group', 'Get'), ifPresent('topic', onTopic('topic', 'Get')))),
+  ),
   TERN_COUNT_PARKED: asQuery(onCluster('Get')),
 } satisfies Declarations
 

@@ -1,5 +1,5 @@
-import { onCluster } from '../../../auth/requests/rights.ts'
 import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { remoteOf, shownAddressOf } from '../../../base/peer.ts'
 import type { RoleChanges } from '../../../broker/replication/role-changes.ts'

@@ -1,6 +1,6 @@
 import { topicListAccesses } from '../../../auth/requests/body-rights.ts'
-import { onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import { asChange, asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import { TopicAdmin } from '../../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
@@ -23,8 +23,8 @@ import {
   topicTableJson,
 } from '../../../protocol/model/topic-config.ts'
 import { inSteps } from '../in-steps.ts'
-import { pageRequestOf } from './page-request.ts'
 import { tableBody, WholeTable } from '../reply/whole-tables.ts'
+import { pageRequestOf } from './page-request.ts'
 
 export const topicRequests = {
   UPDATE_AND_CREATE_TOPIC: asChange(onTopic('topic', 'Create')),

@@ -1,5 +1,5 @@
-import { onCluster } from '../../../auth/requests/rights.ts'
 import { asChange, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { upgradeObstacles } from '../../../protocol/body/upgrade-obstacles.ts'

@@ -1,5 +1,5 @@
-import { onCluster } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { AuditLog } from '../../../broker/audit/audit-log.ts'
 import type { LeaderHistory } from '../../../broker/audit/leader-history.ts'

@@ -1,7 +1,6 @@
-import type { AuditRule } from '../../../auth/requests/declaration.ts'
-import type { RequestGuardParts } from '../guard/request-guard.ts'
 import { Caller } from '../../../access/caller.ts'
 import type { Access } from '../../../auth/policy.ts'
+import type { AuditRule } from '../../../auth/requests/declaration.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
@@ -15,6 +14,7 @@ import { ResponseCode, responseCodeName } from '../../../protocol/frame/response
 import { ACCESS_KEY, LOGIN_CHECK } from '../../../protocol/frame/signature.ts'
 import type { RemotingConnection } from '../../../remoting/remoting-connection.ts'
 import type { BodyCheck, Watch, Watcher } from '../../../remoting/request-dispatcher.ts'
+import type { RequestGuardParts } from '../guard/request-guard.ts'
 import {
   bodyDetails,
   headerDetails,
@@ -55,7 +55,10 @@ export class RequestAudit implements Watcher {
     const rule = this.#parts.declarationOf(code)?.audit ?? 'none'
     if (rule === 'none') return undefined
     // a check of a login is sent without a signature too, to learn whether there are users
-    if (rule === 'lookups' && (!this.#parts.access.authority || header.optionalText(LOGIN_CHECK) !== undefined))
+    if (
+      rule === 'lookups' &&
+      (!this.#parts.access.authority || header.optionalText(LOGIN_CHECK) !== undefined)
+    )
       return undefined
     const fields = header.fields()
     if (code === RequestCode.UPDATE_AND_GET_GROUP_FORBIDDEN && fields.readable === undefined) return undefined
@@ -107,10 +110,15 @@ class WatchedRequest implements Watch {
     this.#parts = parts
     this.#request = request
     const { access, declarationOf, sources } = parts
-    const source = { address: connection.address, via: connection.origin?.via ?? '', ...sources.of(connection) }
+    const source = {
+      address: connection.address,
+      via: connection.origin?.via ?? '',
+      ...sources.of(connection),
+    }
     // only a name that exists: another one may be a secret in the wrong field
     this.#caller = new Caller(access, source, access.authority?.principal(request.fields[ACCESS_KEY] ?? ''))
-    const right = request.isLarge && request.rule === 'changes' ? declarationOf(request.code)?.right : undefined
+    const right =
+      request.isLarge && request.rule === 'changes' ? declarationOf(request.code)?.right : undefined
     this.reading = typeof right === 'object' ? (body) => this.#read(right.ofBody(body)) : undefined
   }
 
@@ -167,7 +175,8 @@ class WatchedRequest implements Watch {
     if (typeof right === 'object')
       return isLarge || rule !== 'changes' ? this.#ofLargeBody : runToEnd(right.ofBody(body))
     // an unknown user must not cause reads of the log
-    const topicOfRecord = access.authority && this.#caller.user === undefined ? () => undefined : this.#parts.topicOfRecord
+    const topicOfRecord =
+      access.authority && this.#caller.user === undefined ? () => undefined : this.#parts.topicOfRecord
     return right?.({ field: (name) => fields[name], topicOfRecord, clusterName }) ?? []
   }
 
@@ -176,7 +185,10 @@ class WatchedRequest implements Watch {
     try {
       return read()
     } catch (error) {
-      this.#parts.access.host.log.debug({ error: error instanceof MqError ? error.kind : messageOf(error) }, INCOMPLETE)
+      this.#parts.access.host.log.debug(
+        { error: error instanceof MqError ? error.kind : messageOf(error) },
+        INCOMPLETE,
+      )
       return []
     }
   }

@@ -1,6 +1,6 @@
 import { assignmentAccesses, requestModeAccesses } from '../../../auth/requests/body-rights.ts'
-import { onCluster } from '../../../auth/requests/rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { assigningQueues } from '../../../broker/pop/queue-assignment.ts'
 import { decodeMessageRequestMode } from '../../../protocol/body/message-request-mode.ts'
@@ -10,8 +10,8 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { logicalQueues } from '../../../protocol/model/queue-mapping.ts'
-import { queuesResponse, WholeTable } from '../reply/whole-tables.ts'
 import { inSteps } from '../in-steps.ts'
+import { queuesResponse, WholeTable } from '../reply/whole-tables.ts'
 
 /** Provides the queues of a topic on all brokers that are registered with the NameServers. */
 export interface TopicQueuesPort {

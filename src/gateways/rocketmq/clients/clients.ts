@@ -1,6 +1,6 @@
 import { clientConfigCheckAccesses, heartbeatAccesses } from '../../../auth/requests/body-rights.ts'
-import { onGroup, ifPresent, READS } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { ifPresent, onGroup, READS } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { readingClientConfigCheck } from '../../../protocol/body/client-config-check.ts'

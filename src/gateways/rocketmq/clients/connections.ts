@@ -1,5 +1,5 @@
-import { onCluster, onTopic, onGroup, both, onRecord, READS } from '../../../auth/requests/rights.ts'
 import { asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, onCluster, onGroup, onRecord, onTopic, READS } from '../../../auth/requests/rights.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Client, ConsumerGroup } from '../../../broker/clients/consumer-group.ts'
@@ -40,10 +40,12 @@ export const connectionRequests = {
   QUERY_TOPICS_BY_CONSUMER: asQuery(onGroup('group', 'Get')),
   QUERY_SUBSCRIPTION_BY_CONSUMER: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
   GET_CONSUMER_RUNNING_INFO: asQuery(onGroup('consumerGroup', 'Get')),
-  CONSUME_MESSAGE_DIRECTLY: asLocalChange(both(
-    onGroup('consumerGroup', 'Sub'),
-    onRecord(({ field }) => parseOffsetMessageId(field('msgId') ?? '').offset, ...READS),
-  )),
+  CONSUME_MESSAGE_DIRECTLY: asLocalChange(
+    both(
+      onGroup('consumerGroup', 'Sub'),
+      onRecord(({ field }) => parseOffsetMessageId(field('msgId') ?? '').offset, ...READS),
+    ),
+  ),
   INVOKE_BROKER_TO_GET_CONSUMER_STATUS: asQuery(both(onTopic('topic', 'Get'), onGroup('group', 'Get'))),
 } satisfies Declarations
 

@@ -1,5 +1,5 @@
-import { both, ifPresent, onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import { asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { both, ifPresent, onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import type { PeerCalls } from '../../../cluster/peer-calls.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'

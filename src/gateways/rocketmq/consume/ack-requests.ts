@@ -1,6 +1,6 @@
 import { batchAckAccesses } from '../../../auth/requests/body-rights.ts'
-import { onConsumed } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { AckDone, HeldMessage } from '../../../broker/pop/pop-acks.ts'
 import { readingBatchAcks } from '../../../protocol/body/batch-ack.ts'

@@ -1,5 +1,5 @@
-import { onTopic, onConsumed, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
 import { asQuery, asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onConsumed, onTopic, onTopicOrConsumed, READS } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { noOffset } from '../../../broker/offsets/offset-queries.ts'

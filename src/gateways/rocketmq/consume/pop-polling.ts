@@ -1,5 +1,5 @@
-import { onConsumed } from '../../../auth/requests/rights.ts'
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { NotificationWaiter } from '../../../broker/pop/pop-notifications.ts'

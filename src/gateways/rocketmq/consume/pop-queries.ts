@@ -1,5 +1,5 @@
-import { onCluster, onConsumed, READS } from '../../../auth/requests/rights.ts'
 import { asChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onCluster, onConsumed, READS } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { GroupQueue } from '../../../broker/pop/pop-order.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'

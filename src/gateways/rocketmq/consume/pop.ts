@@ -1,5 +1,5 @@
-import { onConsumed } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { MqError } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PopRequest, PopResult } from '../../../broker/pop/pop-request.ts'

@@ -1,19 +1,29 @@
-import { onConsumed } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onConsumed } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { PullRequest } from '../../../broker/pull/message-puller.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
 import type { FastHandler } from '../../../remoting/request-dispatcher.ts'
-import type { StaticTopics } from '../static-topics/static-topics.ts'
 import { PullResponse } from '../reply/pull-response.ts'
+import type { StaticTopics } from '../static-topics/static-topics.ts'
 
 const INT32_MAX = 2_147_483_647
 
 export const pullRequests = {
-  PULL_MESSAGE: asTraffic(onConsumed('Sub'), { atSlave: 'read', atMember: 'poll', quota: 'pull', isLongPoll: true }),
-  LITE_PULL_MESSAGE: asTraffic(onConsumed('Sub'), { atSlave: 'read', atMember: 'poll', quota: 'pull', isLongPoll: true }),
+  PULL_MESSAGE: asTraffic(onConsumed('Sub'), {
+    atSlave: 'read',
+    atMember: 'poll',
+    quota: 'pull',
+    isLongPoll: true,
+  }),
+  LITE_PULL_MESSAGE: asTraffic(onConsumed('Sub'), {
+    atSlave: 'read',
+    atMember: 'poll',
+    quota: 'pull',
+    isLongPoll: true,
+  }),
 } satisfies Declarations
 
 /** PULL_MESSAGE and LITE_PULL_MESSAGE (docs/protocol/requests.md#pull). */

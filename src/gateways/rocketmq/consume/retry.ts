@@ -1,5 +1,5 @@
-import { toSendBack } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { toSendBack } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { ClientVersion } from '../../../protocol/frame/client-version.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'

@@ -1,4 +1,3 @@
-import type { RequestGuardParts } from './request-guard.ts'
 import { Caller } from '../../../access/caller.ts'
 import { int32At } from '../../../protocol/bytes/big-endian.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
@@ -8,6 +7,7 @@ import { BATCH_ENTRY_BYTES_MIN } from '../../../protocol/message/message-batch.t
 import type { RemotingConnection, RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { Throttle } from '../../../remoting/request-dispatcher.ts'
 import { isBatch } from '../send/send-fields.ts'
+import type { RequestGuardParts } from './request-guard.ts'
 
 /**
  * Pulls wait at most this long for their quota. After that they get an error, and official clients

@@ -1,5 +1,5 @@
-import { Caller } from '../../../access/caller.ts'
 import type { AccessControl } from '../../../access/access-control.ts'
+import { Caller } from '../../../access/caller.ts'
 import { topicAccess } from '../../../auth/accesses.ts'
 import type { Request } from '../../../protocol/frame/request.ts'
 import { ACCESS_KEY } from '../../../protocol/frame/signature.ts'

@@ -1,11 +1,11 @@
-import type { SlaveRule } from '../../../auth/requests/declaration.ts'
-import { declarationOf } from '../requests.ts'
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import type { SlaveRule } from '../../../auth/requests/declaration.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { RequestCode, type RequestCodeName } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { prettyFastJsonBytes } from '../../../protocol/json/fastjson-writer.ts'
+import { declarationOf } from '../requests.ts'
 import { TestGateway } from '../test-kit/test-gateway.ts'
 
 const MASTER = '10.0.0.9:10911'

@@ -5,10 +5,14 @@ import type { Leader } from '../../../cluster/client-ports.ts'
 import { FRAME_PREFIX_BYTES } from '../../../protocol/frame/frame.ts'
 import { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { commandOf, encodeCommand } from '../../../protocol/frame/remoting-command.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { Response } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
-import { CONNECTION_LIMITS, RemotingConnection, type RequestSink } from '../../../remoting/remoting-connection.ts'
+import {
+  CONNECTION_LIMITS,
+  RemotingConnection,
+  type RequestSink,
+} from '../../../remoting/remoting-connection.ts'
 import type { PeerLink } from '../../../transport/peer-link.ts'
 import { Relay } from './relay.ts'
 import { hasPassingCommit, kindOf, ONEWAY_FLAG } from './request-kinds.ts'

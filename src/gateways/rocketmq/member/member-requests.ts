@@ -1,8 +1,8 @@
 import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
-import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
+import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
 export const memberRequests = {
   TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),

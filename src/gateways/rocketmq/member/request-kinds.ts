@@ -1,9 +1,9 @@
-import { declarationOf } from '../requests.ts'
 import type { MemberRule } from '../../../auth/requests/declaration.ts'
 import type { HeaderScan } from '../../../protocol/frame/header-scan.ts'
 import { commandOf } from '../../../protocol/frame/remoting-command.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { PullSysFlag } from '../../../protocol/message/sys-flag.ts'
+import { declarationOf } from '../requests.ts'
 
 export const ONEWAY_FLAG = 2
 

@@ -1,5 +1,5 @@
-import { onTopic } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { onTopic } from '../../../auth/requests/rights.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'

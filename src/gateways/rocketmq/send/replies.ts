@@ -1,5 +1,5 @@
-import { toSend } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { toSend } from '../../../auth/requests/rights.ts'
 import { messageOf } from '../../../base/errors.ts'
 import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'

@@ -1,5 +1,5 @@
-import { toSend } from '../../../auth/requests/rights.ts'
 import { asTraffic, type Declarations } from '../../../auth/requests/declaration.ts'
+import { toSend } from '../../../auth/requests/rights.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { IncomingMessage } from '../../../broker/message/incoming-message.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'

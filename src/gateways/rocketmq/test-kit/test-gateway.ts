@@ -1,11 +1,15 @@
 import { testAccess } from '../../../access/test-kit/test-access.ts'
-import type { Connection, Listener } from '../../../base/host.ts'
 import { MemoryDisk } from '../../../base/host/simulated/memory-disk.ts'
+import type { Connection, Listener } from '../../../base/host.ts'
 import { AuditLog } from '../../../broker/audit/audit-log.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { Cluster } from '../../../cluster/cluster.ts'
 import { FrameReader, SerializeType } from '../../../protocol/frame/frame.ts'
-import { decodeCommand, encodeCommand, type RemotingCommand } from '../../../protocol/frame/remoting-command.ts'
+import {
+  decodeCommand,
+  encodeCommand,
+  type RemotingCommand,
+} from '../../../protocol/frame/remoting-command.ts'
 import { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { Sources } from '../guard/sources.ts'
 import { RocketmqGateway } from '../rocketmq-gateway.ts'
