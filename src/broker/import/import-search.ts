@@ -1,3 +1,4 @@
+import { firstIndexAsync } from '../../base/first-index.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type {
   ImportedOffset,
@@ -16,7 +17,6 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { firstIndexAsync } from '../../store/read/async-lookup.ts'
 import type { Broker } from '../broker.ts'
 
 /** After this time a request ends with what it has, well within the timeout of the command. */

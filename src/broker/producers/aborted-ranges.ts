@@ -1,4 +1,5 @@
-import { firstIndex } from '../../store/consume-queue/consume-queue.ts'
+import { firstIndex } from '../../base/first-index.ts'
+
 
 /** The transactional records of this producer between the two offsets are aborted. */
 export interface AbortedRange {

@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/host.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { StoreClock } from '../../store/append/store-clock.ts'
-import { FoundRecords } from '../../store/commit-log/found-records.ts'
+import { FoundRecords } from '../../store/read/found-records.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'

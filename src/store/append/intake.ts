@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogRewriter } from '../commit-log/log-rewriter.ts'
-import type { SyncFailureMark } from '../recovery/sync-failure-mark.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { AppendPipeline } from './append-pipeline.ts'
 
 /**

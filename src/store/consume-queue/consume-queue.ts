@@ -1,3 +1,4 @@
+import { firstIndex } from '../../base/first-index.ts'
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
@@ -738,21 +739,6 @@ export class ConsumeQueue implements ArrivalSource {
     this.#isEndStale = false
     if (this.files.has(position)) this.#noteUnsynced(this.files.startOf(position))
   }
-}
-
-/**
- * Returns the first index in [from, end) that fulfils a condition which changes from false to true
- * once; `end` when none does.
- */
-export function firstIndex(from: number, end: number, fulfils: (index: number) => boolean): number {
-  let low = from
-  let high = end
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if (fulfils(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
 }
 
 const scratch = Buffer.alloc(CQ_ENTRY_BYTES)

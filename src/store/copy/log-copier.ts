@@ -3,7 +3,7 @@ import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RECORD_BYTES_MAX, RecordScan } from '../../protocol/message/record-scan.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import type { Redispatch } from '../recovery/redispatch.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /** Length and magic of a record. */
 const HEAD_BYTES = 8

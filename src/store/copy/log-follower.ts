@@ -7,8 +7,8 @@ import type { Intake } from '../append/intake.ts'
 import type { StoreClock } from '../append/store-clock.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import { writeAll } from '../files/file-sequence.ts'
-import type { Redispatch } from '../recovery/redispatch.ts'
-import type { SyncFailureMark } from '../recovery/sync-failure-mark.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import { COPY_STEP_BYTES, type CopySlices } from './copy-slices.ts'
 
 /** Bytes that `adopt` writes at once. */

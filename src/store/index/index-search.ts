@@ -1,5 +1,5 @@
+import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
-import { firstIndexAsync } from '../read/async-lookup.ts'
 
 export const ENTRY_BYTES = 20
 

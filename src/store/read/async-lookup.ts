@@ -1,3 +1,4 @@
+import { firstIndexAsync } from '../../base/first-index.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
@@ -122,19 +123,4 @@ export class AsyncLookup {
       return undefined
     }
   }
-}
-
-/** Like `firstIndex`, for a condition that needs the disk. */
-export async function firstIndexAsync(
-  from: number,
-  end: number,
-  fulfils: (index: number) => Promise<boolean>,
-): Promise<number> {
-  let [low, high] = [from, end]
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2)
-    if (await fulfils(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
 }

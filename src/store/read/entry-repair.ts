@@ -6,7 +6,7 @@ import type { LogReader } from '../commit-log/log-reader.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import type { Redispatch } from '../recovery/redispatch.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import type { RecordLookup } from './record-lookup.ts'
 

@@ -13,7 +13,7 @@ import type { StoreSettings } from '../store-settings.ts'
 import { fittingPositions } from './foreign-log.ts'
 import { type Positions, PositionsFile } from './recovery-positions.ts'
 import { writeCheckpoint } from './rocketmq-checkpoint.ts'
-import { SyncFailureMark } from './sync-failure-mark.ts'
+import { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** How often to check whether a checkpoint is due early. */
 const CHECK_INTERVAL_MS = 1000

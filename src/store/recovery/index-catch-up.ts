@@ -4,7 +4,7 @@ import { passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { IndexService } from '../index/index-service.ts'
-import type { Redispatch } from './redispatch.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /** How often to check whether the index has stopped. */
 const INTERVAL_MS = 2000

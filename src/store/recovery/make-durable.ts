@@ -4,7 +4,7 @@ import type { Steps } from '../../base/steps.ts'
 import { endOfData } from '../commit-log/cut-tail.ts'
 import { partsOf, type UnsavedCopy, writeAgain } from '../commit-log/unsaved-copy.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
-import type { SyncFailureMark } from './sync-failure-mark.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** Bytes that are compared with the device in one step. */
 const COMPARED_BYTES = 8 * 1024 * 1024

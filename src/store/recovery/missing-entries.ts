@@ -2,7 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueue, EntryRange } from '../consume-queue/consume-queue.ts'
-import type { Redispatch } from './redispatch.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /**
  * Maximum number of log bytes read at once to restore entries of a queue: all clients wait in the

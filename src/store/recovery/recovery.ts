@@ -12,10 +12,10 @@ import type { TagsCode } from '../consume-queue/tags-code.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { checkDevice, makeDurable } from './make-durable.ts'
 import type { Positions } from './recovery-positions.ts'
-import { type MarkListener, QueueGap, Redispatch } from './redispatch.ts'
+import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
 import type { DamagedPlace } from './settled-damage.ts'
 import { startGapRule } from './start-gap-rule.ts'
-import type { SyncFailureMark } from './sync-failure-mark.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** Limits of one step. Each record may have to open its queue. */
 const STEP_RECORDS = 64

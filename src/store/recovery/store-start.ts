@@ -15,7 +15,7 @@ import type { LogGuard } from './log-guard.ts'
 import type { LostLog } from './lost-log.ts'
 import { type RecoveryReport, recover } from './recovery.ts'
 import type { Positions } from './recovery-positions.ts'
-import { type MarkListener, NONE_MISPLACED } from './redispatch.ts'
+import { type MarkListener, NONE_MISPLACED } from '../dispatch/redispatch.ts'
 import { settleDamage } from './settled-damage.ts'
 
 interface Parts {
