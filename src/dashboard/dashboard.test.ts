@@ -6,7 +6,7 @@ import { ownUsers } from './access/accounts.ts'
 import { Dashboard, type DashboardParts } from './dashboard.ts'
 import { type Headers, sendJson } from './exchange.ts'
 import { isDashboardRoute } from './routes.ts'
-import { TestExchange, type TestRequest } from './test-exchange.ts'
+import { TestExchange, type TestRequest } from './test-kit/test-exchange.ts'
 
 const NO_USERS = ownUsers(false, () => undefined)
 const MINUTE_MS = 60_000

@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
-import { TestExchange } from '../dashboard/test-exchange.ts'
+import { TestExchange } from '../dashboard/test-kit/test-exchange.ts'
 import { HttpGate } from './http-gate.ts'
 
 it('HttpGate still requires a login when no server with users responds', async () => {

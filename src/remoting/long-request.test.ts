@@ -6,7 +6,7 @@ import type { Steps } from '../base/steps.ts'
 import { SerializeType } from '../protocol/frame/frame.ts'
 import { encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
-import { SERVER_ADDRESS, TestEnds } from './test-ends.ts'
+import { SERVER_ADDRESS, TestEnds } from './test-kit/test-ends.ts'
 
 const [LONG, SHORT] = [1, 2]
 

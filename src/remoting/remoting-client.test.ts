@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { endpointOf } from '../base/written/address.ts'
-import { CLIENT_IP, SERVER_ADDRESS, SERVER_IP, TestEnds } from './test-ends.ts'
+import { CLIENT_IP, SERVER_ADDRESS, SERVER_IP, TestEnds } from './test-kit/test-ends.ts'
 
 const ECHO = 900
 

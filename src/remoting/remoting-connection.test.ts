@@ -5,7 +5,7 @@ import type { Connection } from '../base/host.ts'
 import { decodeCommand, encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { ResponseCode } from '../protocol/frame/response-code.ts'
 import { CONNECTION_LIMITS, type RemotingConnection } from './remoting-connection.ts'
-import { SERVER_ADDRESS, SERVER_IP, TestEnds } from './test-ends.ts'
+import { SERVER_ADDRESS, SERVER_IP, TestEnds } from './test-kit/test-ends.ts'
 
 const ECHO = 900
 const NEVER = 901

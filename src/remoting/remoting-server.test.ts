@@ -5,7 +5,7 @@ import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { encodeCommand } from '../protocol/frame/remoting-command.ts'
 import { CONNECTION_CAPS, ConnectionBudget } from '../transport/connection-budget.ts'
-import { SERVER_ADDRESS, TestEnds } from './test-ends.ts'
+import { SERVER_ADDRESS, TestEnds } from './test-kit/test-ends.ts'
 
 const ECHO = 900
 

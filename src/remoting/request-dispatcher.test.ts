@@ -4,7 +4,7 @@ import { errorKinds, MqError } from '../base/errors.ts'
 import { ResponseCode, responseCodeName } from '../protocol/frame/response-code.ts'
 import { RequestDispatcher } from './request-dispatcher.ts'
 import { responseCodeOf } from './response-code-of.ts'
-import { SERVER_ADDRESS, TestEnds, TestLog } from './test-ends.ts'
+import { SERVER_ADDRESS, TestEnds, TestLog } from './test-kit/test-ends.ts'
 
 const CODE = 900
 

@@ -10,7 +10,7 @@ import { REQUESTS_MS_MAX } from '../transport/turn-share.ts'
 import type { RemotingConnection } from './remoting-connection.ts'
 import { RemotingServer } from './remoting-server.ts'
 import { RequestDispatcher } from './request-dispatcher.ts'
-import { TestEnds, TestLog } from './test-ends.ts'
+import { TestEnds, TestLog } from './test-kit/test-ends.ts'
 
 const LIMIT = 4 * 1024 * 1024
 const READ_BYTES = 32 * 1024

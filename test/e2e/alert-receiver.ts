@@ -4,7 +4,7 @@ import { createServer as createTlsServer } from 'node:https'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import type { Notice } from '#ternmq/alerts/notice.ts'
-import { testPem } from '#ternmq/base/host/test-pem.ts'
+import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { until } from '../harness/eventually.ts'
 import type { TestEnd } from '../harness/test-end.ts'
 

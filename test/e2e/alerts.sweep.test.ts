@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { describe, it, type TestContext } from 'node:test'
-import { testPemPath } from '#ternmq/base/host/test-pem.ts'
+import { testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 import { type Client, connect, Reject } from '#ternmq/client/index.ts'
 import { until } from '../harness/eventually.ts'
 import { freePorts } from '../harness/free-ports.ts'

@@ -1,4 +1,4 @@
-import { testPemPath } from '#ternmq/base/host/test-pem.ts'
+import { testPemPath } from '#ternmq/base/host/test-kit/test-pem.ts'
 
 /**
  * NameServer and broker accept only TLS. They trust each other and clients by the same certificate

@@ -4,8 +4,8 @@ import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { Random } from '#ternmq/base/host.ts'
 import type { Engine, EngineOptions } from '#ternmq/replication/raft/engine/engine.ts'
-import { NO_TIMEOUTS, payload, TestGroup } from '#ternmq/replication/raft/engine/test-group.ts'
-import type { TestNode } from '#ternmq/replication/raft/engine/test-node.ts'
+import { NO_TIMEOUTS, payload, TestGroup } from '#ternmq/replication/raft/engine/test-kit/test-group.ts'
+import type { TestNode } from '#ternmq/replication/raft/engine/test-kit/test-node.ts'
 
 export type CreateEngine = (options: EngineOptions) => Engine
 

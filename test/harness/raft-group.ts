@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import { realHost } from '#ternmq/base/host/real/real-host.ts'
-import { testPem } from '#ternmq/base/host/test-pem.ts'
+import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
 import type { Net } from '#ternmq/base/host.ts'
 import type { Client, ConnectOptions } from '#ternmq/client/index.ts'
 import type { RaftStatus } from '#ternmq/protocol/body/replication-status.ts'

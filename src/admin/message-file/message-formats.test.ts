@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { describe, it } from 'node:test'
 import { messageOf } from '../../base/errors.ts'
 import { LineError, writtenLines } from '../../base/written/lines.ts'
-import { savedForms } from '../../base/written/test-forms.ts'
+import { savedForms } from '../../base/written/test-kit/test-forms.ts'
 import type { FileMessage } from './message-fields.ts'
 import { type MessageFormat, messageReader } from './message-formats.ts'
 

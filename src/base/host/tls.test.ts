@@ -6,7 +6,7 @@ import { connect as connectTls } from 'node:tls'
 import { MqError } from '../errors.ts'
 import type { ClientTls, Connection, Listener, ServerTls, TlsCredentials } from '../host.ts'
 import { RealNet } from './real/real-net.ts'
-import { testPem } from './test-pem.ts'
+import { testPem } from './test-kit/test-pem.ts'
 
 const ca = testPem('ca.pem')
 

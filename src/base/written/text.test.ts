@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { savedForms } from './test-forms.ts'
+import { savedForms } from './test-kit/test-forms.ts'
 import { WRITTEN_BYTES_MAX, writtenText } from './text.ts'
 
 const read = (content: Buffer): string => writtenText({ path: 'a.conf', content, kind: 'badSetting' })

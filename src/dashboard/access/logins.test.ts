@@ -4,7 +4,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
 import { Refusal } from '../refusal.ts'
-import { TestExchange } from '../test-exchange.ts'
+import { TestExchange } from '../test-kit/test-exchange.ts'
 import { basicCredentials, Logins } from './logins.ts'
 
 function started() {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestExchange, type TestRequest } from '../test-exchange.ts'
+import { TestExchange, type TestRequest } from '../test-kit/test-exchange.ts'
 import { type AccessRules, type Visitor, visitorOf } from './visitor.ts'
 
 const RULES: AccessRules = {

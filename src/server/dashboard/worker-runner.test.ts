@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import { TestExchange } from '../../dashboard/test-exchange.ts'
+import { TestExchange } from '../../dashboard/test-kit/test-exchange.ts'
 import { WorkerRunner } from './worker-runner.ts'
 
 /** A worker whose behaviour depends on the route. */

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { describe, it, type TestContext } from 'node:test'
 import { connect as connectTls } from 'node:tls'
 import type { Connection, NetSecurity } from '../../host.ts'
-import { testPem } from '../test-pem.ts'
+import { testPem } from '../test-kit/test-pem.ts'
 import { RealNet } from './real-net.ts'
 
 const HEADER = 'PROXY TCP4 203.0.113.7 10.0.0.1 4000 10911\r\n'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { ClientTls, Connection, ServerTls } from '../../host.ts'
-import { testPem } from '../test-pem.ts'
+import { testPem } from '../test-kit/test-pem.ts'
 import { SeededRandom } from './seeded-random.ts'
 import { SimulatedNetwork, type SimulatedNetworkOptions } from './simulated-net.ts'
 import { VirtualClock } from './virtual-clock.ts'

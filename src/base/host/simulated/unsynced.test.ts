@@ -4,7 +4,7 @@ import type { Disk } from '../../host.ts'
 import { readText, syncFile, writeText } from '../disk-text.ts'
 import { CrashError } from './disk-faults.ts'
 import { SeededRandom } from './seeded-random.ts'
-import { emptyDisk, putDurably } from './test-faulty-disk.ts'
+import { emptyDisk, putDurably } from '../test-kit/test-faulty-disk.ts'
 
 const random = new SeededRandom('faulty disk')
 

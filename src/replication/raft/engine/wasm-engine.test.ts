@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { runChaos } from './test-chaos.ts'
-import { payload, TestGroup } from './test-group.ts'
-import { NOTHING_STORED, type TestNode } from './test-node.ts'
+import { runChaos } from './test-kit/test-chaos.ts'
+import { payload, TestGroup } from './test-kit/test-group.ts'
+import { NOTHING_STORED, type TestNode } from './test-kit/test-node.ts'
 
 const EMPTY = Buffer.alloc(0)
 const textsOf = ({ stored }: TestNode) => stored.entries.map(({ data }) => data.subarray(4).toString())

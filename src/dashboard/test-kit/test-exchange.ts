@@ -1,4 +1,4 @@
-import type { Exchange, Headers } from './exchange.ts'
+import type { Exchange, Headers } from '../exchange.ts'
 
 /** The parts of a request that a test sets. Default: a GET from this machine. */
 export interface TestRequest {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
-const FOLDER = new URL('../../../test/fixtures/tls/', import.meta.url)
+const FOLDER = new URL('../../../../test/fixtures/tls/', import.meta.url)
 
 /** Returns a certificate or key for tests as PEM text (test/fixtures/tls/README.md). */
 export function testPem(name: string): string {

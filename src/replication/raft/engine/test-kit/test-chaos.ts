@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
-import { below } from '../../../base/host/simulated/random-range.ts'
-import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
-import type { Random } from '../../../base/host.ts'
+import { below } from '../../../../base/host/simulated/random-range.ts'
+import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
+import type { Random } from '../../../../base/host.ts'
 import { type GroupOptions, payload, TestGroup } from './test-group.ts'
 import type { TestNode } from './test-node.ts'
 

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { errnoOf, MqError } from '../errors.ts'
-import type { Disk, File } from '../host.ts'
-import { readText, textOf, writeText } from './disk-text.ts'
-import { below } from './simulated/random-range.ts'
-import { SeededRandom } from './simulated/seeded-random.ts'
+import { errnoOf, MqError } from '../../errors.ts'
+import type { Disk, File } from '../../host.ts'
+import { readText, textOf, writeText } from '../disk-text.ts'
+import { below } from '../simulated/random-range.ts'
+import { SeededRandom } from '../simulated/seeded-random.ts'
 
 /** The disk to test, with an existing empty directory. */
 export interface DiskSetup {

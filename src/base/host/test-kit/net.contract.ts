@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
-import { MqError } from '../errors.ts'
-import type { Connection, Endpoint, Net } from '../host.ts'
-import { below } from './simulated/random-range.ts'
-import { SeededRandom } from './simulated/seeded-random.ts'
+import { MqError } from '../../errors.ts'
+import type { Connection, Endpoint, Net } from '../../host.ts'
+import { below } from '../simulated/random-range.ts'
+import { SeededRandom } from '../simulated/seeded-random.ts'
 
 /** Two machines, or the same machine twice, that can connect to each other. */
 export interface NetSetup {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import type { Engine, EngineEntry, EngineMessage, EngineOptions, EngineRole, Ready } from './engine.ts'
+import type { Engine, EngineEntry, EngineMessage, EngineOptions, EngineRole, Ready } from '../engine.ts'
 
 export type Stored = EngineOptions['stored']
 export type Members = Pick<Stored, 'voters' | 'learners'>

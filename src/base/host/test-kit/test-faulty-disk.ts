@@ -1,7 +1,7 @@
 import type { Disk } from '../../host.ts'
 import { syncFile, writeText } from '../disk-text.ts'
-import { FaultyDisk, type FaultyDiskOptions } from './faulty-disk.ts'
-import { VirtualClock } from './virtual-clock.ts'
+import { FaultyDisk, type FaultyDiskOptions } from '../simulated/faulty-disk.ts'
+import { VirtualClock } from '../simulated/virtual-clock.ts'
 
 /** Creates a disk that contains only the directory `/d`, durably. */
 export function emptyDisk(options: Partial<FaultyDiskOptions> = {}): FaultyDisk {
