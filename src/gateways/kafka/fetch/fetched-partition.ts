@@ -1,7 +1,7 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
-import type { ConsumeQueue } from '../../../broker/pull/range-reader.ts'
+import type { ConsumeQueue } from '../../../broker/view/range-reader.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { ConsumeQueue } from '../../../broker/pull/range-reader.ts'
+import type { ConsumeQueue } from '../../../broker/view/range-reader.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'

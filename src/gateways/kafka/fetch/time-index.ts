@@ -1,5 +1,5 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
-import type { ConsumeQueue, RangeReader } from '../../../broker/pull/range-reader.ts'
+import type { ConsumeQueue, RangeReader } from '../../../broker/view/range-reader.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
