@@ -134,6 +134,25 @@ const http2Modules = new Set(['node:http2', 'node:stream'])
 const impureNames =
   /(?<![.\w#'])(Date\.now|new Date|performance\.now|setTimeout|setInterval|setImmediate|queueMicrotask|Math\.random|process\.(?!memoryUsage))\b/
 
+/** What a `QueueView` decides for its readers, and the code that may bypass it. */
+const belowViews = [
+  {
+    names: /\blocalStart\b/,
+    allowed: [
+      /^src\/(store|broker\/(view|retention|producers))\//,
+      // internal queues, which never leave the local log
+      /^src\/broker\/(delay|timer|transaction)\//,
+      /\/(revive-log|state-log|pending-delays|parked-count)\.ts$/,
+      // raw queue entries
+      /\/queue-range\.ts$/,
+    ],
+  },
+  {
+    names: /\.(stableEnd|afterSkipped|withoutSkipped|visibilityOf)\(/,
+    allowed: [/^src\/broker\/(view|producers)\//],
+  },
+]
+
 const root = findRoot(dirname(fileURLToPath(import.meta.url)))
 
 interface Source {
@@ -209,6 +228,16 @@ describe('the source code', () => {
         .filter((name) => !(path.startsWith('src/transport/http2/') && http2Modules.has(name)))
       return [...names, ...imports.map((name) => `${path} imports ${name}`)]
     })
+    assert.deepEqual(wrong, [])
+  })
+
+  it('gets the start of a queue and the visibility of transactions from a QueueView', () => {
+    const wrong = belowViews.flatMap(({ allowed, names }) =>
+      sources
+        .filter(({ path }) => !isTest(path) && !path.includes('/test-kit/'))
+        .filter(({ path, text }) => names.test(text) && !allowed.some((each) => each.test(path)))
+        .map(({ path, text }) => `${path} uses ${names.exec(text)?.[0]}`),
+    )
     assert.deepEqual(wrong, [])
   })
 

@@ -58,7 +58,6 @@ import { Producers } from './producers/producers.ts'
 import { replayRestoredMarks } from './producers/restored-marks.ts'
 import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
-import { RangeReader } from './view/range-reader.ts'
 import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
 import type { Replication } from './replication/replication.ts'
@@ -80,6 +79,7 @@ import { timerDiversion } from './timer/timer-message.ts'
 import { TimerSchedule } from './timer/timer-schedule.ts'
 import { transactionDiversion } from './transaction/transaction-diversion.ts'
 import { Transactions } from './transaction/transactions.ts'
+import { QueueViews } from './view/queue-views.ts'
 
 /** Parts from which a broker is created. */
 interface BrokerParts {
@@ -132,7 +132,7 @@ export class Broker {
   readonly producerTransactions: ProducerTransactions
   readonly puller: MessagePuller
   readonly pulls: Pulls
-  readonly ranges: RangeReader
+  readonly views: QueueViews
   readonly queries: OffsetQueries
   readonly messages: MessageQuery
   readonly files: StoreAdmin
@@ -213,6 +213,17 @@ export class Broker {
     this.filters = new FilterSelection(settings, this.consumerFilters)
     const storeHost = (): Buffer => this.sender.storeHost
     this.producers = new Producers({ clock, log, store, arrivals, storeHost })
+    this.kept = new KeptRecords({ store, policies: this.policies, log: new SparseLog(log, clock) })
+    this.views = new QueueViews({
+      store,
+      transactions: this.producers,
+      topicStarts: this.kept.starts,
+      sources: [this.kept],
+      scopeOf: (group) => {
+        if (this.kafkaGroups.hasOtherConsumers(group)) return 'log'
+        return this.kafkaGroups.isReadByKafka(group) ? 'topic' : undefined
+      },
+    })
     // each feature declares which of these it uses
     const core = {
       settings,
@@ -232,6 +243,7 @@ export class Broker {
       topics,
       mappings: this.mappings,
       producers: this.producers,
+      views: this.views,
       stats: this.stats,
       filters: this.filters,
       filterBudget: new FilterBudget(clock),
@@ -246,7 +258,6 @@ export class Broker {
     this.delays = new DelaySchedule(copying)
     this.timers = new TimerSchedule(copying)
     const retaining = { ...copying, policies: this.policies }
-    this.kept = new KeptRecords({ ...retaining, log: new SparseLog(log, clock) })
     this.#carrier = new Carrier({ ...retaining, kept: this.kept, random: random.fork('kept') })
     this.#startMover = new StartMover({ ...retaining, kept: this.kept })
     // a full disk could not store the messages again that wait for their delivery
@@ -286,14 +297,13 @@ export class Broker {
     })
     this.coldReads = new ColdReads(settings.cold, host)
     this.pulls = new Pulls({ ...requests, coldReads: this.coldReads, puller: this.puller, isMasterUp })
-    this.ranges = new RangeReader(store, this.kept)
-    this.queries = new OffsetQueries({ ...core, kept: this.kept, readersAhead })
+    this.queries = new OffsetQueries({ ...core, readersAhead })
     this.kafkaOffsets = new KafkaOffsets({ ...core, queries: this.queries })
     this.producerTransactions = new ProducerTransactions({
       ...{ ...requests, storeHost: this.sender.storeHost, bootId: host.bootId },
       ...{ ids: this.producerIds, kafkaOffsets: this.kafkaOffsets },
     })
-    const deletedUnread = new DeletedUnread({ ...core, kept: this.kept, kafkaGroups: this.kafkaGroups })
+    const deletedUnread = new DeletedUnread(core)
     // the offsets of a slave are behind those of its master
     store.onDeleted = async () => {
       if (settings.isSlave) return
@@ -309,7 +319,7 @@ export class Broker {
     })
     this.#notices = new RebalanceNotices(clock)
     this.#expiry = new ClientExpiry({ ...core, previousHolders: this.previousHolders })
-    this.closingQueues = new ClosingQueues({ ...core, queries: this.queries })
+    this.closingQueues = new ClosingQueues(core)
     this.messages = new MessageQuery(store, this.producers)
     this.files = new StoreAdmin(core)
     this.pops = new PopService({

@@ -44,12 +44,12 @@ describe('A broker in the situation of a RocketMQ issue', () => {
     await test.clock.advance(11_000)
     test.clock.pass(80 * 3_600_000)
     await test.broker.store.deleteExpired()
-    const { minOffset, maxOffset } = test.broker.store.queues.existing('orders', 0) ?? {}
-    assert.ok(minOffset !== undefined && minOffset > 0 && minOffset < 100)
+    const { localStart, maxOffset } = test.broker.store.queues.existing('orders', 0) ?? {}
+    assert.ok(localStart !== undefined && localStart > 0 && localStart < 100)
     const offsets = test.broker.offsets.of('billing', 'orders')
     const { reader } = test.broker.store
     for (const [asked, committed, answered] of [
-      [0, minOffset - 1, minOffset],
+      [0, localStart - 1, localStart],
       [maxOffset, 42, maxOffset],
       [5000, 42, maxOffset],
     ] as const) {

@@ -2,7 +2,7 @@ import { type Sample, SERIES_MAX } from '../base/metric.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
-import { firstUnread, groupExists, hasLag, isSubscribed } from '../broker/offsets/unread.ts'
+import { groupExists, hasLag, isSubscribed, lagIn } from '../broker/offsets/unread.ts'
 import { hasSystemPrefix, isRetryTopic, poppedTopicOf } from '../protocol/model/names.ts'
 import type { ConsumeQueue } from '../store/consume-queue/consume-queue.ts'
 
@@ -99,9 +99,9 @@ class LagReading {
     if (storedMs !== undefined) lag.latencyMs = Math.max(lag.latencyMs, store.time.ageMs(storedMs))
   }
 
-  /** Log offset of a message, if that needs no reading. A kept record is older than all that the log has. */
+  /** Log offset of a message, if that needs no reading. A source's record is older than all that the log has. */
   #knownAt(queue: ConsumeQueue, offset: number): number | undefined {
-    if (offset < queue.minOffset) return this.#broker.store.log.minOffset
+    if (!this.#broker.views.of(queue).isLocal(offset)) return this.#broker.store.log.minOffset
     return offset >= queue.tail.from ? queue.tail.recordAt(offset) : undefined
   }
 }
@@ -114,7 +114,7 @@ function addQueue(
   queue: ConsumeQueue,
 ): number | undefined {
   const { maxOffset, queueId } = queue
-  const next = firstUnread(broker, offsets, queue)
+  const next = maxOffset - lagIn(broker, offsets, queue)
   const ahead = Math.max(0, (offsets.get(queueId) ?? 0) - maxOffset)
   lag.behind += maxOffset - next
   lag.consumed += next + ahead

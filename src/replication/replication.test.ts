@@ -299,7 +299,7 @@ describe('a slave that knows where the log begins, but has no byte of it', () =>
         assert.equal(copy.store.queues.existing('orders', 0)?.maxOffset, 1)
         await fill(test, 3)
         await group.clock.advance(3000)
-        assert.equal(copy.store.queues.existing('orders', 0)?.minOffset, 1)
+        assert.equal(copy.store.queues.existing('orders', 0)?.localStart, 1)
         assert.equal(copy.store.queues.existing('orders', 0)?.maxOffset, 2)
       })
 })

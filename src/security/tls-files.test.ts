@@ -6,10 +6,9 @@ import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { keyFiles } from '../base/host/real/real-key-files.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
-import { testPem, testPemPath } from '../base/host/test-pem.ts'
-import { savedForms } from '../base/written/test-forms.ts'
-import { settings } from '../config/settings.ts'
-import { securitySettings, type SecuritySettings } from './security-settings.ts'
+import { testPem, testPemPath } from '../base/host/test-kit/test-pem.ts'
+import { savedForms } from '../base/written/test-kit/test-forms.ts'
+import { type SecuritySettings, securitySettings } from './security-settings.ts'
 import { TlsFiles } from './tls-files.ts'
 
 /** Settings for TLS with copies of certificate and key that the test can change. */

@@ -63,7 +63,7 @@ async function bodiesAfter(disk: FaultyDisk, settings: StoreSettings): Promise<s
   const { test } = opened(settings, disk)
   const queue = test.store.queues.existing('T', 0)
   const bodies = await test.bodies('T')
-  assert.equal(bodies.length, (queue?.maxOffset ?? 0) - (queue?.minOffset ?? 0))
+  assert.equal(bodies.length, (queue?.maxOffset ?? 0) - (queue?.localStart ?? 0))
   return bodies
 }
 

@@ -259,7 +259,7 @@ class Pair {
     const filter = tag === undefined ? undefined : { mayMatch: (code: number) => code === javaHashCode(tag) }
     const request = { queueOffset: offset, countMax, bytesMax: 1024 * 1024, filter }
     while (reader.read(queue, request) === 'loading') await reader.load()
-    const { minOffset, maxOffset } = queue
+    const { localStart: minOffset, maxOffset } = queue
     const { status, nextBeginOffset } = reader
     if (maxOffset === 0) assert.deepEqual([status, nextBeginOffset], ['NO_MESSAGE_IN_QUEUE', 0])
     else if (offset < minOffset) assert.deepEqual([status, nextBeginOffset], ['OFFSET_TOO_SMALL', minOffset])
@@ -363,7 +363,7 @@ class Pair {
       const last = messages.at(-1)
       if (last) assert.equal(found?.maxOffset, last.queueOffset + 1, `${topic}/${queueId}`)
       if (found)
-        assert.equal(found.minOffset, messages[0]?.queueOffset ?? found.maxOffset, `${topic}/${queueId}`)
+        assert.equal(found.localStart, messages[0]?.queueOffset ?? found.maxOffset, `${topic}/${queueId}`)
     }
   }
 }

@@ -15,7 +15,7 @@ export function storedMessages(broker: Broker, topic: string): ReceivedMessage[]
     const queue = store.queues.existing(topic, queueId)
     if (!queue) continue
     const messageQueue = { topic, brokerName: settings.brokerName, queueId }
-    for (let offset = queue.minOffset; offset < queue.maxOffset; offset++) {
+    for (let offset = broker.views.of(queue).start; offset < queue.maxOffset; offset++) {
       const entry = queue.entrySync(offset)
       const record = entry && store.recordAt(entry.physicalOffset)
       if (!record) continue
@@ -37,7 +37,7 @@ export function lagOf(broker: Broker, group: string, topic: string): number {
   let lag = 0
   for (let queueId = 0; queueId < queueCount; queueId++) {
     const queue = store.queues.existing(topic, queueId)
-    if (queue) lag += queue.maxOffset - (committed?.get(queueId) ?? queue.minOffset)
+    if (queue) lag += queue.maxOffset - (committed?.get(queueId) ?? broker.views.of(queue).start)
   }
   return lag
 }

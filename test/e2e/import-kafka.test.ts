@@ -86,9 +86,9 @@ class KafkaSide {
   /** All that a Kafka consumer gets from the earliest offset on, without the offsets. */
   async records(): Promise<Omit<FetchedRecord, 'offset'>[]> {
     const broker = this.side.system.broker ?? assert.fail()
-    const queue = broker.ranges.queueOf(broker.topics.require('orders'), 0)
+    const view = broker.views.at(QUEUE, 'topic', 'uncommitted') ?? { start: 0, end: 0 }
     const found: FetchedRecord[] = []
-    for (let next = broker.ranges.startOf(queue); next < queue.maxOffset; )
+    for (let next = view.start; next < view.end; )
       for (const batch of fetchedBatches(
         partitionsOf(await this.kafka.ask(Fetch, fetchOf('orders', [next])))[0],
       )) {

@@ -46,7 +46,7 @@ async function expire(broker: Broker, end: number): Promise<void> {
   await until(
     async () => {
       await broker.store.deleteExpired()
-      return queueOf(broker, 'state').minOffset === end
+      return queueOf(broker, 'state').localStart === end
     },
     { withinMs: WAIT_MS_MAX },
   )

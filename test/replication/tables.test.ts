@@ -105,7 +105,7 @@ class Run {
       for (const queueId of [0, 1, 2]) {
         const [expected, found] = [master, slave].map(({ broker }) => {
           const queue = broker.store.queues.existing(topic, queueId)
-          return [queue?.minOffset ?? 0, queue?.maxOffset ?? 0]
+          return [queue?.localStart ?? 0, queue?.maxOffset ?? 0]
         })
         assert.deepEqual(found, expected, `${when}: ${topic}/${queueId}`)
         assert.deepEqual(await slave.bodies(topic, queueId), await master.bodies(topic, queueId), when)

@@ -44,7 +44,7 @@ export function changedOffsets(
 
 /** Where Kafka clients begin in a queue, if the source hides messages from them and the target does not know yet. */
 export function changedStart(queue: QueueCopy): QueueOffset[] {
-  const [group, offset] = [START_OF_KAFKA, queue.range.kafkaStart]
+  const [group, offset] = [START_OF_KAFKA, queue.range.topicStart]
   return offset === undefined || queue.groupOffsets?.get(group) === offset ? [] : [{ group, queue, offset }]
 }
 

@@ -4,11 +4,11 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { diskContract } from './test-kit/disk.contract.ts'
 import { RealDisk } from './real/real-disk.ts'
 import { FaultyDisk } from './simulated/faulty-disk.ts'
 import { MemoryDisk } from './simulated/memory-disk.ts'
 import { VirtualClock } from './simulated/virtual-clock.ts'
+import { diskContract } from './test-kit/disk.contract.ts'
 
 /** Removed at the end, as Windows keeps files that are still open. */
 const base = fs.mkdtempSync(join(tmpdir(), 'ternmq-disk-'))

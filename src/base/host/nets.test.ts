@@ -1,11 +1,11 @@
 import { setImmediate } from 'node:timers/promises'
 import type { NetSecurity } from '../host.ts'
-import { netContract } from './test-kit/net.contract.ts'
 import { RealNet } from './real/real-net.ts'
 import { SeededRandom } from './simulated/seeded-random.ts'
 import { SimulatedNetwork } from './simulated/simulated-net.ts'
 import { VirtualClock } from './simulated/virtual-clock.ts'
 import { WatchedNet } from './simulated/watched-net.ts'
+import { netContract } from './test-kit/net.contract.ts'
 import { testPem } from './test-kit/test-pem.ts'
 
 const quiet = { debug() {}, info() {}, warn() {}, error() {} }

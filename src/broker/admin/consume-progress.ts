@@ -9,7 +9,7 @@ import { sortedInSlices } from '../metadata/metadata-page.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
-import { continuesAt, isSubscribed } from '../offsets/unread.ts'
+import { isSubscribed } from '../offsets/unread.ts'
 import { hasOwnRetention, ownRetentionMs } from '../retention/kept-records.ts'
 
 /**
@@ -185,9 +185,9 @@ export class ConsumeProgress {
 
   /** How long a group can read the records of a topic. Undefined: as long as the log has them. */
   retentionMs(group: string, topic: string): number | undefined {
-    const { kafkaGroups, policies } = this.#broker
+    const { policies, views } = this.#broker
     const policy = policies.of(topic)
-    return hasOwnRetention(policy) && kafkaGroups.isReadByKafka(group) ? ownRetentionMs(policy) : undefined
+    return hasOwnRetention(policy) && views.scopeOf(group) === 'topic' ? ownRetentionMs(policy) : undefined
   }
 
   /**
@@ -220,7 +220,7 @@ export class ConsumeProgress {
     const { groups, kafkaGroups, offsetChanges, offsets, producerTransactions, topics } = this.#broker
     kafkaGroups.refuseChange(target, 'copy offsets to')
     groups.forUse(target)
-    if (kafkaGroups.isReadByKafka(source)) kafkaGroups.noteCommit(target)
+    if (this.#broker.views.scopeOf(source) === 'topic') kafkaGroups.noteCommit(target)
     for (const name of topic === undefined ? offsets.topicsOf(source) : [topic]) {
       yield
       const from = offsets.find(source, name)
@@ -243,7 +243,7 @@ export class ConsumeProgress {
 
   /** Ignores offsets before the queue's first message. */
   *#smallestOffsets(topic: string, ignoredGroups: ReadonlySet<string>): Steps<Map<number, number>> {
-    const { offsets, store } = this.#broker
+    const { offsets, store, views } = this.#broker
     const existing = store.queues.finderOf(topic)
     const smallest = new Map<number, number>()
     for (const group of offsets.groupsOf(topic)) {
@@ -252,7 +252,9 @@ export class ConsumeProgress {
       if (!each) continue
       yield* forEachInSteps(each.offsets.keys(), (queueId) => {
         const offset = each.get(queueId)
-        if (offset === undefined || offset < (existing(queueId)?.minOffset ?? 0)) return
+        if (offset === undefined) return
+        const queue = existing(queueId)
+        if (queue && offset < views.of(queue).start) return
         smallest.set(queueId, Math.min(offset, smallest.get(queueId) ?? offset))
       })
     }
@@ -277,16 +279,10 @@ export class ConsumeProgress {
   }
 
   async #wrapper(queue: MessageQueue, offsets: GroupTopicState | undefined): Promise<OffsetWrapper> {
-    const { queries, store } = this.#broker
+    const { queries, store, views } = this.#broker
     const brokerOffset = queries.max(queue)
-    const consumerOffset = queries.afterSkipped(
-      queue,
-      continuesAt(
-        offsets,
-        queue.queueId,
-        offsets ? queries.minFor(offsets.group, queue) : queries.min(queue),
-      ),
-    )
+    const committed = offsets?.get(queue.queueId) ?? 0
+    const consumerOffset = views.at(queue, views.lagScopeOf(offsets?.group))?.next(committed) ?? committed
     const pulled = Math.min(offsets?.pulled(queue.queueId) ?? 0, brokerOffset)
     return {
       brokerOffset,
@@ -297,17 +293,13 @@ export class ConsumeProgress {
   }
 
   async #timeSpan(group: string, messageQueue: MessageQueue): Promise<QueueTimeSpan> {
-    const { kafkaGroups, kept, offsets, queries, store } = this.#broker
+    const { offsets, queries, store, views } = this.#broker
     const maxOffset = queries.max(messageQueue)
     const next =
       offsets.find(group, messageQueue.topic)?.get(messageQueue.queueId) ?? queries.min(messageQueue)
-    const queue = store.queues.existing(messageQueue.topic, messageQueue.queueId)
-    const keptMsFrom = async (offset: number): Promise<number | undefined> =>
-      queue && kafkaGroups.isReadByKafka(group) ? kept.storedMsFrom(queue, offset) : undefined
-    const minTimeStamp = (await keptMsFrom(0)) ?? (await queries.earliestStoredMs(messageQueue))
-    const nextInLog = Math.max(next, queries.min(messageQueue))
-    const inLogMs = nextInLog < maxOffset ? await storedMsAt(store, messageQueue, nextInLog) : undefined
-    const nextMs = (await keptMsFrom(next)) ?? inLogMs
+    const view = views.at(messageQueue, views.lagScopeOf(group))
+    const minTimeStamp = (await view?.storedMsFrom()) ?? -1
+    const nextMs = await view?.storedMsFrom(next)
     return {
       messageQueue,
       minTimeStamp,

@@ -58,7 +58,6 @@ export async function kindOfRecord(
   const queue = store.queues.existing(topic, queueId)
   if (!queue) return {}
   await producers.whenKnown(queue)
-  if (offset < queue.minOffset || offset >= queue.maxOffset) return {}
   const physicalOffset = queue.entrySync(offset)?.physicalOffset
   const bytes = physicalOffset === undefined ? undefined : await store.search.recordAt(physicalOffset)
   const record = new RecordScan()

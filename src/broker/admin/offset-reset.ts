@@ -6,6 +6,7 @@ import type { OffsetTable } from '../../protocol/body/offset-table.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
+import type { QueueView } from '../view/queue-view.ts'
 
 /** The target of an offset reset (INVOKE_BROKER_TO_RESET_OFFSET). */
 export interface ResetRequest {
@@ -74,7 +75,7 @@ export class OffsetReset {
       queueId: queue.queueId,
       before: this.#current(group, queue),
       after,
-      minOffset: queries.resetMin(group, queue),
+      minOffset: this.#viewOf(group, queue)?.start ?? 0,
       maxOffset: queries.max(queue),
     }))
   }
@@ -97,8 +98,8 @@ export class OffsetReset {
       if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
       producerTransactions.offsetReplaced(group, queue)
-      // only Kafka's consumers get kept records
-      if (offset < queries.min(queue) && offset >= queries.minFor(undefined, queue))
+      // only the scope `topic` has this offset
+      if (offset < queries.min(queue) && offset >= (this.#broker.views.at(queue, 'all')?.start ?? 0))
         kafkaGroups.noteCommit(group)
     })
     closingQueues.reopen(this.#requireTopic(known))
@@ -170,6 +171,15 @@ export class OffsetReset {
     return topic
   }
 
+  /**
+   * Before the start of their scope, consumers would choose an offset themselves, and may skip everything. A group
+   * that no protocol uses can still get either scope.
+   */
+  #viewOf(group: string, queue: MessageQueue): QueueView | undefined {
+    const { views } = this.#broker
+    return views.at(queue, views.scopeOf(group) ?? 'all')
+  }
+
   #current(group: string, { topic, queueId }: MessageQueue): number | undefined {
     return this.#broker.offsets.find(group, topic)?.get(queueId)
   }
@@ -183,9 +193,9 @@ export class OffsetReset {
   async #wanted(queue: MessageQueue, { group, offset, queueId, timestampMs }: ResetRequest): Promise<number> {
     const { queries } = this.#broker
     if (queueId < 0 || offset === undefined) {
-      return timestampMs < 0 ? queries.max(queue) : queries.firstSince(group, queue, timestampMs)
+      return timestampMs < 0 ? queries.max(queue) : (this.#viewOf(group, queue)?.offsetAt(timestampMs) ?? 0)
     }
-    const [min, max] = [queries.resetMin(group, queue), queries.max(queue)]
+    const [min, max] = [this.#viewOf(group, queue)?.start ?? 0, queries.max(queue)]
     if (offset >= min && offset <= max) return offset
     throw new MqError(
       'invalidParameter',

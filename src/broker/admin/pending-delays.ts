@@ -103,7 +103,7 @@ async function levelsOf(broker: Broker): Promise<Level[]> {
   const levels: Level[] = []
   for (let level = 1; level <= store.delayLevels.levelMax; level++) {
     const queue = store.queues.existing(SystemTopic.SCHEDULE, level - 1)
-    const next = Math.max(progress.get(level)?.next ?? 0, queue?.minOffset ?? 0)
+    const next = Math.max(progress.get(level)?.next ?? 0, queue?.localStart ?? 0)
     if (queue && next < queue.maxOffset) levels.push({ level, queue, next, dueMs: 0, physicalOffset: 0 })
   }
   for (const level of levels) await readEntry(broker, level)

@@ -43,7 +43,7 @@ export class QueueRange {
     const end = Math.min(first + Math.min(count, ENTRIES_MAX), queue.maxOffset)
     const accepts = group === undefined ? undefined : this.#filterOf(group, topic)
     let [readBytes, steps] = [0, 0]
-    for (let offset = Math.max(first, queue.minOffset); offset < end; offset++) {
+    for (let offset = Math.max(first, queue.localStart); offset < end; offset++) {
       const entry = queue.entrySync(offset)
       if (!entry) continue
       if (accepts?.matchesRecord) readBytes += entry.bytes + READ_BYTES
@@ -59,7 +59,7 @@ export class QueueRange {
     }
     return {
       queueData,
-      minQueueIndex: queue.minOffset,
+      minQueueIndex: queue.localStart,
       maxQueueIndex: queue.maxOffset,
       ...(group !== undefined && this.#subscription(group, topic)),
     }

@@ -4,9 +4,9 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
-import { FoundRecords } from '../../store/read/found-records.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { FoundRecords } from '../../store/read/found-records.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
@@ -114,7 +114,7 @@ export class DelayLevelQueue implements AppendWaiter {
 
   /** Log offset of the message to deliver next; undefined if there is none. */
   get firstRecordAt(): number | undefined {
-    const next = Math.max(this.next, this.#queue.minOffset)
+    const next = Math.max(this.next, this.#queue.localStart)
     return next < this.end ? this.#queue.entrySync(next)?.physicalOffset : undefined
   }
 
@@ -155,10 +155,10 @@ export class DelayLevelQueue implements AppendWaiter {
   }
 
   #copyDue(): void {
-    const { minOffset, maxOffset } = this.#queue
+    const { localStart, maxOffset } = this.#queue
     // records of earlier entries have expired and cannot be delivered
     const progress = this.#progress
-    if (progress.next < minOffset && progress.skipTo(minOffset)) this.#onDelivered(minOffset)
+    if (progress.next < localStart && progress.skipTo(localStart)) this.#onDelivered(localStart)
     this.#isFull = progress.openCount >= IN_FLIGHT_MAX || this.#bytesInFlightSum >= IN_FLIGHT_BYTES_MAX
     if (progress.next >= maxOffset || this.#isFull) return
     const dueCount = this.#dueCount(maxOffset)

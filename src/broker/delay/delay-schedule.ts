@@ -200,7 +200,7 @@ export class DelaySchedule implements MetadataTable {
   #firstDueAt(levels: readonly number[]): number {
     const dueMs = levels.flatMap((level) => {
       const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
-      const next = Math.max(this.#offsets.get(level) ?? 0, queue?.minOffset ?? 0)
+      const next = Math.max(this.#offsets.get(level) ?? 0, queue?.localStart ?? 0)
       return queue?.entrySync(next)?.tagsCode ?? []
     })
     return dueMs.length === 0 ? this.#store.confirmedEnd : this.#store.logOffsetByTime(lowestOf(dueMs))
@@ -214,7 +214,7 @@ export class DelaySchedule implements MetadataTable {
     const { queues } = this.#store
     const places = levels.flatMap((level) => {
       const queue = queues.existing(SystemTopic.SCHEDULE, level - 1)
-      return queue?.entrySync(queue.minOffset)?.physicalOffset ?? []
+      return queue?.entrySync(queue.localStart)?.physicalOffset ?? []
     })
     return places.length === 0 ? undefined : lowestOf(places)
   }
@@ -242,7 +242,7 @@ export class DelaySchedule implements MetadataTable {
     const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
     if (!queue || copies.isEmpty) return 0
     const record = new RecordScan()
-    const first = Math.max(this.#offsets.get(level) ?? 0, queue.minOffset)
+    const first = Math.max(this.#offsets.get(level) ?? 0, queue.localStart)
     let next = first
     while (next < queue.maxOffset) {
       const bytes = this.#store.recordOf(queue, next)

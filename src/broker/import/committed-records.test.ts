@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { recordsIn } from '../retention/block-reader.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { FILE_BYTES, queueOf, TestKept } from '../retention/test-kept.ts'
 import { CommittedRecords } from './committed-records.ts'
 

@@ -1,14 +1,13 @@
-import { firstIndex } from '../../base/first-index.ts'
 import { MqError } from '../../base/errors.ts'
+import { firstIndex } from '../../base/first-index.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { type CommittedRange, IMPORT_ENTRIES_MAX } from '../../protocol/body/import-bodies.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import { type ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
-import { lowestOffset } from '../offsets/unread.ts'
-import { recordsIn } from '../retention/block-reader.ts'
 import { shuttingDown } from '../shutting-down.ts'
+import type { QueueView } from '../view/queue-view.ts'
 
 /** The result of one read. */
 interface CommittedPart {
@@ -45,8 +44,8 @@ export class CommittedRecords {
     const ranges: CommittedRange[] = []
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
-      const queue = await this.#knownQueue({ topic, queueId })
-      const range = queue ? this.#rangeOf(queue) : { minOffset: 0, maxOffset: 0 }
+      const view = await this.#readyView({ topic, queueId })
+      const range = view ? this.#rangeOf(view) : { minOffset: 0, maxOffset: 0 }
       ranges.push({ ...range, metadata: this.#metadataOf({ topic, queueId }, groups) })
     }
     return ranges
@@ -57,61 +56,48 @@ export class CommittedRecords {
    * @throws MqError topicNotExist, noPermission, invalidParameter, busy; the disk's error
    */
   async read(place: TopicQueue, offset: number, countMax: number): Promise<CommittedPart> {
-    const { producers, ranges } = this.#broker
+    const { ranges } = this.#broker.views
     this.#check(place, offset)
-    const queue = await this.#knownQueue(place)
-    for (let from = queue ? await this.#afterDamagedBlocks(queue, offset) : offset; ; ) {
-      if (!queue || queue.isDeleted) return { records: NONE, first: offset, next: offset }
-      const [start, end] = [lowestOffset(this.#broker, queue), producers.stableEnd(queue)]
-      from = Math.max(from, start)
-      if (from >= end) return { records: NONE, first: from, next: from }
+    const view = await this.#readyView(place)
+    for (let from = view ? await view.afterDamage(offset) : offset; ; ) {
+      if (!view || view.queue.isDeleted) return { records: NONE, first: offset, next: offset }
+      from = Math.max(from, view.start)
+      if (from >= view.end) return { records: NONE, first: from, next: from }
       const count = Math.min(Math.max(countMax, 1), IMPORT_ENTRIES_MAX)
-      const loading = ranges.read(queue, { from, end, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
-      if (!loading) return this.#partOf(queue, from)
+      const loading = ranges.read(view, { from, countMax: count, bytesMax: Number.POSITIVE_INFINITY })
+      if (!loading) return this.#partOf(view, from)
       // the read may have skipped damaged records
       from = ranges.next
       await loading
     }
   }
 
-  async #afterDamagedBlocks(queue: ConsumeQueue, offset: number): Promise<number> {
-    const { kept } = this.#broker
-    for (const part of offset < queue.minOffset ? kept.partsOf(queue) : []) {
-      if (part.end <= offset || part.from >= queue.minOffset) continue
-      const after = await kept.blocks.afterDamage(part, offset)
-      // the part was replaced meanwhile, and its files may be gone
-      if (!kept.partsOf(queue).includes(part)) return this.#afterDamagedBlocks(queue, offset)
-      if (after !== undefined) return Math.min(after, queue.minOffset)
-    }
-    return offset
-  }
-
   /** Takes what the last read has found, up to the first loss after a record. */
-  #partOf(queue: ConsumeQueue, from: number): CommittedPart {
-    const { producers, ranges } = this.#broker
+  #partOf(view: QueueView, from: number): CommittedPart {
+    const { ranges } = this.#broker.views
     const found = ranges.buffer.subarray(0, ranges.bytes)
-    if (from < queue.minOffset) return { records: Buffer.from(found), first: from, next: ranges.next }
+    if (!view.isLocal(from)) return { records: Buffer.from(found), first: from, next: ranges.next }
     const shown: Buffer[] = []
     let first: number | undefined
     let next = ranges.next
-    for (const { at, bytes, queueOffset } of recordsIn(found)) {
+    for (const record of recordsIn(found)) {
+      const { at, bytes, queueOffset } = record
       if (first !== undefined && queueOffset !== next) break
       first ??= queueOffset
       next = queueOffset + 1
-      if (producers.visibilityOf(found, at) === 'shown') shown.push(found.subarray(at, at + bytes))
+      if (!view.isSkipped(record)) shown.push(found.subarray(at, at + bytes))
     }
     return { records: Buffer.concat(shown), first: first ?? next, next }
   }
 
-  #rangeOf(queue: ConsumeQueue): CommittedRange {
-    const { kept, producers } = this.#broker
-    const [minOffset, kafkaStart] = [lowestOffset(this.#broker, queue), kept.startOf(queue)]
-    const end = Math.max(producers.stableEnd(queue), queue.minOffset)
+  #rangeOf(view: QueueView): CommittedRange {
+    const { end, queue, start } = view
+    const topicStart = this.#broker.views.of(queue, 'topic').start
     return {
-      minOffset,
-      maxOffset: firstIndex(queue.minOffset, end, (offset) => producers.afterSkipped(queue, offset) >= end),
+      minOffset: start,
+      maxOffset: firstIndex(start, end, (offset) => view.isLocal(offset) && view.available(offset) === 0),
       openOffset: end < queue.maxOffset ? end : undefined,
-      kafkaStart: kafkaStart > minOffset ? kafkaStart : undefined,
+      topicStart: topicStart > start ? topicStart : undefined,
     }
   }
 
@@ -124,14 +110,15 @@ export class CommittedRecords {
   }
 
   /** Waits until the results of its transactions are known. Undefined if it has never had a message. */
-  async #knownQueue({ queueId, topic }: TopicQueue): Promise<ConsumeQueue | undefined> {
-    const { producers, store } = this.#broker
+  async #readyView(place: TopicQueue): Promise<QueueView | undefined> {
+    const { store, views } = this.#broker
     if (!store.isOpen) throw shuttingDown()
-    const queue = store.queues.existing(topic, queueId)
-    if (!queue || producers.isKnown(queue)) return queue
-    await producers.whenKnown(queue)
-    if (store.isOpen && producers.isKnown(queue)) return queue
-    throw new MqError('busy', `the transactions of topic ${topic} are not known yet`)
+    // with markers and aborted records, each gap in the log is a loss
+    const view = views.at(place, 'all', 'stable')
+    if (!view || view.isReady) return view
+    await view.whenReady()
+    if (store.isOpen && view.isReady) return view
+    throw new MqError('busy', `the transactions of topic ${place.topic} are not known yet`)
   }
 
   #check({ queueId, topic }: TopicQueue, offset: number): void {

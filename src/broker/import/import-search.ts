@@ -15,7 +15,7 @@ import {
 } from '../../protocol/message/import-mark.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 
@@ -71,7 +71,8 @@ export class ImportSearch {
   async #deletedMs(topic: string, deletedEnd: number): Promise<number> {
     const { host, store } = this.#broker
     const nowMs = host.clock.nowMs()
-    const origin = deletedEnd < store.log.end ? await this.#originOf(deletedEnd) : undefined
+    const origin =
+      deletedEnd < store.log.end ? this.#originOf(await store.search.recordAt(deletedEnd)) : undefined
     if (!origin) return nowMs
     const isDelivery = origin.isImportedDelay && !origin.mark && this.#record.topic === topic
     const dueMs = Number(this.#properties.optionalText(PropertyName.TIMER_DELIVER_MS))
@@ -85,14 +86,15 @@ export class ImportSearch {
     if (!queue) return { minOffset: 0, end: 0, mark: undefined, hasOthers: false }
     let end = Math.min(before ?? queue.maxOffset, queue.maxOffset)
     let hasOthers = false
-    while (end > queue.minOffset) {
+    const view = this.#broker.views.of(queue)
+    while (end > view.start) {
       const { mark, isImportedDelay } = await this.#originAt(queue, end - 1)
-      if (mark) return { minOffset: queue.minOffset, end, mark, hasOthers }
+      if (mark) return { minOffset: view.start, end, mark, hasOthers }
       hasOthers ||= !isImportedDelay
       end--
       if (this.#isOver) break
     }
-    return { minOffset: queue.minOffset, end: Math.max(end, queue.minOffset), mark: undefined, hasOthers }
+    return { minOffset: view.start, end: Math.max(end, view.start), mark: undefined, hasOthers }
   }
 
   /**
@@ -138,9 +140,10 @@ export class ImportSearch {
       const { mark } = await this.#originAt(queue, offset)
       return mark === undefined || mark.queueOffset >= sourceOffset
     }
+    const view = this.#broker.views.of(queue)
     // most groups are at the end
-    if (importedEnd > queue.minOffset && !(await isUnread(importedEnd - 1))) return importedEnd
-    return firstIndexAsync(queue.minOffset, importedEnd, isUnread)
+    if (importedEnd > view.start && !(await isUnread(importedEnd - 1))) return importedEnd
+    return firstIndexAsync(view.start, importedEnd, isUnread)
   }
 
   /** Whether the group has consumed messages at the source that are behind the first own one here. */
@@ -154,16 +157,14 @@ export class ImportSearch {
 
   async #originAt(queue: ConsumeQueue, queueOffset: number): Promise<Origin> {
     await this.#pause()
-    const entry = await this.#broker.store.search.entry(queue, queueOffset)
-    const origin = entry && (await this.#originOf(entry.physicalOffset))
+    const origin = this.#originOf(await this.#broker.views.of(queue).recordAt(queueOffset))
     return origin ?? { mark: undefined, isImportedDelay: false }
   }
 
   /** Reads a record into the scans. Undefined if there is none. */
-  async #originOf(physicalOffset: number): Promise<Origin | undefined> {
+  #originOf(bytes: Buffer | undefined): Origin | undefined {
     const [record, properties] = [this.#record, this.#properties]
-    const bytes = await this.#broker.store.search.recordAt(physicalOffset)
-    if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset) !== 'message') return undefined
+    if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
     properties.read(bytes, record.propertiesAt, record.propertiesEnd)
     return {
       mark: parseImportMark(properties.optionalText(IMPORTED), record),

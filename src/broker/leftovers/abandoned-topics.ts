@@ -16,6 +16,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { PopService } from '../pop/pop-service.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 
 /** The parts of a broker that are used here. */
 export interface AbandonedParts {
@@ -26,6 +27,7 @@ export interface AbandonedParts {
   readonly offsets: ConsumerOffsets
   readonly clients: ClientRegistry
   readonly pops: PopService
+  readonly views: QueueViews
 }
 
 /** See `Deletions.deleteTopicSafely`. */
@@ -73,14 +75,14 @@ export class AbandonedTopics {
 
   /** Deletes the abandoned topics whose messages have all expired. Called after log files were deleted. */
   async deleteExpired(): Promise<void> {
-    const { host, store } = this.#broker
+    const { host, store, views } = this.#broker
     const slices = new WorkSlices(host.clock)
     for (const name of await store.queues.folders.listNames(slices)) {
       if (slices.isDue()) await slices.pause()
       if (!this.isActive) return
       if (!this.#isAbandoned(name) || !store.queues.has(name)) continue
       const queues = this.#queuesOf(name)
-      if (!queues?.every(({ minOffset, nextOffset }) => minOffset === nextOffset)) continue
+      if (!queues?.every((queue) => views.of(queue).start === queue.nextOffset)) continue
       host.log.info({ topic: name }, 'deleting the expired queues of a deleted topic or group')
       // the store must not wait for a Raft group, which may have lost its majority
       this.delete(name)?.catch((error) =>
@@ -110,14 +112,14 @@ export class AbandonedTopics {
 
   /** Whether this group, and each other one with offsets in the topic, has settled all its messages. */
   #isRead(name: string, group: string): boolean {
-    const { offsets, pops } = this.#broker
+    const { offsets, pops, views } = this.#broker
     const queues = this.#queuesOf(name)
     return [group, ...offsets.groupsOf(name)].every((reader) => {
       const state = offsets.find(reader, name)
       return queues?.every(
-        ({ minOffset, nextOffset, queueId }) =>
-          Math.max(state?.get(queueId) ?? 0, minOffset) >= nextOffset &&
-          !(state && pops.isHolding(state, queueId)),
+        (queue) =>
+          Math.max(state?.get(queue.queueId) ?? 0, views.of(queue).start) >= queue.nextOffset &&
+          !(state && pops.isHolding(state, queue.queueId)),
       )
     })
   }

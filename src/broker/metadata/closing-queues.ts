@@ -6,7 +6,7 @@ import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queue
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { Topic, TopicTable } from './topic-table.ts'
 
 const LOOK_INTERVAL_MS = 10_000
@@ -19,7 +19,7 @@ interface ClosingQueuesParts {
   readonly clock: Clock
   readonly log: Logger
   readonly offsets: ConsumerOffsets
-  readonly queries: OffsetQueries
+  readonly views: QueueViews
   readonly store: MessageStore
   readonly topics: TopicTable
 }
@@ -70,12 +70,12 @@ export class ClosingQueues {
 
   /** Returns the closed queues that still contain messages for a group. */
   closedOf(topic: Topic, group: string): number[] {
-    const { queries } = this.#parts
+    const { views } = this.#parts
     const found: number[] = []
     const there = topic.isSystem ? 0 : this.#queuesThere(topic)
     for (let queueId = topic.readQueueNums; queueId < there; queueId++) {
-      const queue = { topic: topic.name, queueId }
-      if (queries.max(queue) > queries.minFor(group, queue)) found.push(queueId)
+      const view = views.at({ topic: topic.name, queueId }, views.lagScopeOf(group), 'uncommitted')
+      if (view && view.end > view.start) found.push(queueId)
     }
     return found
   }
@@ -158,18 +158,18 @@ export class ClosingQueues {
   }
 
   #isUnread(queue: TopicQueue, groups: ReadonlySet<string>, wasOpen: boolean): boolean {
-    const { clients, offsets, queries, store } = this.#parts
+    const { clients, offsets, store, views } = this.#parts
     const { queueId, topic } = queue
     if (!store.queues.hasFiles(topic, queueId)) return false
-    const end = queries.max(queue)
-    if (end <= queries.minFor(undefined, queue)) return false
+    const all = views.at(queue, 'all', 'uncommitted')
+    if (!all || all.end <= all.start) return false
     let isReadByOne = false
     for (const group of groups) {
       const offset = offsets.find(group, topic)?.get(queueId)
       // a group without an offset still has to read the queue if it was open; if the queue was
       // closed, the group never could
       if (offset === undefined && !(wasOpen && clients.consumerGroup(group))) continue
-      if (queries.minFor(group, queue) < end && queries.afterSkipped(queue, offset ?? 0) < end) return true
+      if (views.of(all.queue, views.lagScopeOf(group)).lag(offset) > 0) return true
       isReadByOne = true
     }
     return !isReadByOne

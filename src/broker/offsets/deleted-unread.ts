@@ -1,19 +1,17 @@
 import type { Clock, Logger } from '../../base/host.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
-import type { MessageStore } from '../../store/message-store.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
-import type { Producers } from '../producers/producers.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
-import { groupExists, type StartParts, startFor } from './unread.ts'
+import { groupExists } from './unread.ts'
 
-interface Parts extends StartParts {
+interface Parts {
   readonly clock: Clock
   readonly groups: SubscriptionGroupTable
   readonly log: Logger
   readonly offsets: ConsumerOffsets
-  readonly producers: Producers
-  readonly store: MessageStore
+  readonly views: QueueViews
 }
 
 /** Warns of groups that had not consumed the messages of deleted log files. */
@@ -52,17 +50,16 @@ export class DeletedUnread {
 
   /** Markers and aborted records after a group's last message are no loss. */
   #missed(state: GroupTopicState, queueId: number, min: number): number {
-    const { producers, store } = this.#parts
     const committed = state.get(queueId) ?? min
-    const queue = committed < min && store.queues.existing(state.topic, queueId)
-    return queue ? Math.max(0, min - producers.afterSkipped(queue, committed)) : 0
+    if (committed >= min) return 0
+    return Math.max(0, min - this.#parts.views.resumeAt({ topic: state.topic, queueId }, committed))
   }
 
   /** 0 for a queue that cannot be read, which the store has logged. */
   #min({ group, topic }: GroupTopicState, queueId: number): number {
     try {
-      const queue = this.#parts.store.queues.existing(topic, queueId)
-      return queue ? startFor(this.#parts, group, queue) : 0
+      const { views } = this.#parts
+      return views.at({ topic, queueId }, views.lagScopeOf(group))?.start ?? 0
     } catch (error) {
       if (error instanceof UnreadableQueueError) return 0
       throw error

@@ -3,6 +3,7 @@ import type { KafkaGroups } from '../groups/kafka-groups.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets } from './consumer-offsets.ts'
 import type { OffsetQueries } from './offset-queries.ts'
 
@@ -26,6 +27,7 @@ interface Parts {
   readonly kafkaGroups: KafkaGroups
   readonly offsets: ConsumerOffsets
   readonly queries: OffsetQueries
+  readonly views: QueueViews
 }
 
 /**
@@ -52,12 +54,12 @@ export class KafkaOffsets {
 
   /** Undefined if the group has no offset in the queue. */
   committed(group: string, queue: TopicQueue): KafkaCommit | undefined {
-    const { offsets, queries } = this.#parts
+    const { offsets, views } = this.#parts
     const offset = offsets.find(group, queue.topic)?.get(queue.queueId)
     if (offset === undefined) return undefined
     // before the start of the partition, a consumer would apply `auto.offset.reset` instead of the operator's reset
     if (offsets.hasReset(group, queue.topic, queue.queueId))
-      return { offset: Math.max(offset, queries.kafkaMin(queue)), metadata: '' }
+      return { offset: Math.max(offset, views.at(queue, 'topic')?.start ?? 0), metadata: '' }
     const note = this.table.get(keyOf(group, queue))
     return note?.stored === offset ? note : { offset, metadata: '' }
   }
@@ -67,7 +69,7 @@ export class KafkaOffsets {
    * nothing if the topic was deleted.
    */
   commit(group: string, queue: TopicQueue, { metadata, offset: given }: KafkaCommit): void {
-    const { groups, kafkaGroups, offsets, queries, topics } = this.#parts
+    const { groups, kafkaGroups, offsets, queries, topics, views } = this.#parts
     const { queueId, topic } = queue
     if (!topics.get(topic)) return
     if (given < 0 && given !== EARLIEST) {
@@ -78,7 +80,9 @@ export class KafkaOffsets {
     if (groups.get(group)) kafkaGroups.noteCommit(group)
     const offset = Math.min(given, Number.MAX_SAFE_INTEGER)
     const stored =
-      offset === EARLIEST ? queries.minFor(group, queue) : Math.min(offset, queries.consumableEnd(queue))
+      offset === EARLIEST
+        ? (views.at(queue, views.lagScopeOf(group))?.start ?? 0)
+        : Math.min(offset, queries.consumableEnd(queue))
     // no pull will come that takes it
     offsets.takeReset(group, topic, queueId)
     offsets.of(group, topic).commit(queueId, stored)

@@ -4,38 +4,33 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { TimeBoundary } from '../../store/read/async-lookup.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import type { Producers } from '../producers/producers.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets } from './consumer-offsets.ts'
 import type { ReadersAhead } from './readers-ahead.ts'
-import { lowestOffset, resetStartFor, type StartParts, startFor } from './unread.ts'
 
 /** Offset requests of clients and tools (docs/protocol/requests.md#offsets-and-messages). */
 export class OffsetQueries {
   readonly #store: MessageStore
-  readonly #producers: Producers
+  readonly #views: QueueViews
   readonly #topics: TopicTable
   readonly #groups: SubscriptionGroupTable
   readonly #offsets: ConsumerOffsets
   readonly #readersAhead: ReadersAhead
-  readonly #starts: StartParts
 
-  constructor(
-    parts: StartParts & {
-      store: MessageStore
-      producers: Producers
-      topics: TopicTable
-      groups: SubscriptionGroupTable
-      offsets: ConsumerOffsets
-      readersAhead: ReadersAhead
-    },
-  ) {
+  constructor(parts: {
+    store: MessageStore
+    views: QueueViews
+    topics: TopicTable
+    groups: SubscriptionGroupTable
+    offsets: ConsumerOffsets
+    readersAhead: ReadersAhead
+  }) {
     this.#store = parts.store
-    this.#producers = parts.producers
+    this.#views = parts.views
     this.#topics = parts.topics
     this.#groups = parts.groups
     this.#offsets = parts.offsets
     this.#readersAhead = parts.readersAhead
-    this.#starts = parts
   }
 
   /** Offset after the last message. 0 if the queue has never had one. */
@@ -51,70 +46,18 @@ export class OffsetQueries {
     return this.#store.queues.existing(topic, queueId)?.nextOffset ?? 0
   }
 
-  min({ topic, queueId }: TopicQueue): number {
-    return this.#store.queues.existing(topic, queueId)?.minOffset ?? 0
+  min(queue: TopicQueue): number {
+    return this.#views.at(queue)?.start ?? 0
   }
 
-  /** Like `min`, but with the kept records that a group gets. Without a group: with all of them. */
-  minFor(group: string | undefined, { topic, queueId }: TopicQueue): number {
-    const queue = this.#store.queues.existing(topic, queueId)
-    if (!queue) return 0
-    return group === undefined ? lowestOffset(this.#starts, queue) : startFor(this.#starts, group, queue)
-  }
-
-  /** See `KeptRecords.startOf`. */
-  kafkaMin({ topic, queueId }: TopicQueue): number {
-    const queue = this.#store.queues.existing(topic, queueId)
-    return queue ? this.#starts.kept.startOf(queue) : 0
-  }
-
-  /** See `resetStartFor`. */
-  resetMin(group: string, { topic, queueId }: TopicQueue): number {
-    const queue = this.#store.queues.existing(topic, queueId)
-    return queue ? resetStartFor(this.#starts, group, queue) : 0
-  }
-
-  /** See `Producers.afterSkipped`. */
-  afterSkipped({ topic, queueId }: TopicQueue, offset: number): number {
-    const queue = this.#producers.table.size > 0 ? this.#store.queues.existing(topic, queueId) : undefined
-    return queue ? this.#producers.afterSkipped(queue, offset) : offset
-  }
-
-  /** Whether a consumer at an offset may get a message now. Default: the start of the queue. */
-  hasMessagesFrom({ topic, queueId }: TopicQueue, offset: number | undefined): boolean {
-    const producers = this.#producers
-    const queue = this.#store.queues.existing(topic, queueId)
-    if (!queue) return false
-    return producers.stableEnd(queue) > producers.afterSkipped(queue, offset ?? queue.minOffset)
-  }
-
-  /**
-   * Returns the first offset stored at or after a time, or the last at or before it. See
-   * `AsyncLookup.offsetByTime`.
-   */
-  async byTime({ topic, queueId }: TopicQueue, timestampMs: number, boundary: TimeBoundary): Promise<number> {
-    const queue = this.#store.queues.existing(topic, queueId)
-    return queue
-      ? this.#store.search.offsetByTime(queue, this.#store.time.momentMs(timestampMs), boundary)
-      : 0
-  }
-
-  /** Returns the first offset from `resetMin` on that was stored at or after a time. 0: `resetMin`. */
-  async firstSince(group: string, place: TopicQueue, timestampMs: number): Promise<number> {
-    const queue = this.#store.queues.existing(place.topic, place.queueId)
-    const start = this.resetMin(group, place)
-    if (queue && start < queue.minOffset) {
-      if (timestampMs === 0) return start
-      const kept = await this.#starts.kept.firstSince(queue, this.#store.time.momentMs(timestampMs))
-      if (kept) return kept.offset
-    }
-    return Math.max(await this.byTime(place, timestampMs, 'LOWER'), start)
+  /** Returns the first offset stored at or after a time, or the last at or before it. */
+  async byTime(queue: TopicQueue, timestampMs: number, boundary: TimeBoundary): Promise<number> {
+    return this.#views.at(queue)?.offsetAt(timestampMs, boundary) ?? 0
   }
 
   /** Store time of a queue's oldest message. -1 if the queue is empty. */
-  async earliestStoredMs({ topic, queueId }: TopicQueue): Promise<number> {
-    const queue = this.#store.queues.existing(topic, queueId)
-    return (queue && (await this.#store.search.storedMsAt(queue, queue.minOffset))) ?? -1
+  async earliestStoredMs(queue: TopicQueue): Promise<number> {
+    return (await this.#views.at(queue)?.storedMsFrom()) ?? -1
   }
 
   /**
@@ -125,7 +68,7 @@ export class OffsetQueries {
   consumerOffset(group: string, { topic, queueId }: TopicQueue, isZeroAllowed: boolean): number {
     const committed = this.#offsets.find(group, topic)?.get(queueId)
     if (committed !== undefined) {
-      const offset = this.afterSkipped({ topic, queueId }, committed)
+      const offset = this.#views.resumeAt({ topic, queueId }, committed)
       this.#readersAhead.told(group, { topic, queueId }, offset)
       return offset
     }
@@ -171,9 +114,7 @@ export class OffsetQueries {
    * (docs/protocol/requests.md#offsets-and-messages).
    */
   isYoung({ topic, queueId }: TopicQueue): boolean {
-    const queue = this.#store.queues.existing(topic, queueId)
-    if (!queue || queue.maxOffset === 0 || queue.minOffset > 0) return false
-    const entry = queue.entrySync(0)
+    const entry = this.#store.queues.existing(topic, queueId)?.entrySync(0)
     const { hotDistanceBytes } = this.#store.settings.readLimits
     return entry !== undefined && this.#store.confirmedEnd - entry.physicalOffset <= hotDistanceBytes
   }

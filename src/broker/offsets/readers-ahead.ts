@@ -3,6 +3,7 @@ import { highestOf } from '../../base/lists.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { QueueView } from '../view/queue-view.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 import type { GroupQueue, ReadRange } from './slave-reads.ts'
 
@@ -115,7 +116,7 @@ export class ReadersAhead {
    * Resets the offset of a group if a client is ahead: it pulls what this broker never reached.
    * @returns whether that is not known yet
    */
-  check(group: GroupTopicState, queue: ConsumeQueue, pull: OffsetsOfPull): boolean {
+  check(group: GroupTopicState, { queue, start }: QueueView, pull: OffsetsOfPull): boolean {
     const { queueId } = queue
     const end = this.#endOf(queue)
     const pullOffset = pull.queueOffset
@@ -126,7 +127,7 @@ export class ReadersAhead {
     if (this.#isAsking(group.group, queue, pull)) return true
     // the first offset of a group can have been lost with the master. Then its client may know it
     // after a restore, it is rather a broadcasting consumer, which must not get the whole queue again
-    const unknown = this.#cause === 'loss' ? queue.minOffset : end
+    const unknown = this.#cause === 'loss' ? start : end
     const processed = group.get(queueId) ?? (pull.commitOffset > 0 ? pull.commitOffset : unknown)
     const offset = Math.min(before < 0 ? processed : before, end)
     this.#log.warn(

@@ -7,7 +7,7 @@ import { PROPERTIES_BYTES_MAX, RECORD_BYTES_MIN } from '../../protocol/message/r
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { rewriteRecord } from '../../protocol/message/rewrite-record.ts'
 import { isReadable } from '../../protocol/model/permission.ts'
-import type { ArrivalSource, ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { ArrivalSource } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReadStatus } from '../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
@@ -18,9 +18,10 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import type { Producers } from '../producers/producers.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { QueueView } from '../view/queue-view.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { InFlight } from './check-points/in-flight.ts'
 import type { PopQueue } from './check-points/pop-queue.ts'
 import { popRetryTopicsOf } from './check-points/redelivery-copy.ts'
@@ -40,7 +41,7 @@ interface Parts {
   readonly clock: Clock
   readonly random: Random
   readonly store: MessageStore
-  readonly producers: Producers
+  readonly views: QueueViews
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
@@ -168,7 +169,7 @@ export class MessagePopper {
    * number of queues, as `take` does.
    */
   hasMessages({ request }: PopQuery, result: PopResult): boolean {
-    const { inFlight, offsets, order, queries, store, unread } = this.#parts
+    const { inFlight, offsets, order, store, unread, views } = this.#parts
     const { attemptId, group, isOrdered } = request
     const slices = this.#places.slicesFor(result)
     do {
@@ -178,8 +179,9 @@ export class MessagePopper {
       if (isOrdered && order.isBlocked(queue, attemptId, result.popTimeMs)) continue
       const known = offsets.find(group, queue.topic)
       const position = known && inFlight.queue(known, queue.queueId).position
-      if (queries.hasMessagesFrom(queue, position)) return true
-      if (known?.changedQueues) unread.looked(known, store.queues.queue(place.topic.queues, queue.queueId))
+      if (views.at(queue)?.available(position)) return true
+      if (known?.changedQueues)
+        unread.looked(known, views.of(store.queues.queue(place.topic.queues, queue.queueId)))
     } while (!slices?.isDue())
     return false
   }
@@ -189,25 +191,21 @@ export class MessagePopper {
    * loaded first, the caller starts again with a new result.
    */
   peek(request: Pick<PopRequest, 'group' | 'countMax'>, result: PopResult): void {
-    const { inFlight, offsets, producers, store } = this.#parts
+    const { inFlight, offsets, store, views } = this.#parts
     const slices = this.#places.slicesFor(result)
     do {
       const place = result.nextPlace()
       if (!place) return
       const { topic: placeTopic, queueId } = place
-      const queue = store.queues.queue(placeTopic.queues, queueId)
+      const view = views.of(store.queues.queue(placeTopic.queues, queueId))
       const known = offsets.find(request.group, placeTopic.name)
-      const position = (known && inFlight.queue(known, queueId).position) ?? queue.minOffset
-      const start = Math.min(Math.max(position, queue.minOffset), queue.maxOffset)
-      result.restCount += this.#restOf(queue, start)
+      const position = known && inFlight.queue(known, queueId).position
+      result.restCount += view.available(position)
       const countMax = request.countMax - result.count
       if (countMax <= 0 || result.bytes >= RESPONSE_BYTES_MAX) continue
-      const status = producers.readCommitted(queue, {
-        queueOffset: producers.afterSkipped(queue, start),
-        countMax,
-        bytesMax: Number.MAX_SAFE_INTEGER,
-        filter: undefined,
-      })
+      const queueOffset = view.next(position)
+      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: undefined }
+      const status = view.read(wanted, store.reader)
       if (status === 'loading' && result.count === 0) {
         result.isLoading = true
         result.leaveRest()
@@ -217,15 +215,15 @@ export class MessagePopper {
   }
 
   #takeFrom(pop: Pop, { topic, queueId }: Place, result: PopResult): void {
-    const { inFlight, offsets, order, settings, stats, store, unread } = this.#parts
+    const { inFlight, offsets, order, settings, stats, store, unread, views } = this.#parts
     const { request } = pop
     const groupOffsets = offsets.of(request.group, topic.name)
     if (store.queues.isUnused(topic.queues, queueId) && unread.passUnused(groupOffsets, topic, queueId))
       return
-    const queue = store.queues.queue(topic.queues, queueId)
+    const view = views.of(store.queues.queue(topic.queues, queueId))
     const popQueue = inFlight.queue(groupOffsets, queueId)
-    const start = this.#begin(popQueue, queue, request)
-    unread.looked(groupOffsets, queue)
+    const start = this.#begin(popQueue, view, request)
+    unread.looked(groupOffsets, view)
     const ordered = { group: request.group, topic: topic.name, queueId }
     // Messages of a blocked queue are not counted in `restCount`: they would wake pops for nothing.
     // The check uses the pop time of the response, so that this is never before the queue was free.
@@ -235,10 +233,10 @@ export class MessagePopper {
       enablePopMessageThreshold && inFlight.heldCount(groupOffsets, queueId) >= popInflightMessageThreshold
     const isFull = result.count >= request.countMax || result.bytes >= RESPONSE_BYTES_MAX
     if (isTooMuch || isFull) {
-      result.restCount += this.#restOf(queue, start)
+      result.restCount += view.available(start)
       return
     }
-    const status = this.#read(pop, popQueue, queue, request.countMax - result.count)
+    const status = this.#read(pop, popQueue, view, request.countMax - result.count)
     const { reader } = store
     if (status === 'loading') result.isLoading = true
     else if (status === 'NO_MATCHED_MESSAGE') result.isCutShort ||= reader.nextBeginOffset < reader.maxOffset
@@ -250,28 +248,17 @@ export class MessagePopper {
     result.count += count
   }
 
-  /** Number of messages from an offset on that can be popped now, at most. */
-  #restOf(queue: ConsumeQueue, offset: number): number {
-    const { producers } = this.#parts
-    return Math.max(producers.stableEnd(queue) - producers.afterSkipped(queue, offset), 0)
-  }
-
   /**
    * Reads from the group's position. Moves the position past messages that the filter rejects, as long
    * as the filter has time.
    */
-  #read(pop: Pop, popQueue: PopQueue, queue: ConsumeQueue, countMax: number): ReadStatus {
-    const { filterBudget: budget, producers, store } = this.#parts
+  #read(pop: Pop, popQueue: PopQueue, view: QueueView, countMax: number): ReadStatus {
+    const { filterBudget: budget, store } = this.#parts
     const { reader } = store
     for (;;) {
       const queueOffset = popQueue.position ?? 0
-      const status = producers.readCommitted(queue, {
-        queueOffset,
-        countMax,
-        bytesMax: Number.MAX_SAFE_INTEGER,
-        filter: pop.filter,
-        budget,
-      })
+      const wanted = { queueOffset, countMax, bytesMax: Number.MAX_SAFE_INTEGER, filter: pop.filter, budget }
+      const status = view.read(wanted, reader)
       const isMoved = reader.nextBeginOffset !== queueOffset
       const isElsewhere =
         status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY' || status === 'NO_MATCHED_MESSAGE'
@@ -287,7 +274,7 @@ export class MessagePopper {
    * Returns where the pop starts in a queue: at an offset reset by an admin, at the group's
    * position, or at the initial offset of a new group.
    */
-  #begin(popQueue: PopQueue, queue: ConsumeQueue, request: PopRequest): number {
+  #begin(popQueue: PopQueue, view: QueueView, request: PopRequest): number {
     const { inFlight, offsets, order } = this.#parts
     const { queueId, topic } = popQueue
     const reset = offsets.takeReset(request.group, topic, queueId)
@@ -298,19 +285,19 @@ export class MessagePopper {
     }
     const { position } = popQueue
     if (position !== undefined) return position
-    const begin = this.#firstOffset(popQueue, queue, request)
+    const begin = this.#firstOffset(popQueue, view, request)
     popQueue.offsets.noteStart(queueId, begin)
     popQueue.moveTo(begin)
     return begin
   }
 
   /** Same rules as RocketMQ's PopMessageProcessor.getInitOffset. */
-  #firstOffset({ topic, queueId }: PopQueue, queue: ConsumeQueue, request: PopRequest): number {
+  #firstOffset({ topic, queueId }: PopQueue, view: QueueView, request: PopRequest): number {
     const { queries, settings } = this.#parts
-    if (!request.isFromEnd || popOriginOf(topic) !== '0') return queue.minOffset
-    if (request.isEndExact) return queue.maxOffset
+    if (!request.isFromEnd || popOriginOf(topic) !== '0') return view.start
+    if (request.isEndExact) return view.queue.maxOffset
     if (settings.pop.initPopOffsetByCheckMsgInMem && queries.isYoung({ topic, queueId })) return 0
-    return Math.max(queue.maxOffset - 1, 0)
+    return Math.max(view.queue.maxOffset - 1, 0)
   }
 
   /** Registers the messages found as held by the client. */

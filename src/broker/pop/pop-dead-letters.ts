@@ -6,12 +6,14 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import { redeliveryCopyOf } from './check-points/redelivery-copy.ts'
 import type { HeldMessage, PopAcks } from './pop-acks.ts'
 
 interface Parts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
+  readonly views: QueueViews
   readonly offsets: ConsumerOffsets
   readonly stats: BrokerStats
   readonly retry: MessageRetry
@@ -32,10 +34,17 @@ export class PopDeadLetters {
    * @throws MqError noMessage, notWritable, busy
    */
   async move(message: HeldMessage): Promise<void> {
-    const { acks, offsets, retry, settings, stats, store } = this.#parts
+    const { acks, offsets, retry, settings, stats, store, views } = this.#parts
     if (acks.visibleMs(message) === undefined) return
-    const { group, topic } = message
-    const record = this.#recordOf(message)
+    const { group, queueOffset, topic } = message
+    const view = views.at(message)
+    // `recordOf` also finds a record whose queue entry is damaged
+    const bytes = view?.isLocal(queueOffset)
+      ? store.recordOf(view.queue, queueOffset)
+      : await view?.recordAt(queueOffset)
+    // the handle may have become outdated during a load
+    if (acks.visibleMs(message) === undefined) return
+    const record = this.#recordOf(message, bytes)
     const { host: ip, port } = settings.storeHost
     const rules = { retryMaxTimes: Number.NEGATIVE_INFINITY, isRetryTopicV2: false, storeHost: { ip, port } }
     const { changes } = redeliveryCopyOf(record, message, rules)
@@ -45,10 +54,7 @@ export class PopDeadLetters {
       throw new MqError('notWritable', store.refusal ?? 'the log is not writable')
   }
 
-  #recordOf({ queueId, queueOffset, topic }: HeldMessage): RecordScan {
-    const { store } = this.#parts
-    const queue = store.queues.existing(topic, queueId)
-    const bytes = queue && store.recordOf(queue, queueOffset)
+  #recordOf({ queueId, queueOffset, topic }: HeldMessage, bytes: Buffer | undefined): RecordScan {
     if (bytes && this.#record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) === 'message')
       return this.#record
     throw new MqError('noMessage', `topic ${topic} no longer has message ${queueOffset} of queue ${queueId}`)

@@ -13,11 +13,11 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
-import type { Producers } from '../producers/producers.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
 import { DueTicks } from './check-points/due-ticks.ts'
 import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
@@ -52,7 +52,7 @@ interface Parts {
   readonly arrivals: Arrivals
   readonly store: MessageStore
   readonly storeHost: Buffer
-  readonly producers: Producers
+  readonly views: QueueViews
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
@@ -123,9 +123,9 @@ export class PopService {
    * Restores the messages in flight, and starts redelivery. Requires an open store and metadata.
    */
   start(): void {
-    const { clock, log, offsets, store } = this.#parts
+    const { offsets } = this.#parts
     const from = offsets.find(SystemGroup.REVIVE, this.#reviveLog.topic)?.get(0)
-    new PopRecovery({ clock, store, offsets, inFlight: this.#inFlight, reviveLog: this.#reviveLog, log }).run(
+    new PopRecovery({ ...this.#parts, inFlight: this.#inFlight, reviveLog: this.#reviveLog }).run(
       from === undefined ? 0 : from + 1,
     )
     this.#foreign.start()

@@ -2,6 +2,7 @@ import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { ArrivalSource, ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
+import type { QueueView } from '../view/queue-view.ts'
 
 /** Pops look at each queue of a topic that has at most this many. */
 export const FEW_QUEUES = 64
@@ -52,12 +53,13 @@ export class UnreadQueues {
   }
 
   /** Called for each queue that a request has looked at. Leaves it out if it has nothing to pop. */
-  looked(offsets: GroupTopicState, queue: ConsumeQueue): void {
+  looked(offsets: GroupTopicState, view: QueueView): void {
+    const { queue } = view
     const watch = offsets.changedQueues && this.#watches.get(offsets)
     if (!watch || watch.source !== queue.ofTopic) return
     const { queueId } = queue
     const committed = offsets.get(queueId)
-    if ((committed ?? queue.minOffset) !== queue.maxOffset) return
+    if ((committed ?? view.start) !== queue.maxOffset) return
     if (this.#offsets.hasReset(offsets.group, offsets.topic, queueId)) return
     watch.queueIds.delete(queueId)
     if (committed === undefined) watch.lacksOffsets = true

@@ -46,7 +46,7 @@ export class StateLog {
   }
 
   get start(): number {
-    return this.#queue?.minOffset ?? 0
+    return this.#queue?.localStart ?? 0
   }
 
   get end(): number {

@@ -1,6 +1,5 @@
 import { firstIndex } from '../../base/first-index.ts'
 
-
 /** The transactional records of this producer between the two offsets are aborted. */
 export interface AbortedRange {
   readonly producerId: number

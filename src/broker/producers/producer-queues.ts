@@ -253,7 +253,7 @@ export class ProducerQueues {
       return
     }
     const { firstOpen } = ledger
-    ledger.forgetBefore(queue.minOffset)
+    ledger.forgetBefore(queue.localStart)
     if (ledger.firstOpen !== firstOpen) arrivals.arrived(queue)
     // during a replay, the next record may continue a batch of an old producer
     if (state.isKnown) ledger.forgetSilent(store.time.timeBefore(PRODUCER_KEPT_MS))

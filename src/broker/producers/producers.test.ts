@@ -5,7 +5,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
 import { ConsumeProgress } from '../admin/consume-progress.ts'
-import { firstUnread } from '../offsets/unread.ts'
+import { lagIn } from '../offsets/unread.ts'
 import { TestPops } from '../pop/test-pops.ts'
 import { messagesOf } from '../pull/pulls.ts'
 import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost } from '../test-kit/broker-fixture.ts'
@@ -58,7 +58,7 @@ describe('idempotent producers', () => {
     for (let count = 0; count < 60; count++) await test.send({ topic: TEST_TOPIC, queueId: 1 })
     await clock.advance(11_000)
     await clock.advanceUntilSettled(broker.store.deleteExpired(), 20_000)
-    assert.deepEqual([producers.table.get(QUEUE)?.next, kafka.queue().minOffset], [1, 2])
+    assert.deepEqual([producers.table.get(QUEUE)?.next, kafka.queue().localStart], [1, 2])
     const next = killed()
     await next.clock.advance(100)
     assert.equal(await next.kindOf({ firstSequence: 2 }), 'new')
@@ -237,13 +237,12 @@ describe('transactions of Kafka producers', () => {
       const { offsetTable } = await new ConsumeProgress(broker).ofGroup('billing', [], TEST_TOPIC)
       const ofTools = [...offsetTable.values()][0]?.consumerOffset ?? -1
       const told = broker.queries.consumerOffset('billing', QUEUE, false)
-      return [firstUnread(broker, offsets, kafka.queue()), ofTools, told].map(
-        (next) => kafka.queue().maxOffset - next,
-      )
+      const { maxOffset } = kafka.queue()
+      return [lagIn(broker, offsets, kafka.queue()), maxOffset - ofTools, maxOffset - told]
     }
     assert.deepEqual(await lagsAt(3), [4, 4, 4])
     assert.deepEqual(await lagsAt(4), [0, 0, 0])
-    assert.equal(broker.queries.hasMessagesFrom(QUEUE, 4), false)
+    assert.equal(broker.views.at(QUEUE)?.available(4), 0)
     await test.send({ topic: TEST_TOPIC })
     assert.deepEqual(await lagsAt(4), [1, 1, 1])
   })
@@ -305,10 +304,10 @@ describe('transactions of Kafka producers', () => {
     }
     await kafka.sendOpen(1, 'x')
     await expire()
-    assert.deepEqual([kafka.queue().minOffset, producers.openTransactions().length], [0, 1])
+    assert.deepEqual([kafka.queue().localStart, producers.openTransactions().length], [0, 1])
     await kafka.end(1, 'abort')
     await expire()
-    assert.deepEqual([kafka.queue().minOffset, producers.table.size], [2, 0])
+    assert.deepEqual([kafka.queue().localStart, producers.table.size], [2, 0])
   })
 })
 

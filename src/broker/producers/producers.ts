@@ -11,7 +11,7 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { ReadRequest, ReadStatus } from '../../store/read/message-reader.ts'
+import type { ReadRequest } from '../../store/read/message-reader.ts'
 import { appendOutcome } from '../send/append-promise.ts'
 import type { AbortedRange } from './aborted-ranges.ts'
 import { CommittedFilter } from './committed-filter.ts'
@@ -67,6 +67,11 @@ export class Producers {
   /** Resolves when `isKnown`. It also does when the broker stops, and without the queues that are unreadable. */
   whenKnown(queue?: ConsumeQueue): Promise<void> {
     return this.#queues.whenReplayed(queue)
+  }
+
+  /** Whether no queue has marks. */
+  get isUnused(): boolean {
+    return this.table.size === 0
   }
 
   /** Decides about a batch. Its records must be appended and noted before anything else happens. */
@@ -151,15 +156,12 @@ export class Producers {
     return this.#queues.find(queue)?.ledger.aborted.has(producerId, queueOffset) ?? false
   }
 
-  /** Reads with the store's reader, up to `stableEnd` and without markers and aborted records. */
-  readCommitted(queue: ConsumeQueue, request: ReadRequest): ReadStatus {
-    const { reader } = this.#store
-    const state = this.#queues.find(queue)
-    if (!state) return reader.read(queue, request)
-    const { ledger, stableEnd } = state
-    if (request.queueOffset >= ledger.transactionalEnd) return reader.read(queue, request, stableEnd)
+  /** Returns a request that also leaves out markers and aborted records. */
+  withoutSkipped(queue: ConsumeQueue, request: ReadRequest): ReadRequest {
+    const ledger = this.#queues.find(queue)?.ledger
+    if (!ledger || request.queueOffset >= ledger.transactionalEnd) return request
     const filter = new CommittedFilter(request, ledger.aborted, this.#marks)
-    return reader.read(queue, { ...request, filter, budget: filter }, stableEnd)
+    return { ...request, filter, budget: filter }
   }
 
   /** Moves the offset of a consumer over markers and aborted records, if no message is between them. */
@@ -187,7 +189,7 @@ export class Producers {
     return this.kindOf(bytes) !== 'message'
   }
 
-  /** Whether `readCommitted` returns the valid record at `at`, skips it, or stops before it for now. */
+  /** Whether a `committed` view returns the valid record at `at`, skips it, or stops before it for now. */
   visibilityOf(source: Buffer, at: number): 'shown' | 'skipped' | 'undecided' {
     const marks = this.#marks
     if (!marks.read(source, at) || marks.mark.kind === 'plain') return 'shown'

@@ -72,16 +72,16 @@ export class QueueProducers {
   get isEmpty(): boolean {
     const { producers, transactionalEnd } = this.ledger
     const isIdle = this.isKnown && this.#unconfirmed.length + this.#beginners.size + producers.size === 0
-    return isIdle && transactionalEnd <= this.queue.minOffset
+    return isIdle && transactionalEnd <= this.queue.localStart
   }
 
   /** Offset before which no record belongs to an open transaction, or may do so. */
   get stableEnd(): number {
-    const { maxOffset, minOffset } = this.queue
+    const { maxOffset, localStart } = this.queue
     const { firstOpen } = this.ledger
     // a slave can confirm a part of a batch
     const isPlain = this.#unconfirmed[0]?.run.kind === 'plain'
-    return Math.max(Math.min(firstOpen, isPlain ? maxOffset : this.#next, maxOffset), minOffset)
+    return Math.max(Math.min(firstOpen, isPlain ? maxOffset : this.#next, maxOffset), localStart)
   }
 
   /** The producer with its unconfirmed records. */
@@ -117,8 +117,8 @@ export class QueueProducers {
 
   replayed({ next, runs }: ReplayedPart): void {
     // deleted records may have had markers, and newer sequences of any producer
-    if (this.#next < this.queue.minOffset) {
-      this.#ledger.forgetBefore(this.queue.minOffset)
+    if (this.#next < this.queue.localStart) {
+      this.#ledger.forgetBefore(this.queue.localStart)
       this.#ledger.forgetSilent(Number.POSITIVE_INFINITY)
     }
     for (const run of runs) this.#ledger.apply(run)

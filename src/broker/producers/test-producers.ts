@@ -93,7 +93,7 @@ export class TestProducers {
   async pullAll(more: Partial<PullRequest> = {}): Promise<MessageExt[]> {
     const { puller, store } = this.test.broker
     const { reader } = store
-    const pull = puller.begin(this.pullRequest(this.queue(more.queueId).minOffset, more))
+    const pull = puller.begin(this.pullRequest(this.queue(more.queueId).localStart, more))
     const found: MessageExt[] = []
     for (;;) {
       const status = puller.read(pull)

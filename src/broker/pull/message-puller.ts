@@ -18,8 +18,9 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
-import type { Producers } from '../producers/producers.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
+import type { QueueView } from '../view/queue-view.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import { rememberSubscription } from './implicit-subscription.ts'
 
 /** A pull request, as a gateway passes it on (docs/protocol/requests.md#pull). */
@@ -60,6 +61,7 @@ export interface Pull {
   readonly request: PullRequest
   readonly topic: Topic
   readonly queue: ConsumeQueue
+  readonly view: QueueView
   readonly group: SubscriptionGroupConfig
   readonly filter: MessageFilter | undefined
   readonly offsets: GroupTopicState
@@ -90,7 +92,7 @@ export class MessagePuller {
   readonly #settings: BrokerSettings
   readonly #clock: Clock
   readonly #store: MessageStore
-  readonly #producers: Producers
+  readonly #views: QueueViews
   readonly #stats: BrokerStats
   readonly #topics: TopicTable
   readonly #groups: SubscriptionGroupTable
@@ -109,7 +111,7 @@ export class MessagePuller {
     settings: BrokerSettings
     clock: Clock
     store: MessageStore
-    producers: Producers
+    views: QueueViews
     stats: BrokerStats
     topics: TopicTable
     groups: SubscriptionGroupTable
@@ -128,7 +130,7 @@ export class MessagePuller {
     this.#settings = parts.settings
     this.#clock = parts.clock
     this.#store = parts.store
-    this.#producers = parts.producers
+    this.#views = parts.views
     this.#stats = parts.stats
     this.#topics = parts.topics
     this.#groups = parts.groups
@@ -191,6 +193,7 @@ export class MessagePuller {
       request,
       topic,
       queue,
+      view: this.#views.of(queue),
       group: config,
       filter,
       offsets,
@@ -218,30 +221,31 @@ export class MessagePuller {
     const { offsets, queue, request } = pull
     const readers = this.#readersAhead
     if (!readers.isExpecting) return this.#read(pull)
-    if (readers.check(offsets, queue, request)) return this.#keepOffset(pull)
+    if (readers.check(offsets, pull.view, request)) return this.#keepOffset(pull)
     const status = this.#read(pull)
     readers.served(offsets, queue, request, this.#store.reader.nextBeginOffset)
     return status
   }
 
   #read(pull: Pull): PullStatus {
-    const { request, queue } = pull
+    const { request, queue, view } = pull
     const { reader } = this.#store
     const reset = this.#offsets.takeReset(request.group, request.topic, request.queueId)
     if (reset !== undefined) {
-      reader.minOffset = queue.minOffset
+      reader.minOffset = view.start
       reader.maxOffset = queue.maxOffset
       reader.nextBeginOffset = reset
       pull.offsets.forgetDelivered(request.queueId)
       return 'OFFSET_RESET'
     }
-    const status = this.#producers.readCommitted(queue, {
+    const wanted = {
       queueOffset: pull.queueOffset,
       countMax: Math.min(Math.max(request.countMax, 1), COUNT_MAX),
       bytesMax: request.bytesMax,
       filter: pull.filter,
       budget: this.#filterBudget,
-    })
+    }
+    const status = view.read(wanted, reader)
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
       if (isOutside && !this.#settings.isSlave) this.#outOfRange(pull)
@@ -265,7 +269,7 @@ export class MessagePuller {
     const { group, queueId, topic } = request
     // the master moves the group itself, as it would do it again otherwise
     const isMovedByMaster = this.#offsets.hasReset(group, topic, queueId) && this.#isMasterUp()
-    const isOutside = queueOffset > queue.maxOffset || queueOffset < queue.minOffset
+    const isOutside = queueOffset > queue.maxOffset || queueOffset < pull.view.start
     if (isMovedByMaster || isOutside) return this.#keepOffset(pull)
     const status = this.#read(pull)
     if (status === 'FOUND' && this.#slaveReads.isNoting)
@@ -277,9 +281,9 @@ export class MessagePuller {
   }
 
   /** The client gets no messages, and pulls from the same offset again. */
-  #keepOffset({ queue, queueOffset }: Pull): PullStatus {
+  #keepOffset({ queue, queueOffset, view }: Pull): PullStatus {
     const { reader } = this.#store
-    reader.minOffset = queue.minOffset
+    reader.minOffset = view.start
     reader.maxOffset = queue.maxOffset
     reader.nextBeginOffset = queueOffset
     return 'NOT_COPIED'
@@ -298,12 +302,11 @@ export class MessagePuller {
    * Counts and logs a pull outside the queue. The response contains the queue's limits; the
    * committed offset is not changed.
    */
-  #outOfRange({ offsets, queue, queueOffset, request }: Pull): void {
+  #outOfRange({ offsets, queue, queueOffset, request, view }: Pull): void {
     offsets.outOfRangeCount++
     const { group, queueId, topic } = request
-    const { maxOffset, minOffset } = queue
     this.#log.info(
-      { group, topic, queueId, queueOffset, minOffset, maxOffset },
+      { group, topic, queueId, queueOffset, minOffset: view.start, maxOffset: queue.maxOffset },
       'pull offset is out of range',
     )
   }

@@ -169,12 +169,7 @@ export class Pulls {
 
   #isTooCold({ queue, queueOffset, request }: Pull): boolean {
     const { coldReads, store } = this.#parts
-    if (
-      !coldReads.isExhausted(request.group) ||
-      queueOffset < queue.minOffset ||
-      queueOffset >= queue.maxOffset
-    )
-      return false
+    if (!coldReads.isExhausted(request.group)) return false
     const entry = queue.entrySync(queueOffset)
     return entry !== undefined && coldReads.isCold(store.log.end - entry.physicalOffset)
   }

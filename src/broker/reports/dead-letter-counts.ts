@@ -6,10 +6,10 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
 import { dlqTopicOf, retryTopicOf } from '../../protocol/model/names.ts'
-import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
+import type { QueueView } from '../view/queue-view.ts'
 import { ReportSlices } from './report-page.ts'
 
 /** Open dead letters of all groups that are kept in memory. Beyond it, their number is unknown. */
@@ -58,12 +58,13 @@ export class DeadLetterCounts {
   async of(group: string): Promise<{ all: number; open: number | undefined }> {
     const { store, topics } = this.#broker
     const topic = topics.get(dlqTopicOf(group))
-    const all = topic
-      ? this.#queuesOf(topic).reduce((sum, each) => sum + each.maxOffset - each.minOffset, 0)
-      : 0
+    const views = topic ? this.#viewsOf(topic) : []
+    const all = views.reduce((sum, { end, start }) => sum + end - start, 0)
     if (!topic || all === 0) return { all, open: 0 }
     // a slave does not notice the copies that arrive
     if (topics.isCopy || !store.index) return { all, open: undefined }
+    // the key index covers only the local log
+    if (!views.every((view) => view.isLocal(view.start))) return { all, open: undefined }
     const letters = this.#letters.get(topic) ?? {
       topic,
       ends: new Map(),
@@ -88,16 +89,16 @@ export class DeadLetterCounts {
     return { all, open: isKnown ? Math.min(letters.open + unchecked, all) : undefined }
   }
 
-  #queuesOf({ config, name, readQueueNums }: Topic): ConsumeQueue[] {
+  #viewsOf({ config, name, readQueueNums }: Topic): QueueView[] {
     const existing = this.#broker.store.queues.finderOf(name)
     const length = Math.max(readQueueNums, config.writeQueueNums)
-    return Array.from({ length }, (_, queueId) => existing(queueId) ?? []).flat()
+    const queues = Array.from({ length }, (_, queueId) => existing(queueId) ?? []).flat()
+    return queues.map((queue) => this.#broker.views.of(queue, 'log', 'uncommitted'))
   }
 
   #uncheckedOf({ ends, topic }: Letters): number {
-    return this.#queuesOf(topic).reduce(
-      (sum, { maxOffset, minOffset, queueId }) =>
-        sum + maxOffset - Math.max(ends.get(queueId) ?? 0, minOffset),
+    return this.#viewsOf(topic).reduce(
+      (sum, { end, queue, start }) => sum + end - Math.max(ends.get(queue.queueId) ?? 0, start),
       0,
     )
   }
@@ -117,10 +118,10 @@ export class DeadLetterCounts {
     const slices = new ReportSlices(this.#broker)
     try {
       await this.#sweep(slices)
-      for (const queue of this.#queuesOf(letters.topic)) {
-        const { maxOffset, minOffset, queueId } = queue
-        let offset = Math.max(letters.ends.get(queueId) ?? 0, minOffset)
-        for (; offset < maxOffset && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
+      for (const { end, queue, start } of this.#viewsOf(letters.topic)) {
+        const { queueId } = queue
+        let offset = Math.max(letters.ends.get(queueId) ?? 0, start)
+        for (; offset < end && !letters.topic.isDeleted && this.#open.size < OPEN_MAX; offset++) {
           if (slices.isDue(STEPS_PER_READING)) await slices.pause()
           const entry = await store.search.entry(queue, offset)
           if (entry) await this.#check(group, letters, entry.physicalOffset)

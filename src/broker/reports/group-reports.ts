@@ -19,7 +19,7 @@ import type { Broker } from '../broker.ts'
 import type { Client, ConsumerGroup } from '../clients/consumer-group.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
-import { firstUnread, hasLag, isSubscribed } from '../offsets/unread.ts'
+import { hasLag, isSubscribed, lagIn } from '../offsets/unread.ts'
 import { popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
 import { DeadLetterCounts } from './dead-letter-counts.ts'
 import { type ReportPage, ReportSlices, rateOf, reportPage } from './report-page.ts'
@@ -59,7 +59,7 @@ export class GroupReports {
   }
 
   private constructor(broker: Broker) {
-    this.#parts = { broker, times: new StoredTimes(broker.store), letters: new DeadLetterCounts(broker) }
+    this.#parts = { broker, times: new StoredTimes(broker), letters: new DeadLetterCounts(broker) }
   }
 
   page(request: GroupsRequest): Promise<ReportPage> {
@@ -272,7 +272,7 @@ class GroupReading {
     const backlog = noBacklog()
     // members that broadcast keep their offsets themselves
     if (!this.#online?.isBroadcasting && (topic.isRetry || hasLag(this.#parts.broker, offsets, queueId)))
-      backlog.lag = queue ? queue.maxOffset - firstUnread(this.#parts.broker, offsets, queue) : 0
+      backlog.lag = queue ? lagIn(this.#parts.broker, offsets, queue) : 0
     return backlog
   }
 

@@ -8,7 +8,7 @@ import { ReportSlices } from './report-page.ts'
 export class ParkedCount {
   readonly #broker: Broker
   /** The last count. Parking, resuming and expiry all change the range of the queue. */
-  #last = { minOffset: 0, maxOffset: 0, count: 0 }
+  #last = { localStart: 0, maxOffset: 0, count: 0 }
 
   constructor(broker: Broker) {
     this.#broker = broker
@@ -18,18 +18,18 @@ export class ParkedCount {
     const { store, topics } = this.#broker
     const queue = store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     if (!queue) return 0
-    const { maxOffset, minOffset } = queue
+    const { maxOffset, localStart } = queue
     const { isCopy } = topics
-    if (!isCopy && minOffset === this.#last.minOffset && maxOffset === this.#last.maxOffset)
+    if (!isCopy && localStart === this.#last.localStart && maxOffset === this.#last.maxOffset)
       return this.#last.count
     const slices = new ReportSlices(this.#broker)
     let count = 0
-    for (let offset = minOffset; offset < maxOffset; offset++) {
+    for (let offset = localStart; offset < maxOffset; offset++) {
       if (slices.isDue()) await slices.pause()
       const entry = await store.search.entry(queue, offset)
       if (entry) count += this.#weightOf(entry)
     }
-    if (!isCopy) this.#last = { minOffset, maxOffset, count }
+    if (!isCopy) this.#last = { localStart, maxOffset, count }
     return Math.max(count, 0)
   }
 

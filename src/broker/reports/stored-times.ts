@@ -1,5 +1,6 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 
 /**
  * Remembers the store time of one message for each key, such as the first unread one of each queue. Reports
@@ -7,10 +8,12 @@ import type { MessageStore } from '../../store/message-store.ts'
  */
 export class StoredTimes<Owner extends object> {
   readonly #store: MessageStore
+  readonly #views: QueueViews
   /** For each queue id, a queue offset and its time. */
   readonly #known = new WeakMap<Owner, Map<number, { readonly offset: number; readonly storedMs: number }>>()
 
-  constructor(store: MessageStore) {
+  constructor({ store, views }: { readonly store: MessageStore; readonly views: QueueViews }) {
+    this.#views = views
     this.#store = store
   }
 
@@ -21,14 +24,14 @@ export class StoredTimes<Owner extends object> {
   }
 
   /**
-   * A kept record counts as stored with the oldest message of the log, which is the latest possible time.
+   * Reports do not wait for sources. Their records get the latest possible time: that of the log's oldest message.
    * @returns undefined if the queue has no such message
    */
   async read(owner: Owner, queue: ConsumeQueue, offset: number): Promise<number | undefined> {
     const { log, search } = this.#store
-    const storedMs = await (offset < queue.minOffset
-      ? search.storedMs(log.minOffset)
-      : search.storedMsAt(queue, offset))
+    const storedMs = await (this.#views.of(queue).isLocal(offset)
+      ? search.storedMsAt(queue, offset)
+      : search.storedMs(log.minOffset))
     if (storedMs === undefined) return undefined
     this.#known.set(owner, (this.#known.get(owner) ?? new Map()).set(queue.queueId, { offset, storedMs }))
     return storedMs

@@ -3,7 +3,6 @@ import { groupOfTopic } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { Broker } from '../broker.ts'
 import type { Topic } from '../metadata/topic-table.ts'
-import { lowestOffset } from '../offsets/unread.ts'
 import { type ReportPage, type ReportSlices, rateOf, reportPage } from './report-page.ts'
 import { StoredTimes } from './stored-times.ts'
 
@@ -23,7 +22,7 @@ export class TopicReports {
 
   constructor(broker: Broker) {
     this.#broker = broker
-    this.#times = new StoredTimes(broker.store)
+    this.#times = new StoredTimes(broker)
   }
 
   page({ seq, topic, withSystem }: TopicsRequest): Promise<ReportPage> {
@@ -37,7 +36,7 @@ export class TopicReports {
   }
 
   async #reportOf(topic: Topic, slices: ReportSlices): Promise<TopicReport> {
-    const { host, mappings, store } = this.#broker
+    const { host, mappings, store, views } = this.#broker
     const { config, isSystem, name, puts, readQueueNums } = topic
     const existing = store.queues.finderOf(name)
     let [messages, keptOffsets] = [0, 0]
@@ -45,9 +44,11 @@ export class TopicReports {
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
       const queue = existing(queueId)
-      if (queue) keptOffsets += queue.minOffset - lowestOffset(this.#broker, queue)
-      if (!queue || queue.maxOffset <= queue.minOffset) continue
-      messages += queue.maxOffset - queue.minOffset
+      if (!queue) continue
+      const { start } = views.of(queue)
+      keptOffsets += start - views.of(queue, 'all').start
+      if (queue.maxOffset <= start) continue
+      messages += queue.maxOffset - start
       if (!newest || queue.lastRecordAt > newest.lastRecordAt) newest = queue
     }
     const last = (newest?.maxOffset ?? 0) - 1

@@ -1,7 +1,7 @@
-import { firstIndexAsync } from '../../base/first-index.ts'
 import { MqError } from '../../base/errors.ts'
+import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Logger } from '../../base/host.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
@@ -18,14 +18,6 @@ export interface Block extends BlockHead {
   /** Where the next block begins. */
   readonly nextPiece: number
   readonly pieceCount: number
-}
-
-/** Visits consecutive records that are known to be valid. */
-export function* recordsIn(records: Buffer, record = new RecordScan()): Generator<RecordScan, void, void> {
-  for (let at = 0; at < records.length; at += record.bytes) {
-    record.readChecked(records, at)
-    yield record
-  }
 }
 
 /** Reads the blocks of parts, and the records of queues. The store counts and logs damaged ones, which are skipped. */
@@ -120,7 +112,7 @@ export class BlockReader {
 
   async #piece({ queueId, topic }: Part, at: number): Promise<Piece | undefined> {
     const blocks = this.#store.queues.queue(this.#store.topic(KEPT_TOPIC), KeptQueue.BLOCKS)
-    if (at >= blocks.minOffset && at < blocks.maxOffset)
+    if (at >= blocks.localStart && at < blocks.maxOffset)
       for (const record of recordsIn((await this.records(blocks, at, at + 1)).records))
         return decodePiece(record)
     this.#log.error({ topic, queueId }, 'skipped kept records that are damaged, or whose log file is gone')

@@ -7,6 +7,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { Producers } from '../producers/producers.ts'
 import { shuttingDown } from '../shutting-down.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import { type Carry, CarryJob, type JobParts } from './carry-job.ts'
 import type { Part } from './kept-format.ts'
 import { usedQueuesOf } from './kept-queues.ts'
@@ -47,6 +48,7 @@ interface Parts {
   readonly topics: TopicTable
   readonly policies: TopicPolicies
   readonly kept: KeptRecords
+  readonly views: QueueViews
   readonly producers: Producers
 }
 
@@ -156,8 +158,8 @@ export class Carrier {
 
   /** The first offset of a queue that is neither in a part nor deleted. */
   #uncoveredOf(queue: ConsumeQueue): number {
-    const { kept } = this.#parts
-    return Math.max(kept.partsOf(queue).at(-1)?.end ?? 0, kept.startOf(queue), queue.minOffset)
+    const { kept, views } = this.#parts
+    return Math.max(kept.partsOf(queue).at(-1)?.end ?? 0, views.of(queue, 'topic').start, queue.localStart)
   }
 
   /** Log offset from which on a queue needs the files. */
@@ -225,9 +227,10 @@ export class Carrier {
 
   /** @returns undefined if an open transaction is in the way */
   #plan(queue: ConsumeQueue, logEnd: number): Carry | undefined {
-    const { kept, policies, producers, store } = this.#parts
+    const { kept, policies, store, views } = this.#parts
     const policy = policies.of(queue.topic)
-    const [all, start, uncovered] = [kept.partsOf(queue), kept.startOf(queue), this.#uncoveredOf(queue)]
+    const { stableEnd, start } = views.of(queue, 'topic')
+    const [all, uncovered] = [kept.partsOf(queue), this.#uncoveredOf(queue)]
     const bytesMax = policy.isCompacted ? Number.POSITIVE_INFINITY : store.log.files.fileBytes * PART_SHARE
     const expiring = all.find(({ logAt }) => logAt < logEnd)
     // a small last part grows, so that a quiet queue has only one
@@ -238,7 +241,7 @@ export class Carrier {
       return { ...carry, parts: [expiring], from: Math.max(from, start), queueFrom: end, end }
     }
     const parts = policy.isCompacted ? all : growing
-    const end = Math.max(uncovered, Math.min(producers.stableEnd(queue), uncovered + OFFSETS_MAX))
+    const end = Math.max(uncovered, Math.min(stableEnd, uncovered + OFFSETS_MAX))
     if (!expiring && end === uncovered) return undefined
     return { ...carry, parts, from: Math.max(parts[0]?.from ?? uncovered, start), queueFrom: uncovered, end }
   }

@@ -1,9 +1,9 @@
 import { MqError } from '../../base/errors.ts'
 import type { Random } from '../../base/host.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
+import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { type BlockReader, recordsIn } from './block-reader.ts'
+import type { BlockReader } from './block-reader.ts'
 import type { Part } from './kept-format.ts'
 import { PartWriter, type WriterParts } from './part-writer.ts'
 import type { RecordForm } from './record-form.ts'
@@ -63,7 +63,7 @@ export class CarryJob {
     const isWaiting = aloneEnd > from && time.ageMs(aloneSinceMs) < policy.tombstoneMs
     this.#tombstonesEnd = isWaiting ? 0 : aloneEnd
     // a consumer that has just read an older value must still find its tombstone
-    const nextEnd = policy.isCompacted ? Math.min(queue.minOffset, end) : 0
+    const nextEnd = policy.isCompacted ? Math.min(queue.localStart, end) : 0
     this.#alone = isWaiting ? { aloneEnd, aloneSinceMs } : { aloneEnd: nextEnd, aloneSinceMs: 0 }
   }
 

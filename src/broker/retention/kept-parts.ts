@@ -78,8 +78,8 @@ export class KeptParts {
     const recordAt = (offset: number): number => queue.entrySync(offset)?.physicalOffset ?? this.#lastAt
     // a master or leader that has lost this queue begins it at 0 again if its log has no seal
     if (this.#next > queue.maxOffset || recordAt(this.#next - 1) > this.#lastAt) this.#next = 0
-    for (; Math.max(this.#next, queue.minOffset) < queue.maxOffset; yield) {
-      const offset = Math.max(this.#next, queue.minOffset)
+    for (; Math.max(this.#next, queue.localStart) < queue.maxOffset; yield) {
+      const offset = Math.max(this.#next, queue.localStart)
       const bytes = this.#store.recordOf(queue, offset)
       this.#next = offset + 1
       this.#lastAt = recordAt(offset)

@@ -1,8 +1,11 @@
 import type { Logger } from '../../base/host.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { RecordBlock } from '../../store/read/message-reader.ts'
 import { reservedMsOf } from '../../store/retention/retention-plan.ts'
-import { type Block, BlockReader, recordsIn } from './block-reader.ts'
+import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
+import { type Block, BlockReader } from './block-reader.ts'
 import type { Part, Reach } from './kept-format.ts'
 import { KeptParts } from './kept-parts.ts'
 import { StartOffsets } from './start-offsets.ts'
@@ -10,22 +13,6 @@ import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 
 const NO_PARTS: readonly Part[] = []
 const NO_RECORDS = Buffer.alloc(0)
-
-/** How long a loaded range waits for its reader, which may have gone. */
-const LOADED_MS_MAX = 1000
-
-/** Kept records in the format of the log: committed ones, without the marks of their producers. */
-export interface KeptRange {
-  readonly records: Buffer
-  /** Offset of the next read. Offsets before it that `records` lacks have no record any more. */
-  readonly next: number
-}
-
-interface LoadedRange extends KeptRange {
-  readonly queue: ConsumeQueue
-  readonly from: number
-  readonly loadedMs: number
-}
 
 /** Whether the settings of a topic decide how long its records live. */
 export function hasOwnRetention({ isCompacted, retentionMs }: TopicPolicy): boolean {
@@ -37,11 +24,9 @@ export function ownRetentionMs({ isDeleting, retentionMs }: TopicPolicy): number
   return (isDeleting ? retentionMs : undefined) ?? Number.POSITIVE_INFINITY
 }
 
-/**
- * A queue as Kafka clients see it. It can begin after the first message that the log has, or before it: with
- * the records that were kept when their files were deleted (docs/kafka/retention.md).
- */
-export class KeptRecords {
+/** The records that topics have kept when their log files were deleted (docs/kafka/retention.md). */
+export class KeptRecords implements QueueSource {
+  readonly scope = 'topic'
   readonly starts = new StartOffsets()
   readonly parts: KeptParts
   readonly blocks: BlockReader
@@ -49,7 +34,6 @@ export class KeptRecords {
   readonly #policies: TopicPolicies
   /** Where the last read of a part has ended. It saves the search for the next block. */
   readonly #cursors = new WeakMap<Part, Pick<Block, 'end' | 'nextPiece'>>()
-  #loaded: LoadedRange[] = []
 
   constructor(parts: { store: MessageStore; log: Logger; policies: TopicPolicies }) {
     this.#store = parts.store
@@ -63,13 +47,9 @@ export class KeptRecords {
     return isCompacted || retentionMs > reservedMsOf(this.#store.settings.retention)
   }
 
-  /**
-   * Kafka's log start offset.
-   * @throws the disk's error
-   */
-  startOf(queue: ConsumeQueue): number {
-    const first = Math.min(this.partsOf(queue)[0]?.from ?? queue.minOffset, queue.minOffset)
-    return Math.min(Math.max(first, this.starts.of(queue)), queue.maxOffset)
+  /** @throws the disk's error */
+  startOf(queue: ConsumeQueue): number | undefined {
+    return this.partsOf(queue)[0]?.from
   }
 
   /**
@@ -81,36 +61,25 @@ export class KeptRecords {
     if (!hasOwnRetention(policy) || queue.isDeleted) return NO_PARTS
     const parts = this.parts.of(queue)
     // fileReservedTime was raised, and a full disk has then taken records that are younger than these
-    if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.minOffset) return NO_PARTS
+    if (!this.isKeeping(policy) && (parts.at(-1)?.end ?? 0) < queue.localStart) return NO_PARTS
     const start = this.starts.of(queue)
     return (parts[0]?.end ?? 0) > start ? parts : parts.filter(({ end }) => end > start)
   }
 
-  /**
-   * Returns the first records of a range that begins below `queue.minOffset`.
-   * @returns a promise if they must be loaded: ask again after it. It rejects with the disk's error
-   */
-  read(queue: ConsumeQueue, from: number, end: number): KeptRange | Promise<void> {
-    const nowMs = this.#store.clock.monoMs()
-    this.#loaded = this.#loaded.filter(({ loadedMs }) => nowMs - loadedMs < LOADED_MS_MAX)
-    const index = this.#loaded.findIndex((each) => each.queue === queue && each.from === from)
-    const [found] = index < 0 ? [] : this.#loaded.splice(index, 1)
-    if (found) return { records: between(found.records, from, end), next: Math.min(found.next, end) }
-    return this.#load(queue, from).then((range) => {
-      this.#loaded.push({ ...range, queue, from, loadedMs: this.#store.clock.monoMs() })
-    })
+  async offsetAt(queue: ConsumeQueue, timeMs: number): Promise<number | undefined> {
+    return (await this.firstSince(queue, timeMs))?.offset
   }
 
   /**
    * Finds the first kept record from the start on that was stored at this time or later.
-   * @returns undefined if there is none below `queue.minOffset`
+   * @returns undefined if there is none below `queue.localStart`
    * @throws the disk's error
    */
   async firstSince(
     queue: ConsumeQueue,
     timeMs: number,
   ): Promise<{ offset: number; storedMs: number } | undefined> {
-    const [start, end] = [this.startOf(queue), queue.minOffset]
+    const [start, end] = [this.starts.of(queue), queue.localStart]
     const part = this.partsOf(queue).find((each) => each.storedMs >= timeMs && each.from < end)
     const block = part && (await this.blocks.find(part, ({ storedMs }) => storedMs >= timeMs))
     for (const { queueOffset, storeTimestampMs } of recordsIn(block?.records ?? NO_RECORDS))
@@ -142,37 +111,36 @@ export class KeptRecords {
     return end
   }
 
-  /**
-   * Store time of the first kept record from an offset on. Undefined if there is none below `queue.minOffset`.
-   * @throws the disk's error
-   */
-  async storedMsFrom(queue: ConsumeQueue, offset: number): Promise<number | undefined> {
-    const from = Math.max(offset, this.startOf(queue))
-    if (from >= queue.minOffset) return undefined
-    const [first] = recordsIn((await this.#load(queue, from)).records)
-    return first?.storeTimestampMs
+  async afterDamage(queue: ConsumeQueue, range: OffsetRange): Promise<number> {
+    for (const part of this.partsOf(queue)) {
+      if (part.end <= range.from || part.from >= range.end) continue
+      const after = await this.blocks.afterDamage(part, range.from)
+      // the part was replaced meanwhile, and its files may be gone
+      if (!this.partsOf(queue).includes(part)) return this.afterDamage(queue, range)
+      if (after !== undefined) return Math.min(after, range.end)
+    }
+    return range.from
   }
 
-  /** Loads one block. From `queue.minOffset` on, readers get all records of the queue instead. */
-  async #load(queue: ConsumeQueue, from: number): Promise<KeptRange> {
-    const { minOffset } = queue
+  async load(queue: ConsumeQueue, range: OffsetRange): Promise<RecordBlock> {
+    const { from } = range
     for (const part of this.partsOf(queue)) {
-      if (part.end <= from || part.from >= minOffset) continue
+      if (part.end <= from || part.from >= range.end) continue
       const cursor = this.#cursors.get(part)
       const block = await (cursor?.end === from
         ? this.blocks.next(part, cursor.nextPiece)
         : this.blocks.find(part, ({ end }) => end > from))
       // the part was replaced meanwhile, and its files may be gone
-      if (!this.partsOf(queue).includes(part)) return this.#load(queue, from)
+      if (!this.partsOf(queue).includes(part)) return this.load(queue, range)
       if (!block) continue
       this.#cursors.set(part, { end: block.end, nextPiece: block.nextPiece })
-      return { records: between(block.records, from, minOffset), next: Math.min(block.end, minOffset) }
+      return { records: between(block.records, range), next: Math.min(block.end, range.end) }
     }
-    return { records: NO_RECORDS, next: minOffset }
+    return { records: NO_RECORDS, next: range.end }
   }
 }
 
-function between(records: Buffer, from: number, end: number): Buffer {
+function between(records: Buffer, { end, from }: OffsetRange): Buffer {
   let [firstAt, endAt] = [0, 0]
   for (const { at, bytes, queueOffset } of recordsIn(records)) {
     if (queueOffset >= end) break

@@ -35,10 +35,13 @@ describe('records that outlive their log files', () => {
     for (const keys of [30, 10, 3]) {
       sent.push(...putMany(kept, queue, 100, keys))
       await kept.expire()
-      assert.equal(queue.minOffset, queue.maxOffset)
+      assert.equal(queue.localStart, queue.maxOffset)
       assert.deepEqual(await kept.read('T'), lastOfKeys(sent))
     }
-    assert.deepEqual([kept.broker.kept.startOf(queue), kept.broker.kept.startOf(plain)], [0, 3])
+    assert.deepEqual(
+      [kept.broker.views.of(queue, 'topic').start, kept.broker.views.of(plain, 'topic').start],
+      [0, 3],
+    )
     for (const from of [1, 2, 90, 195, 301])
       assert.deepEqual(
         await readRecords(kept.broker, queue, from),
@@ -74,7 +77,7 @@ describe('records that outlive their log files', () => {
     }
     await kept.fill(1)
     await kept.clean()
-    assert.ok(queue.minOffset > 2500)
+    assert.ok(queue.localStart > 2500)
     assert.deepEqual(await kept.read('T'), lastOfKeys(sent))
   })
 
@@ -130,7 +133,7 @@ describe('records that outlive their log files', () => {
     const open = put(3, 'b')
     await kept.fill(3)
     await kept.clean()
-    assert.equal(queue.minOffset, open.offset)
+    assert.equal(queue.localStart, open.offset)
     assert.deepEqual(await kept.read('T'), [...committed, open])
     await end(3, false)
     await kept.expire()
@@ -194,7 +197,7 @@ describe('records that outlive their log files', () => {
       const starts = []
       for (const ms of [40_000, 400_000, 100_000]) {
         await next.clock.advance(ms)
-        starts.push(next.broker.kept.startOf(queueOf(next.broker, 'T')))
+        starts.push(next.broker.views.of(queueOf(next.broker, 'T'), 'topic').start)
       }
       assert.deepEqual(starts, [0, 5, 10])
     })
@@ -210,12 +213,12 @@ describe('records that outlive their log files', () => {
     await kept.expire()
     const live = kept.put(queue, undefined, 'live')
     await kept.clock.advance(340_000)
-    assert.equal(kept.broker.kept.startOf(queue), 1)
+    assert.equal(kept.broker.views.of(queue, 'topic').start, 1)
     await kept.expire()
-    assert.equal(kept.broker.kept.startOf(queue), 1)
+    assert.equal(kept.broker.views.of(queue, 'topic').start, 1)
     assert.deepEqual(await kept.read('orders'), [live])
     await kept.clock.advance(340_000)
-    assert.equal(kept.broker.kept.startOf(queue), 4)
+    assert.equal(kept.broker.views.of(queue, 'topic').start, 4)
   })
 
   it('are not reported as missed if a group has left only markers and aborted records', async () => {
@@ -258,7 +261,7 @@ describe('records that outlive their log files', () => {
     putMany(kept, queue, 20, 20)
     await kept.expire()
     kept.broker.policies.delete('T')
-    assert.equal(kept.broker.kept.startOf(queue), 20)
+    assert.equal(kept.broker.views.of(queue, 'topic').start, 20)
     await kept.expire()
     assert.equal(queueOf(kept.broker, KEPT_TOPIC, 1).maxOffset, 1)
   })
@@ -385,9 +388,9 @@ describe('start offsets', () => {
       if (isExpired) await kept.expire()
       await kept.clock.advance(65_000)
       assert.deepEqual(await kept.read('T'), younger)
-      assert.equal(queue.minOffset, isExpired ? 60 : 0)
+      assert.equal(queue.localStart, isExpired ? 60 : 0)
       await kept.clock.advance(60_000)
-      assert.equal(kept.broker.kept.startOf(queue), 60)
+      assert.equal(kept.broker.views.of(queue, 'topic').start, 60)
       assert.deepEqual(await kept.read('C'), state)
     }
   })
@@ -528,7 +531,7 @@ class Model {
     const { broker } = this.#kept
     const [found, sent] = [await this.#kept.read(topic, queueId), all.slice(start)]
     const offsets = new Set(found.map(({ offset }) => offset))
-    assert.equal(broker.kept.startOf(queueOf(broker, topic, queueId)), start, where)
+    assert.equal(broker.views.of(queueOf(broker, topic, queueId), 'topic').start, start, where)
     assert.deepEqual(found, topic === 'F' ? sent : sent.filter(({ offset }) => offsets.has(offset)), where)
     assert.deepEqual(stateOf(found), stateOf(sent), where)
   }

@@ -54,7 +54,7 @@ function mustContinue({ kept, store }: Parts, { end, queueId, topic }: ExpiredEn
   const queue = store.queues.queue(store.topic(topic), queueId)
   const { maxOffset } = queue
   if (maxOffset >= end) return false
-  if (queue.minOffset === maxOffset && store.log.minOffset > 0) return true
+  if (queue.localStart === maxOffset && store.log.minOffset > 0) return true
   if (kept.starts.of(queue) > maxOffset) kept.starts.set(topic, new Map([[queueId, maxOffset]]))
   return false
 }

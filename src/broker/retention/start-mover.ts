@@ -6,6 +6,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { QueueViews } from '../view/queue-views.ts'
 import { usedQueuesOf } from './kept-queues.ts'
 import { hasOwnRetention, type KeptRecords, ownRetentionMs } from './kept-records.ts'
 import { settleQueues } from './settle-queues.ts'
@@ -20,6 +21,7 @@ interface Parts {
   readonly topics: TopicTable
   readonly policies: TopicPolicies
   readonly kept: KeptRecords
+  readonly views: QueueViews
 }
 
 /**
@@ -108,19 +110,19 @@ export class StartMover {
   }
 
   async #startOf(queue: ConsumeQueue, retentionMs: number): Promise<number> {
-    const { kept, store } = this.#parts
-    const start = kept.startOf(queue)
+    const { kept, store, views } = this.#parts
+    const { start } = views.of(queue, 'topic')
     if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
     const limitMs = store.time.timeBefore(retentionMs)
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
-    const { minOffset } = queue
+    const { localStart } = queue
     const first = await kept.firstSince(queue, limitMs)
     const offset = first?.offset ?? (await store.search.offsetByTime(queue, limitMs, 'LOWER'))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
     // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
-    const end = offset > minOffset ? offset : Math.min(offset, await kept.endBefore(queue, limitMs))
+    const end = offset > localStart ? offset : Math.min(offset, await kept.endBefore(queue, limitMs))
     // records that have moved from the queue to a part meanwhile were in neither search
-    if (queue.minOffset !== minOffset) return start
+    if (queue.localStart !== localStart) return start
     this.#firstMs.set(queue, firstMs)
     return Math.max(start, end)
   }

@@ -4,13 +4,13 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { EXTRAS, ExtrasFlag, RecordExtras } from '../../protocol/message/record-extras.ts'
+import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { RetentionSettings } from '../../store/store-settings.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import type { Broker } from '../broker.ts'
 import { BrokerFixture, TEST_START_MS, testHost, testSettings } from '../test-kit/broker-fixture.ts'
-import { recordsIn } from './block-reader.ts'
 
 export const FILE_BYTES = 8192
 
@@ -53,11 +53,12 @@ export function putRecord(
 
 /** Reads a queue from its start or an offset, as Fetch does. Fails if a kept record has a mark. */
 export async function readRecords(broker: Broker, queue: ConsumeQueue, from?: number): Promise<TestRecord[]> {
-  const { ranges } = broker
+  const { ranges } = broker.views
+  const view = broker.views.of(queue, 'topic', 'uncommitted')
   const [properties, extras] = [new PropertyScan(), new RecordExtras()]
   const found: TestRecord[] = []
-  for (let next = from ?? ranges.startOf(queue); next < queue.maxOffset; ) {
-    const loading = ranges.read(queue, { from: next, end: queue.maxOffset, bytesMax: 4096 })
+  for (let next = from ?? view.start; next < queue.maxOffset; ) {
+    const loading = ranges.read(view, { from: next, bytesMax: 4096 })
     next = ranges.next
     for (const record of recordsIn(ranges.buffer.subarray(0, ranges.bytes))) {
       const { bodyAt, bodyEnd, buffer, queueOffset: offset } = record
@@ -68,7 +69,7 @@ export async function readRecords(broker: Broker, queue: ConsumeQueue, from?: nu
       )
       properties.read(buffer, record.propertiesAt, record.propertiesEnd)
       extras.read(properties, buffer, bodyAt, bodyEnd)
-      assert.ok(offset >= queue.minOffset || properties.find(PRODUCER_MARK) < 0)
+      assert.ok(offset >= queue.localStart || properties.find(PRODUCER_MARK) < 0)
       const key = extras.isKeyNull ? undefined : extras.key.toString('utf8', extras.keyAt, extras.keyEnd)
       found.push({ offset, key, value: extras.isValueNull ? null : buffer.toString('utf8', bodyAt, bodyEnd) })
     }

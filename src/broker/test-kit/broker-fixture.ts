@@ -240,7 +240,7 @@ export class BrokerFixture {
     const queue = store.queues.existing(topic, queueId)
     const found: MessageExt[] = []
     for (
-      let offset = queue?.minOffset ?? 0;
+      let offset = queue?.localStart ?? 0;
       queue && offset < queue.maxOffset;
       offset = reader.nextBeginOffset
     ) {

@@ -1,9 +1,9 @@
 import type { Logger } from '../../base/host.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { StoreClock } from '../../store/append/store-clock.ts'
-import { FoundRecords } from '../../store/read/found-records.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import { FoundRecords } from '../../store/read/found-records.ts'
 import type { MessageReader } from '../../store/read/message-reader.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { TimerEntry } from './index/timer-entry.ts'
@@ -70,7 +70,7 @@ export class TimerFeed {
 
   /** Log offset of the next message; undefined if there is nothing left to read. */
   get firstRecordAt(): number | undefined {
-    return this.#queue.entrySync(Math.max(this.#next, this.#queue.minOffset))?.physicalOffset
+    return this.#queue.entrySync(Math.max(this.#next, this.#queue.localStart))?.physicalOffset
   }
 
   get hasMore(): boolean {
@@ -83,7 +83,7 @@ export class TimerFeed {
    * @returns false if data must be loaded first
    */
   read(take: (entry: TimerEntry, weight: TimerWeight | undefined) => void): boolean {
-    this.#next = Math.max(this.#next, this.#queue.minOffset)
+    this.#next = Math.max(this.#next, this.#queue.localStart)
     if (!this.hasMore) return true
     const request = {
       queueOffset: this.#next,

@@ -179,9 +179,9 @@ export class TimerSchedule implements AppendWaiter {
     const queue = queues.queue(queues.topic(SystemTopic.TIMER), 0)
     this.#disk.mkdirSync(this.#dir)
     const snapshot = this.#usableSnapshot(queue.maxOffset)
-    const next = snapshot?.indexed ?? queue.minOffset
+    const next = snapshot?.indexed ?? queue.localStart
     if (!snapshot) this.#openEmpty(queue.maxOffset)
-    const firstCopyAt = queue.entrySync(queue.minOffset)?.physicalOffset ?? this.#store.confirmedEnd
+    const firstCopyAt = queue.entrySync(queue.localStart)?.physicalOffset ?? this.#store.confirmedEnd
     // RocketMQ may have delivered a message earlier in its second than this broker would
     const foreignAt =
       this.#foreignEndMs > 0 ? this.#store.logOffsetByTime(this.#foreignEndMs - TIMER_PRECISION_MS) : 0

@@ -100,7 +100,7 @@ export class ResumedMessages implements AppendWaiter {
   #read(): Set<number> {
     const known = new Set<number>()
     const queue = this.#store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
-    for (let offset = queue?.minOffset ?? 0; queue && offset < queue.maxOffset; offset++) {
+    for (let offset = queue?.localStart ?? 0; queue && offset < queue.maxOffset; offset++) {
       // read only records with the tag of markers
       const isMark = queue.entrySync(offset)?.tagsCode === TAGS_CODE
       const record = isMark ? this.#halves.recordOf(queue, offset) : undefined

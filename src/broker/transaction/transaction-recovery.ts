@@ -50,7 +50,7 @@ export class TransactionRecovery {
    */
   readHalves(queue: ConsumeQueue, from: number): number {
     this.#queue = queue
-    for (let offset = Math.max(from, queue.minOffset); offset < queue.maxOffset; offset++) {
+    for (let offset = Math.max(from, queue.localStart); offset < queue.maxOffset; offset++) {
       const record = this.#halves.recordOf(queue, offset)
       const half = record && halfMessageOf(record, this.#store.time)
       if (!half) continue
@@ -83,7 +83,7 @@ export class TransactionRecovery {
   /** Ends all transactions that op messages from this offset on list. */
   readOps(from: number): void {
     const { queue } = this.#ops
-    for (let offset = Math.max(from, queue.minOffset); offset < queue.maxOffset; offset++) {
+    for (let offset = Math.max(from, queue.localStart); offset < queue.maxOffset; offset++) {
       const op = this.#halves.recordOf(queue, offset)
       if (!op) continue
       const listed = listedOffsets(op.buffer.toString('latin1', op.bodyAt, op.bodyEnd))

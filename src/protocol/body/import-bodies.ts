@@ -34,8 +34,8 @@ export interface CommittedRange {
   readonly maxOffset: number
   /** First offset of the oldest open transaction. */
   readonly openOffset?: number | undefined
-  /** Where Kafka clients begin, if `deleteRecords` or `retention.ms` hides messages from them. */
-  readonly kafkaStart?: number | undefined
+  /** Where Kafka clients begin, if `deleteRecords` or `retention.ms` hides messages from them. In JSON: `kafkaStart`. */
+  readonly topicStart?: number | undefined
   /** The texts that Kafka clients have committed with their offsets, by group. */
   readonly metadata?: ReadonlyMap<string, string> | undefined
 }
@@ -67,13 +67,7 @@ export type OffsetOutcome = (typeof offsetOutcomes)[number]
 
 /** Encodes the body of these requests, and of their responses. A response may cover only the first entries. */
 export function encodeImportEntries(
-  entries: readonly (
-    | ProgressQuery
-    | QueueProgress
-    | CommittedRange
-    | ImportedOffset
-    | { readonly outcome: OffsetOutcome }
-  )[],
+  entries: readonly (ProgressQuery | QueueProgress | ImportedOffset | { readonly outcome: OffsetOutcome })[],
 ): Buffer {
   return fastJsonBytes({
     entries: entries.map((entry) =>
@@ -126,13 +120,23 @@ export function decodeOffsetOutcomes(body: Buffer): OffsetOutcome[] {
   return entriesOf(body, (fields) => fields.word('outcome', offsetOutcomes))
 }
 
+/** Encodes the response to TERN_GET_COMMITTED_RANGES. */
+export function encodeCommittedRanges(ranges: readonly CommittedRange[]): Buffer {
+  const entries = ranges.map(({ metadata, topicStart, ...rest }) => ({
+    ...rest,
+    kafkaStart: topicStart,
+    metadata,
+  }))
+  return fastJsonBytes({ entries })
+}
+
 /** @throws MqError badBody */
 export function decodeCommittedRanges(body: Buffer): CommittedRange[] {
   return entriesOf(body, (fields) => ({
     minOffset: fields.integer('minOffset'),
     maxOffset: fields.integer('maxOffset'),
     openOffset: fields.optionalInteger('openOffset'),
-    kafkaStart: fields.optionalInteger('kafkaStart'),
+    topicStart: fields.optionalInteger('kafkaStart'),
     metadata: fields.has('metadata') ? fields.table('metadata', readText) : undefined,
   }))
 }

@@ -196,3 +196,11 @@ function arePairs(buffer: Buffer, at: number, end: number): boolean {
   for (let i = at; i < end; i++) if (byteAt(buffer, i) === 1) return true
   return end === at
 }
+
+/** Visits consecutive records that are known to be valid. */
+export function* recordsIn(records: Buffer, record = new RecordScan()): Generator<RecordScan, void, void> {
+  for (let at = 0; at < records.length; at += record.bytes) {
+    record.readChecked(records, at)
+    yield record
+  }
+}

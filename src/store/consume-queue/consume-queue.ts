@@ -1,5 +1,5 @@
-import { firstIndex } from '../../base/first-index.ts'
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
+import { firstIndex } from '../../base/first-index.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
@@ -116,9 +116,9 @@ export class ConsumeQueue implements ArrivalSource {
   readonly #log: QueueLog
   #isOpen = false
   #isDeleted = false
-  #minOffset = 0
-  /** Start of the log for which `#minOffset` was computed. */
-  #minOffsetOf = -1
+  #localStart = 0
+  /** Start of the log for which `#localStart` was computed. */
+  #localStartOf = -1
   /**
    * Log offset of the last entry's record, while no entry is in memory; -1 if there is none, or if
    * it is unknown.
@@ -226,15 +226,15 @@ export class ConsumeQueue implements ArrivalSource {
     return this.maxOffset > this.tail.from ? this.tail.recordAt(this.maxOffset - 1) : this.#lastRecordAt
   }
 
-  /** First offset whose message is still in the log; `maxOffset` when there is none. */
-  get minOffset(): number {
+  /** First offset whose message is still in the log, else `maxOffset`. Clients begin at `QueueView.start`. */
+  get localStart(): number {
     this.open()
     const logMin = this.#log.minOffset
-    if (this.#minOffsetOf !== logMin) {
-      this.#minOffset = this.#findMin(logMin)
-      this.#minOffsetOf = logMin
+    if (this.#localStartOf !== logMin) {
+      this.#localStart = this.#findMin(logMin)
+      this.#localStartOf = logMin
     }
-    return this.#minOffset
+    return this.#localStart
   }
 
   /**
@@ -282,7 +282,7 @@ export class ConsumeQueue implements ArrivalSource {
     else if (queueOffset < this.maxOffset) this.#cutTo(queueOffset)
     this.append(queueOffset, physicalOffset, bytes, tagsCode)
     this.nextOffset = this.maxOffset
-    if (bytes === EXPIRED_SIZE) this.#minOffsetOf = -1
+    if (bytes === EXPIRED_SIZE) this.#localStartOf = -1
   }
 
   /**
@@ -330,7 +330,7 @@ export class ConsumeQueue implements ArrivalSource {
     putEntry(viewOf(entry), 0, physicalOffset, bytes, tagsCode)
     this.#noteUnsynced(start)
     writeAll(this.files.fileAt(position), entry, position - start)
-    this.#minOffsetOf = -1
+    this.#localStartOf = -1
   }
 
   /** Removes the entries of records at or after the end of the log, in memory and in the files. */
@@ -464,7 +464,7 @@ export class ConsumeQueue implements ArrivalSource {
    */
   entrySync(queueOffset: number): QueueEntry | undefined {
     this.open()
-    if (queueOffset < this.minOffset || queueOffset >= this.maxOffset) return undefined
+    if (queueOffset < this.localStart || queueOffset >= this.maxOffset) return undefined
     return this.#entry(queueOffset)
   }
 
@@ -473,7 +473,7 @@ export class ConsumeQueue implements ArrivalSource {
    * along the queue; `maxOffset` when none does. Reads log2(n) entries synchronously.
    */
   firstWhere(fulfils: (entry: QueueEntry) => boolean): number {
-    return firstIndex(this.minOffset, this.maxOffset, (index) => {
+    return firstIndex(this.localStart, this.maxOffset, (index) => {
       const entry = this.entrySync(index)
       return entry === undefined || fulfils(entry)
     })
@@ -495,7 +495,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.#syncedOffset = end
     this.#isInDoubt = false
     this.tail.clear(end)
-    this.#minOffsetOf = -1
+    this.#localStartOf = -1
     this.#lastRecordAt = -1
   }
 
@@ -724,7 +724,7 @@ export class ConsumeQueue implements ArrivalSource {
     this.tail.from = Math.min(this.tail.from, end)
     this.maxOffset = end
     this.nextOffset = end
-    this.#minOffsetOf = -1
+    this.#localStartOf = -1
     this.#lastRecordAt = -1
     this.#syncedOffset = Math.min(this.#syncedOffset, end)
     if (this.#flushedOffset <= end) return

@@ -51,7 +51,7 @@ export class QueueReads {
       if (isLost && queueOffset >= queue.syncedOffset) this.#onLost(queue)
     } catch (error) {
       // the file has expired, or the queue was deleted, in the meantime: the next read reports that
-      const isGone = queue.isDeleted || queueOffset < queue.minOffset
+      const isGone = queue.isDeleted || queueOffset < queue.localStart
       if (errnoOf(error) !== 'ENOENT' || !isGone) throw error
     }
   }

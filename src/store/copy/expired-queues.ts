@@ -52,7 +52,7 @@ export class ExpiredQueues {
       for (const queueId of queues.folders.hasFolder(topic) ? queues.folders.queueIdsOnDisk(topic) : []) {
         if (slices.isDue()) await slices.pause()
         const queue = queues.existing(topic, queueId)
-        if (queue && queue.maxOffset > 0 && queue.minOffset === queue.maxOffset)
+        if (queue && queue.maxOffset > 0 && queue.localStart === queue.maxOffset)
           found.set(queue, queue.maxOffset)
       }
     }
@@ -95,7 +95,7 @@ export class ExpiredQueues {
   #continue({ end, queueId, topic }: ExpiredEnd): void {
     const { queues } = this.#parts
     const queue = queues.queue(queues.topic(topic), queueId)
-    if (queue.maxOffset >= end || queue.minOffset < queue.maxOffset) return
+    if (queue.maxOffset >= end || queue.localStart < queue.maxOffset) return
     queue.appendAgain(end - 1, 0, EXPIRED_SIZE, 0)
     queues.markDirty(queue)
   }

@@ -6,9 +6,9 @@ import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { Intake } from '../append/intake.ts'
 import type { StoreClock } from '../append/store-clock.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import { writeAll } from '../files/file-sequence.ts'
-import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
+import { writeAll } from '../files/file-sequence.ts'
 import { COPY_STEP_BYTES, type CopySlices } from './copy-slices.ts'
 
 /** Bytes that `adopt` writes at once. */

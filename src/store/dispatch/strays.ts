@@ -2,7 +2,7 @@ import { firstIndex } from '../../base/first-index.ts'
 import { pushAll } from '../../base/lists.ts'
 import { RECORD_BYTES_MIN } from '../../protocol/message/record-draft.ts'
 import type { LogGap } from '../commit-log/log-gap.ts'
-import { type ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { QueueEntry } from '../consume-queue/queue-entry.ts'
 
 /** A record of the log, and the place that it claims. */

@@ -17,7 +17,7 @@ describe('AsyncLookup', () => {
     const { host, store } = new TestStore(before.host, { ...settings, readLimits })
     store.open()
     const queue = store.queues.existing('T', 0) ?? assert.fail()
-    assert.equal(queue.minOffset, 0)
+    assert.equal(queue.localStart, 0)
     const syncReads = t.mock.method(FileSequence.prototype, 'readSync')
     const search = async (): Promise<void> => {
       assert.equal(await store.search.offsetByTime(queue, TEST_START_MS + 250, 'LOWER'), 3)

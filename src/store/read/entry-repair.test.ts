@@ -87,10 +87,10 @@ describe('EntryRepair', () => {
     for (const name of [first, second]) disk.unlinkSync(`/store/commitlog/${name}`)
     const before = opened(disk, { acceptsLostLog: true })
     const kept = await before.bodies('T')
-    const { minOffset = 0, maxOffset = 0 } = before.store.queues.existing('T', 0) ?? {}
-    assert(minOffset > 0 && kept.length === COUNT - minOffset)
+    const { localStart = 0, maxOffset = 0 } = before.store.queues.existing('T', 0) ?? {}
+    assert(localStart > 0 && kept.length === COUNT - localStart)
     await before.store.close()
-    for (let index = minOffset; index < maxOffset; index++) {
+    for (let index = localStart; index < maxOffset; index++) {
       const image = disk.afterProcessKill()
       const within = index % 20
       const path = `/store/consumequeue/T/0/${offsetName((index - within) * CQ_ENTRY_BYTES)}`

@@ -1,10 +1,13 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import { LOG_BLOCK_BYTES, type LogReader } from '../commit-log/log-reader.ts'
 import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { CQ_ENTRY_BYTES, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import type { QueueReads } from '../consume-queue/queue-reads.ts'
+import { tagsHashOf } from '../consume-queue/tags-code.ts'
 import { SliceList } from '../files/slice-list.ts'
 import type { DamagedRecords } from './damaged-records.ts'
 import type { EntryRepair } from './entry-repair.ts'
@@ -54,6 +57,13 @@ export interface ReadRequest {
   readonly budget?: ReadBudget
 }
 
+/** Records of a queue that come from outside the log, in its format. */
+export interface RecordBlock {
+  readonly records: Buffer
+  /** Offset of the next block. Offsets before it that `records` lacks have no record any more. */
+  readonly next: number
+}
+
 /**
  * Limits of one read (MessageStoreConfig maxTransfer... and similar;
  * docs/protocol/requests.md#pull-limits).
@@ -73,6 +83,8 @@ export interface ReadLimits {
  * Minimum number of entries scanned in one read: max(16,000 bytes, 20 x count) of the ConsumeQueue.
  */
 const SCAN_ENTRIES_MIN = 800
+
+const properties = new PropertyScan()
 
 /**
  * Reads messages of a queue as slices of memory. A store has one instance. Its result is valid
@@ -145,18 +157,31 @@ export class MessageReader {
   /**
    * Reads messages. The result is in `status` and the other fields.
    * @param end lets the queue end earlier for this read
+   * @param start lets it begin elsewhere. Offsets from there to `localStart` need `readBlock`
    */
-  read(queue: ConsumeQueue, request: ReadRequest, end?: number): ReadStatus {
-    this.count = 0
-    this.slices.clear()
-    this.#load = undefined
-    this.#isCareful = false
-    this.#seenAt = -1
+  read(queue: ConsumeQueue, request: ReadRequest, end?: number, start?: number): ReadStatus {
     this.#log.begin()
-    this.minOffset = queue.minOffset
-    this.maxOffset = end ?? queue.maxOffset
+    this.#begin(start ?? queue.localStart, end ?? queue.maxOffset)
     this.status = this.#statusOf(request.queueOffset, queue.nextOffset)
     if (this.status === 'FOUND') this.#collect(queue, request)
+    return this.status
+  }
+
+  /**
+   * Like `read`, for an offset that the log no longer has.
+   * @param block covers that offset. If it is not in memory: the function that `load` must call
+   */
+  readBlock(
+    block: RecordBlock | (() => Promise<void>),
+    request: ReadRequest,
+    bounds: { readonly start: number; readonly end: number },
+  ): ReadStatus {
+    this.#begin(bounds.start, bounds.end)
+    this.status = 'FOUND'
+    if (typeof block === 'function') {
+      this.#load = block
+      this.#finish(request.queueOffset)
+    } else this.#finish(this.#takeBlock(block, request))
     return this.status
   }
 
@@ -166,6 +191,34 @@ export class MessageReader {
    */
   async load(): Promise<void> {
     await this.#load?.()
+  }
+
+  #begin(start: number, end: number): void {
+    this.count = 0
+    this.slices.clear()
+    this.#load = undefined
+    this.#isCareful = false
+    this.#seenAt = -1
+    this.minOffset = start
+    this.maxOffset = end
+  }
+
+  /** @returns the offset of the first message that was not taken */
+  #takeBlock({ next, records }: RecordBlock, request: ReadRequest): number {
+    const { slices } = this
+    this.#noteLimits(request)
+    for (const record of recordsIn(records)) {
+      const { at, bytes, queueOffset } = record
+      if (queueOffset >= this.maxOffset) break
+      if (queueOffset < request.queueOffset || !mayMatch(request, record)) continue
+      // the block is in memory, so the limits for hot messages apply
+      if ((this.count > 0 && !this.#hasRoom(this.#hotFrom, bytes)) || isOutOfTime(request)) return queueOffset
+      const { count, bytes: bytesBefore, lastEnd } = slices
+      slices.add(records, at, at + bytes)
+      if (this.#lastPasses(request, bytes)) this.count++
+      else slices.cutTo(count, lastEnd, bytesBefore)
+    }
+    return Math.min(next, this.maxOffset)
   }
 
   /** @param appendedEnd end of the queue with the messages that are not confirmed yet */
@@ -405,6 +458,13 @@ export class MessageReader {
     if (this.count > 0) return
     this.status = this.#load ? 'loading' : 'NO_MATCHED_MESSAGE'
   }
+}
+
+/** Checks the tag of a record that has no queue entry. */
+function mayMatch({ filter }: ReadRequest, { buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+  if (!filter) return true
+  properties.read(buffer, propertiesAt, propertiesEnd)
+  return filter.mayMatch(tagsHashOf(properties))
 }
 
 function isOutOfTime({ budget, filter }: ReadRequest): boolean {

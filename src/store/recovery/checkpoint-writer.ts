@@ -4,6 +4,7 @@ import { StepRunner, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import { QueueEnds } from '../consume-queue/queue-ends.ts'
 import { QueueInventory } from '../consume-queue/queue-inventory.ts'
@@ -13,7 +14,6 @@ import type { StoreSettings } from '../store-settings.ts'
 import { fittingPositions } from './foreign-log.ts'
 import { type Positions, PositionsFile } from './recovery-positions.ts'
 import { writeCheckpoint } from './rocketmq-checkpoint.ts'
-import { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** How often to check whether a checkpoint is due early. */
 const CHECK_INTERVAL_MS = 1000

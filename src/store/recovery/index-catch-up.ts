@@ -2,9 +2,9 @@ import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
 import type { IndexService } from '../index/index-service.ts'
-import type { Redispatch } from '../dispatch/redispatch.ts'
 
 /** How often to check whether the index has stopped. */
 const INTERVAL_MS = 2000

@@ -119,7 +119,7 @@ describe('A store whose log is missing', () => {
     const test = storeOn(disk, { acceptsLostLog: true })
     test.store.open()
     const queue = test.store.queues.existing('T', 1)
-    assert.deepEqual([queue?.minOffset, queue?.maxOffset], [30, 30])
+    assert.deepEqual([queue?.localStart, queue?.maxOffset], [30, 30])
     const { queueOffset } = await test.send({ topic: 'T', queueId: 1, body: 'new' })
     assert.equal(queueOffset, 30)
     assert.deepEqual(await test.bodies('T', 1), ['new'])

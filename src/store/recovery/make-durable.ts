@@ -2,9 +2,9 @@ import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import { endOfData } from '../commit-log/cut-tail.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import { partsOf, type UnsavedCopy, writeAgain } from '../commit-log/unsaved-copy.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
-import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** Bytes that are compared with the device in one step. */
 const COMPARED_BYTES = 8 * 1024 * 1024

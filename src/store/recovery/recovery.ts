@@ -6,16 +6,16 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import { type CutReport, copyGap, copyTail } from '../commit-log/cut-tail.ts'
 import { type LogGap, passAll } from '../commit-log/log-gap.ts'
 import { LogWalk } from '../commit-log/log-walk.ts'
+import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { TagsCode } from '../consume-queue/tags-code.ts'
+import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
 import type { IndexService } from '../index/index-service.ts'
 import { checkDevice, makeDurable } from './make-durable.ts'
 import type { Positions } from './recovery-positions.ts'
-import { type MarkListener, QueueGap, Redispatch } from '../dispatch/redispatch.ts'
 import type { DamagedPlace } from './settled-damage.ts'
 import { startGapRule } from './start-gap-rule.ts'
-import type { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 
 /** Limits of one step. Each record may have to open its queue. */
 const STEP_RECORDS = 64

@@ -40,16 +40,16 @@ describe('Retention', () => {
     assert.equal(test.store.log.minOffset, deleted * 4096)
     for (const queueId of [0, 1]) {
       const queue = test.store.queues.existing('T', queueId)
-      assert(queue && queue.minOffset > 0 && queue.minOffset < queue.maxOffset)
+      assert(queue && queue.localStart > 0 && queue.localStart < queue.maxOffset)
       const offsets = (await test.records('T', queueId)).map(({ queueOffset }) => queueOffset)
-      assert.deepEqual([offsets[0], offsets.length], [queue.minOffset, queue.maxOffset - queue.minOffset])
+      assert.deepEqual([offsets[0], offsets.length], [queue.localStart, queue.maxOffset - queue.localStart])
       const [first = ''] = disk.listSync(`/store/consumequeue/T/${queueId}`)
-      assert(Number(first) > 0 && Number(first) / 20 <= queue.minOffset, first)
+      assert(Number(first) > 0 && Number(first) / 20 <= queue.localStart, first)
       assert.equal(
         test.store.reader.read(queue, { queueOffset: 0, countMax: 1, bytesMax: 1, filter: undefined }),
         'OFFSET_TOO_SMALL',
       )
-      assert.equal(test.store.reader.nextBeginOffset, queue.minOffset)
+      assert.equal(test.store.reader.nextBeginOffset, queue.localStart)
     }
     assert(
       (await test.store.index?.query({ topic: 'T', key: 'k0', beginMs: 0, endMs: 2 ** 50, countMax: 1 }))
@@ -157,7 +157,7 @@ describe('Retention', () => {
     // the messages being read are gone by now: that is a normal result, not an error
     while (read() === 'loading') await reader.load()
     assert.equal(reader.status, 'OFFSET_TOO_SMALL')
-    assert.equal((await next.bodies('T', 0)).length, queue.maxOffset - queue.minOffset)
+    assert.equal((await next.bodies('T', 0)).length, queue.maxOffset - queue.localStart)
     await next.store.close()
   })
 
@@ -174,10 +174,10 @@ describe('Retention', () => {
     }
     pass(test)
     await test.store.deleteExpired()
-    const { files, maxOffset, minOffset } = test.store.queues.existing('T', 0) ?? assert.fail()
+    const { files, maxOffset, localStart } = test.store.queues.existing('T', 0) ?? assert.fail()
     assert(files.firstOffset > 0)
     assert.deepEqual(files.starts, disk.listSync(files.dir).map(Number))
-    assert.equal((await test.bodies('T')).length, maxOffset - minOffset)
+    assert.equal((await test.bodies('T')).length, maxOffset - localStart)
   })
 
   it('keeps a file that cannot be deleted, and all later ones', async () => {
@@ -202,12 +202,12 @@ describe('Retention', () => {
     pass(test)
     await test.store.deleteExpired()
     const queue = test.store.queues.existing('T', 0)
-    assert.deepEqual([queue?.minOffset, queue?.maxOffset], [5, 5])
+    assert.deepEqual([queue?.localStart, queue?.maxOffset], [5, 5])
     await test.store.close()
     const next = new TestStore(test.host, test.store.settings)
     next.store.open()
     const after = next.store.queues.existing('T', 0)
-    assert.deepEqual([after?.minOffset, after?.maxOffset], [5, 5])
+    assert.deepEqual([after?.localStart, after?.maxOffset], [5, 5])
     assert.equal((await next.send({ topic: 'T', queueId: 0 })).queueOffset, 5)
     await next.store.close()
   })

@@ -145,7 +145,7 @@ export class History {
     for (const { topic, queueId } of this.queues) {
       const queue = test.store.queues.existing(topic, queueId)
       if (!queue) continue
-      let next = queue.minOffset
+      let next = queue.localStart
       for (const { body, queueOffset, physicalOffset } of await test.records(topic, queueId)) {
         const name = `${topic}/${queueId}/${queueOffset}`
         if (queue.entrySync(next)?.physicalOffset === damagedAt) next++
@@ -191,9 +191,9 @@ export async function dump(test: TestStore, history: History): Promise<Dump> {
     const queue = store.queues.existing(topic, queueId)
     if (!queue) continue
     const entries: (QueueEntry | undefined)[] = []
-    for (let offset = queue.minOffset; offset < queue.maxOffset; offset++)
+    for (let offset = queue.localStart; offset < queue.maxOffset; offset++)
       entries.push(queue.entrySync(offset))
-    queues[`${topic}/${queueId}`] = { min: queue.minOffset, max: queue.maxOffset, entries }
+    queues[`${topic}/${queueId}`] = { min: queue.localStart, max: queue.maxOffset, entries }
   }
   const found: Record<string, number[]> = {}
   for (const { topic, keys } of history.sent.values()) {

@@ -168,7 +168,7 @@ export class TestStore {
     const { reader, queues } = this.store
     const queue = queues.existing(topic, queueId)
     if (!queue) return found
-    let offset = from ?? queue.minOffset
+    let offset = from ?? queue.localStart
     for (;;) {
       const status = reader.read(queue, {
         queueOffset: offset,

@@ -188,7 +188,7 @@ export class StoreLedger {
   async checkRead(test: TestStore, { topic, queueId }: Queue, from: number, isSync: boolean): Promise<void> {
     const queue = test.store.queues.existing(topic, queueId)
     if (!queue) return
-    const records = await test.records(topic, queueId, Math.max(from, queue.minOffset))
+    const records = await test.records(topic, queueId, Math.max(from, queue.localStart))
     const there = new Map(records.map((record) => [record.queueOffset, record.body]))
     const { minOffset } = test.store.log
     for (const { queueOffset, body } of records) {
@@ -233,7 +233,7 @@ export class StoreLedger {
   #checkQueue(
     records: readonly StoredMessage[],
     { topic, queueId }: Queue,
-    queue: { readonly minOffset: number; readonly maxOffset: number } | undefined,
+    queue: { readonly localStart: number; readonly maxOffset: number } | undefined,
     isTorn: (queueOffset: number) => boolean,
   ): void {
     const offsets = new Set(records.map(({ queueOffset }) => queueOffset))
@@ -254,11 +254,11 @@ export class StoreLedger {
         .map(({ queueOffset }) => queueOffset),
     )
     // if the first page of a queue is lost, its minimum is unknown and may include expired messages
-    const from = this.#damagedQueues.has(`${topic}/${queueId}`) ? Math.min(...offsets) : queue.minOffset
+    const from = this.#damagedQueues.has(`${topic}/${queueId}`) ? Math.min(...offsets) : queue.localStart
     for (let offset = from; offset < queue.maxOffset; offset++)
       assert(
         offsets.has(offset) || gone.has(offset) || isTorn(offset),
-        `I2: ${topic}/${queueId} has no message at ${offset}, but ranges from ${queue.minOffset} to ${queue.maxOffset}`,
+        `I2: ${topic}/${queueId} has no message at ${offset}, but ranges from ${queue.localStart} to ${queue.maxOffset}`,
       )
   }
 

@@ -3,11 +3,11 @@ import { describe, it } from 'node:test'
 import { errnoOf } from '../../errors.ts'
 import type { Disk } from '../../host.ts'
 import { readText, syncFile, writeText } from '../disk-text.ts'
+import { emptyDisk, putDurably } from '../test-kit/test-faulty-disk.ts'
 import { CrashError, type DiskOp } from './disk-faults.ts'
 import type { FaultyDisk, FaultyDiskOptions } from './faulty-disk.ts'
 import { PAGE_BYTES } from './page-image.ts'
 import { SeededRandom } from './seeded-random.ts'
-import { emptyDisk, putDurably } from '../test-kit/test-faulty-disk.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const random = new SeededRandom('faulty disk')

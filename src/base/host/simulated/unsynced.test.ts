@@ -2,9 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Disk } from '../../host.ts'
 import { readText, syncFile, writeText } from '../disk-text.ts'
+import { emptyDisk, putDurably } from '../test-kit/test-faulty-disk.ts'
 import { CrashError } from './disk-faults.ts'
 import { SeededRandom } from './seeded-random.ts'
-import { emptyDisk, putDurably } from '../test-kit/test-faulty-disk.ts'
 
 const random = new SeededRandom('faulty disk')
 

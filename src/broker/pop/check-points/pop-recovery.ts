@@ -11,6 +11,7 @@ import {
 } from '../../../protocol/model/names.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { ConsumerOffsets } from '../../offsets/consumer-offsets.ts'
+import type { QueueViews } from '../../view/queue-views.ts'
 import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import { LostPops } from './lost-pops.ts'
@@ -34,6 +35,7 @@ const POINT_MESSAGES_MAX = 32
 export class PopRecovery {
   readonly #clock: Clock
   readonly #store: MessageStore
+  readonly #views: QueueViews
   readonly #offsets: ConsumerOffsets
   readonly #inFlight: InFlight
   readonly #reviveLog: ReviveLog
@@ -44,6 +46,7 @@ export class PopRecovery {
   constructor(parts: {
     clock: Clock
     store: MessageStore
+    views: QueueViews
     offsets: ConsumerOffsets
     inFlight: InFlight
     reviveLog: ReviveLog
@@ -51,6 +54,7 @@ export class PopRecovery {
   }) {
     this.#clock = parts.clock
     this.#store = parts.store
+    this.#views = parts.views
     this.#offsets = parts.offsets
     this.#inFlight = parts.inFlight
     this.#reviveLog = parts.reviveLog
@@ -79,7 +83,7 @@ export class PopRecovery {
   #readLog(from: number): { count: number; lost: LostPops } {
     const lost = new LostPops()
     for (const [queue, range] of this.#poppedQueues()) {
-      lost.watch(queue, range, this.#store.queues.existing(queue.topic, queue.queueId)?.minOffset ?? 0)
+      lost.watch(queue, range, this.#views.at(queue)?.start ?? 0)
     }
     // the queue may begin after this offset, without its first records if these are damaged
     let next = from
@@ -193,7 +197,7 @@ export class PopRecovery {
   #settleCopiedTo(topic: string, group: string, oldest: number): number {
     const queue = this.#store.queues.existing(topic, 0)
     let count = 0
-    for (let offset = (queue?.maxOffset ?? 0) - 1; queue && offset >= queue.minOffset; offset--) {
+    for (let offset = (queue?.maxOffset ?? 0) - 1; queue && offset >= 0; offset--) {
       const entry = queue.entrySync(offset)
       if (!entry || entry.physicalOffset < oldest) break
       const point = this.#originOf(entry.physicalOffset, group)

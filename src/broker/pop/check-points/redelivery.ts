@@ -4,18 +4,18 @@ import { PacedWork } from '../../../base/paced-work.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isDlqTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
-import { FoundRecords } from '../../../store/read/found-records.ts'
 import type { ConsumeQueue } from '../../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
+import { FoundRecords } from '../../../store/read/found-records.ts'
 import type { MessageReader } from '../../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../../offsets/consumer-offsets.ts'
-import type { Producers } from '../../producers/producers.ts'
 import type { MessageCopier } from '../../send/message-copier.ts'
 import type { BrokerCounters } from '../../stats/broker-counters.ts'
 import type { BrokerStats } from '../../stats/broker-stats.ts'
+import type { QueueViews } from '../../view/queue-views.ts'
 import type { PopCheckPoint } from './check-point.ts'
 import type { InFlight } from './in-flight.ts'
 import { ONE_QUEUE, redeliveryCopyOf } from './redelivery-copy.ts'
@@ -33,7 +33,7 @@ const RETRY_TIMES_DEFAULT = 16
 interface Parts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
-  readonly producers: Producers
+  readonly views: QueueViews
   readonly clock: Clock
   readonly log: Logger
   readonly topics: TopicTable
@@ -109,31 +109,35 @@ export class Redelivery {
     return true
   }
 
-  /** @returns false if the message must be loaded from the disk first */
+  /** @returns false if the message must be loaded first */
   #deliverOne(point: PopCheckPoint, offset: number): boolean {
-    const { producers, store } = this.#parts
-    const queue = store.queues.existing(point.topic, point.queueId)
-    if (queue && !producers.isKnown(queue)) {
-      this.#load(point, producers.whenKnown(queue))
+    const { store, views } = this.#parts
+    const view = views.at(point, 'log', 'stable')
+    if (view && !view.isReady) {
+      this.#load(point, view.whenReady())
       return false
     }
+    if (!view || point.queue.offsets.isDeleted) {
+      this.#skip(point, offset, 'it no longer exists')
+      return true
+    }
+    const { queue } = view
     const request = { queueOffset: offset, countMax: 1, bytesMax: 1, filter: undefined }
-    const status = queue && !point.queue.offsets.isDeleted ? this.#reader.read(queue, request) : undefined
+    const status = view.read(request, this.#reader, Math.min(offset + 1, queue.maxOffset))
     if (status === 'loading') {
       this.#load(point, this.#reader.load())
       return false
     }
-    const record = queue && status === 'FOUND' ? this.#read(queue, offset) : undefined
-    if (record === 'damaged' && queue && !store.isRecordLost(queue, offset)) {
+    const record = status === 'FOUND' ? this.#read(queue, offset) : undefined
+    if (record === 'damaged' && !store.isRecordLost(queue, offset)) {
       this.#load(point, store.repair(queue, offset))
       return false
     }
     if (record === 'damaged') this.#skip(point, offset, 'its record is damaged')
-    // the reader has skipped offsets that the log has lost
-    else if (record?.queueOffset !== offset) this.#skip(point, offset, 'it no longer exists')
+    else if (!record) this.#skip(point, offset, 'it no longer exists')
     // the offsets of a lost check point are guessed
-    else if (producers.visibilityOf(record.buffer, record.at) === 'skipped')
-      this.#skip(point, offset, 'it is a marker or an aborted record of a Kafka producer')
+    else if (view.isSkipped(record))
+      this.#skip(point, offset, 'it is a marker or a record of an aborted transaction')
     else this.#copy(point, record)
     return true
   }

@@ -96,7 +96,7 @@ export class ReviveLog {
     const queue = this.#store.queues.existing(this.topic, queueId)
     const scan = new RecordScan()
     const properties = new PropertyScan()
-    for (let offset = Math.max(from, queue?.minOffset ?? 0); queue && offset < queue.maxOffset; offset++) {
+    for (let offset = Math.max(from, queue?.localStart ?? 0); queue && offset < queue.maxOffset; offset++) {
       const record = this.#store.recordOf(queue, offset)
       if (!record || scan.read(record, 0, record.length, ownOffsetOf(record)) !== 'message') continue
       properties.read(record, scan.propertiesAt, scan.propertiesEnd)

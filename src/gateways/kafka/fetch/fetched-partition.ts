@@ -1,12 +1,12 @@
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
-import type { ConsumeQueue } from '../../../broker/view/range-reader.ts'
+import type { ConsumeQueue, QueueView } from '../../../broker/view/queue-view.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { type BatchTarget, emptyBatchBefore } from './batch-writer.ts'
 import type { PartitionResponse } from './fetch-api.ts'
-import { READ_COMMITTED, readableEndOf } from './readable.ts'
+import { READ_COMMITTED } from './readable.ts'
 
 type Aborted = NonNullable<PartitionResponse['abortedTransactions']>[number]
 
@@ -21,6 +21,7 @@ export interface FetchedTopic {
 /** What a fetch requests from one partition, and what it has read so far. */
 export class FetchedPartition implements BatchTarget {
   readonly of: FetchedTopic
+  readonly view: QueueView
   readonly queue: ConsumeQueue
   readonly from: number
   readonly bytesMax: number
@@ -36,13 +37,10 @@ export class FetchedPartition implements BatchTarget {
   /** Offset of the first transactional record in `pieces`, by producer id. */
   #firstOffsets: Map<number, number> | undefined
 
-  constructor(
-    of: FetchedTopic,
-    queue: ConsumeQueue,
-    wanted: { fetchOffset: number; partitionMaxBytes: number },
-  ) {
+  constructor(of: FetchedTopic, view: QueueView, wanted: { fetchOffset: number; partitionMaxBytes: number }) {
     this.of = of
-    this.queue = queue
+    this.view = view
+    this.queue = view.queue
     this.from = wanted.fetchOffset
     this.writtenEnd = wanted.fetchOffset
     this.next = wanted.fetchOffset
@@ -64,11 +62,11 @@ export class FetchedPartition implements BatchTarget {
   }
 
   /** Sets `errorCode` if the partition or the offset is gone. Records that it has already are still sent. */
-  check({ ranges }: Broker): void {
+  check(): void {
     const { next, queue } = this
     if (this.of.topic.isDeleted) this.errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     // up to `nextOffset` it is not out of range: a new leader may not have confirmed these records yet
-    else if (next >= ranges.startOf(queue) && next <= queue.nextOffset) return
+    else if (next >= this.view.start && next <= queue.nextOffset) return
     else if (this.bytes > 0) this.isFull = true
     else this.errorCode = ErrorCode.OFFSET_OUT_OF_RANGE
   }
@@ -81,8 +79,8 @@ export class FetchedPartition implements BatchTarget {
     return {
       partition,
       highWatermark: queue.maxOffset,
-      lastStableOffset: readableEndOf(broker, queue, READ_COMMITTED),
-      logStartOffset: broker.ranges.startOf(queue),
+      lastStableOffset: this.view.stableEnd,
+      logStartOffset: this.view.start,
       abortedTransactions: isCommitted ? this.#aborted(broker) : null,
       // otherwise the client would ask for the offsets without records again and again
       records: next > Math.max(from, this.writtenEnd) ? [...pieces, emptyBatchBefore(next)] : pieces,

@@ -10,7 +10,7 @@ import { BatchMemory } from './batch-memory.ts'
 import type { BatchWriter } from './batch-writer.ts'
 import type { FetchRequest } from './fetch-api.ts'
 import type { FetchedPartition, FetchedTopic } from './fetched-partition.ts'
-import { readableEndOf, unreadableCode } from './readable.ts'
+import { unreadableCode } from './readable.ts'
 
 /** A response ends at this size, whatever the client allows. Its last record may exceed it. */
 export const RESPONSE_BYTES_MAX = 4 * 1024 * 1024
@@ -51,9 +51,9 @@ export class Gathering {
   }
 
   /** Whether a partition has offsets to read. A quota may hold them back. */
-  hasMore({ errorCode, isFull, next, queue }: FetchedPartition): boolean {
+  hasMore({ errorCode, isFull, next, queue, view }: FetchedPartition): boolean {
     if (isFull || errorCode !== ErrorCode.NONE || next >= queue.maxOffset) return false
-    return next < readableEndOf(this.#parts.broker, queue, this.#request.isolationLevel)
+    return next < view.end
   }
 
   /** Returns the time until the quotas allow to read a topic; 0 if they do now. */
@@ -127,7 +127,7 @@ export class Gathering {
     const { of, queue } = partition
     if (this.#slices.isDue(STEPS_PER_READING)) await this.#slices.pause()
     try {
-      for (partition.check(broker); this.#mayRead(partition); partition.check(broker)) {
+      for (partition.check(); this.#mayRead(partition); partition.check()) {
         const loading = this.#readNow(partition, shareBytes)
         if (!loading) break
         const beganMs = broker.host.clock.monoMs()
@@ -146,13 +146,13 @@ export class Gathering {
   /** @returns a promise if the records are not in memory */
   #readNow(partition: FetchedPartition, shareBytes: number): Promise<void> | undefined {
     const { broker, writer } = this.#parts
-    const { quotas, ranges } = broker
-    const { isolationLevel, maxBytes } = this.#request
-    const { bytes: bytesBefore, queue } = partition
+    const { quotas } = broker
+    const { ranges } = broker.views
+    const { maxBytes } = this.#request
+    const { bytes: bytesBefore, view } = partition
     const allowedBytes = Math.min(partition.bytesMax - bytesBefore, maxBytes - this.bytes)
-    const loading = ranges.read(queue, {
+    const loading = ranges.read(view, {
       from: partition.next,
-      end: readableEndOf(broker, queue, isolationLevel),
       bytesMax: Math.max(Math.min(allowedBytes, shareBytes), READ_BYTES_MIN),
       countMax: quotas.has('pull') ? QUOTA_COUNT_MAX : undefined,
     })

@@ -124,7 +124,7 @@ describe('ListOffsets', () => {
     clock.sleep(100 * 3_600_000)
     await grow(100)
     await compare()
-    const read = t.mock.method(broker.ranges, 'read')
+    const read = t.mock.method(broker.views.ranges, 'read')
     await list(kafka, [Wanted.MAX_TIMESTAMP, 100_000])
     assert.ok(read.mock.callCount() <= 10, `${read.mock.callCount()} reads`)
     read.mock.restore()

@@ -1,7 +1,7 @@
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { ConsumeQueue } from '../../../broker/view/range-reader.ts'
+import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -9,7 +9,7 @@ import type { Draft } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { hasPartition } from '../partitions.ts'
 import { ListOffsets, Wanted } from './list-offsets-api.ts'
-import { permittedTopic, READ_COMMITTED, readableEndOf, unreadableCode } from './readable.ts'
+import { partitionView, permittedTopic, unreadableCode } from './readable.ts'
 import { TimeIndex, type TimeSearch } from './time-index.ts'
 
 type Request = RequestOf<typeof ListOffsets>
@@ -80,11 +80,11 @@ export class OffsetLister {
     // Kafka's answer to a kind of offset that this version does not have
     if (timestamp < Wanted.MAX_TIMESTAMP) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
     try {
-      const queue = broker.ranges.queueOf(topic, partition)
-      if (timestamp === Wanted.EARLIEST) return { offset: broker.ranges.startOf(queue) }
+      const view = partitionView(broker, topic, partition, isolationLevel)
+      if (timestamp === Wanted.EARLIEST) return { offset: view.start }
       // after a start the last stable offset is too low for a while
-      if (isolationLevel === READ_COMMITTED) await broker.producers.whenKnown(queue)
-      const end = readableEndOf(broker, queue, isolationLevel)
+      if (!view.isReady) await view.whenReady()
+      const { end, queue } = view
       if (timestamp === Wanted.LATEST) return { offset: end }
       const index = this.#indexOf(topic, queue)
       const found = await (timestamp === Wanted.MAX_TIMESTAMP
@@ -97,11 +97,11 @@ export class OffsetLister {
   }
 
   #indexOf(topic: Topic, queue: ConsumeQueue): TimeIndex {
-    const { policies, ranges } = this.#parts.broker
+    const { policies, views } = this.#parts.broker
     const { hasAppendTime } = policies.of(topic.name)
     const known = this.#indexes.get(queue)
     if (known?.hasAppendTime === hasAppendTime) return known
-    const index = new TimeIndex(ranges, queue, hasAppendTime)
+    const index = new TimeIndex(views.ranges, views.of(queue, 'topic', 'uncommitted'), hasAppendTime)
     this.#indexes.set(queue, index)
     return index
   }

@@ -2,7 +2,7 @@ import type { Action } from '../../../auth/policy.ts'
 import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { ConsumeQueue } from '../../../broker/view/range-reader.ts'
+import type { QueueView } from '../../../broker/view/queue-view.ts'
 import type { Caller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
@@ -23,15 +23,21 @@ export function permittedTopic(
   return isTopic(found) ? found : found.errorCode
 }
 
-/** Returns the offset before which a consumer may read: the high watermark, or the last stable offset. */
-export function readableEndOf(broker: Broker, queue: ConsumeQueue, isolationLevel: number): number {
-  const { maxOffset } = queue
-  const end = isolationLevel === READ_COMMITTED ? broker.producers.stableEnd(queue) : maxOffset
-  // the first records of an open transaction may have been deleted
-  return end < maxOffset ? Math.min(Math.max(end, broker.kept.starts.of(queue)), maxOffset) : end
+/**
+ * Returns a partition as a consumer sees it. Clients drop markers and aborted records themselves.
+ * @throws MqError if its files cannot be read
+ */
+export function partitionView(
+  { store, views }: Broker,
+  topic: Topic,
+  partition: number,
+  isolationLevel: number,
+): QueueView {
+  const queue = store.queues.queue(topic.queues, partition)
+  return views.of(queue, 'topic', isolationLevel === READ_COMMITTED ? 'stable' : 'uncommitted')
 }
 
-/** Returns the code for a queue whose files cannot be read. Clients try again. */
+/** Returns the code for a queue whose records cannot be read. Clients try again. */
 export function unreadableCode({ log }: GatewayParts, topic: Topic, queueId: number, error: unknown): number {
   if (topic.isDeleted) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   log.error({ topic: topic.name, queueId, error: messageOf(error) }, 'messages could not be read')

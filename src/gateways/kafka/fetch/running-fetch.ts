@@ -11,7 +11,7 @@ import type { FetchRequest, FetchResponse, PartitionResponse } from './fetch-api
 import { FetchedPartition, type FetchedTopic } from './fetched-partition.ts'
 import type { FetchingGroups } from './fetching-groups.ts'
 import { Gathering, type GatheringParts } from './gathering.ts'
-import { permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
+import { partitionView, permittedTopic, READ_COMMITTED, unreadableCode } from './readable.ts'
 
 /** The same limit as for pulls. */
 const WAIT_MS_MAX = 60_000
@@ -99,8 +99,7 @@ export class RunningFetch {
 
   /** After a start the last stable offset is too low for a while. A client would take it for the end. */
   async #whenStable(): Promise<void> {
-    const { producers } = this.#parts.broker
-    for (const { queue } of this.#partitions) if (!producers.isKnown(queue)) await producers.whenKnown(queue)
+    for (const { view } of this.#partitions) if (!view.isReady) await view.whenReady()
   }
 
   /** @returns the topic, or the code of an error */
@@ -132,7 +131,8 @@ export class RunningFetch {
     if (topic.isDeleted || !hasPartition(topic, partition))
       return { partition, errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
     try {
-      return new FetchedPartition(found, this.#parts.broker.ranges.queueOf(topic, partition), wanted)
+      const view = partitionView(this.#parts.broker, topic, partition, this.#request.isolationLevel)
+      return new FetchedPartition(found, view, wanted)
     } catch (error) {
       return { partition, errorCode: unreadableCode(this.#parts, topic, partition, error) }
     }
@@ -164,7 +164,7 @@ export class RunningFetch {
     const ready: FetchedPartition[] = []
     let quotaWaitMs = Number.POSITIVE_INFINITY
     for (const partition of this.#partitions) {
-      partition.check(this.#parts.broker)
+      partition.check()
       if (partition.errorCode !== ErrorCode.NONE) gathering.isComplete = true
       if (!gathering.hasMore(partition)) continue
       const waitMs = gathering.quotaWaitMs(partition.of)

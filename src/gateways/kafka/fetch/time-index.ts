@@ -1,5 +1,6 @@
 import { STEPS_PER_READING, type WorkSlices } from '../../../base/work-slices.ts'
-import type { ConsumeQueue, RangeReader } from '../../../broker/view/range-reader.ts'
+import type { QueueView } from '../../../broker/view/queue-view.ts'
+import type { RangeReader } from '../../../broker/view/range-reader.ts'
 import { ProducerMark } from '../../../protocol/message/producer-mark.ts'
 import { PropertyScan } from '../../../protocol/message/property-scan.ts'
 import { RecordScan } from '../../../protocol/message/record-scan.ts'
@@ -38,14 +39,14 @@ interface Block {
 export class TimeIndex {
   readonly hasAppendTime: boolean
   readonly #ranges: RangeReader
-  readonly #queue: ConsumeQueue
+  readonly #view: QueueView
   #blocks: Block[] = []
   /** Offsets before this one are in the blocks, or deleted. */
   #end = 0
 
-  constructor(ranges: RangeReader, queue: ConsumeQueue, hasAppendTime: boolean) {
+  constructor(ranges: RangeReader, view: QueueView, hasAppendTime: boolean) {
     this.#ranges = ranges
-    this.#queue = queue
+    this.#view = view
     this.hasAppendTime = hasAppendTime
   }
 
@@ -92,19 +93,19 @@ export class TimeIndex {
   }
 
   #dropDeleted(): void {
-    const start = this.#ranges.startOf(this.#queue)
+    const start = this.#view.start
     const [first] = this.#blocks
     if (first && first.end <= start) this.#blocks = this.#blocks.filter(({ end }) => end > start)
   }
 
   #goesOn(search: TimeSearch): boolean {
-    return search.isWanted() && !this.#queue.isDeleted
+    return search.isWanted() && !this.#view.queue.isDeleted
   }
 
   /** Adds offsets up to `end`, or until a record has this time. Concurrent searches share the work. */
   async #extend(end: number, enoughMs: number, search: TimeSearch): Promise<void> {
     while (this.#goesOn(search)) {
-      this.#end = Math.max(this.#end, this.#ranges.startOf(this.#queue))
+      this.#end = Math.max(this.#end, this.#view.start)
       if (this.#end >= end) return
       const loading = this.#read(this.#end, end)
       const block = this.#addRead()
@@ -137,7 +138,7 @@ export class TimeIndex {
   ): Promise<TimedOffset | undefined> {
     let latest: TimedOffset | undefined
     for (let next = range.from; this.#goesOn(search); ) {
-      next = Math.max(next, this.#ranges.startOf(this.#queue))
+      next = Math.max(next, this.#view.start)
       if (next >= range.end || (latest && latest.timestamp >= enoughMs)) break
       const loading = this.#read(next, range.end)
       next = this.#ranges.next
@@ -149,7 +150,7 @@ export class TimeIndex {
   }
 
   #read(from: number, end: number): Promise<void> | undefined {
-    return this.#ranges.read(this.#queue, { from, end, bytesMax: BLOCK_BYTES })
+    return this.#ranges.read(this.#view, { from, end, bytesMax: BLOCK_BYTES })
   }
 
   /** Like `#latestIn`, for the records of the last read that are later than `afterMs`. */

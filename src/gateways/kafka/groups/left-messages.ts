@@ -1,5 +1,5 @@
 import type { Broker } from '../../../broker/broker.ts'
-import { firstUnread } from '../../../broker/offsets/unread.ts'
+import { lagIn } from '../../../broker/offsets/unread.ts'
 import { popRetryTopicsOf } from '../../../broker/pop/check-points/redelivery-copy.ts'
 import { retryTopicOf } from '../../../protocol/model/names.ts'
 
@@ -20,7 +20,7 @@ export function countLeftMessages(broker: Broker, group: string): number {
     for (let queueId = 0; queueId < topic.readQueueNums; queueId++) {
       if (state) count += pops.heldCount(state, queueId)
       const retries = topic.isRetry && store.queues.existing(name, queueId)
-      if (retries) count += retries.maxOffset - firstUnread(broker, state, retries)
+      if (retries) count += lagIn(broker, state, retries)
     }
   }
   return count

@@ -203,7 +203,7 @@ export class BatchAppender {
     this.#sender.commit()
     if (header.producerId >= 0) this.#broker.producers.note(queue, header, this.#offset, storedCount)
     sent.baseOffset = storedCount > 0 ? this.#storedOffset : this.#offset
-    sent.logStartOffset = this.#broker.ranges.startOf(queue)
+    sent.logStartOffset = this.#broker.views.of(queue, 'topic').start
   }
 
   /** Must be called at the end, also after an error. */

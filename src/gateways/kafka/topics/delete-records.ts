@@ -86,8 +86,8 @@ function startAfter({ broker }: GatewayParts, topic: Topic, partition: number, o
     throw new Refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `the topic has no partition ${partition}`)
   if (!broker.policies.of(topic.name).isDeleting)
     throw new Refusal(ErrorCode.POLICY_VIOLATION, 'the cleanup.policy of the topic lacks delete')
-  const queue = broker.ranges.queueOf(topic, partition)
+  const { queue, start } = broker.views.of(broker.store.queues.queue(topic.queues, partition), 'topic')
   if (offset < END || offset > queue.maxOffset)
     throw new Refusal(ErrorCode.OFFSET_OUT_OF_RANGE, `the offset must be from 0 to ${queue.maxOffset}`)
-  return Math.max(offset === END ? queue.maxOffset : offset, broker.kept.startOf(queue))
+  return Math.max(offset === END ? queue.maxOffset : offset, start)
 }

@@ -7,6 +7,7 @@ import { ImportedRecords } from '../../../broker/import/imported-records.ts'
 import {
   decodeImportedOffsets,
   decodeProgressQueries,
+  encodeCommittedRanges,
   encodeImportEntries,
   START_OF_KAFKA,
 } from '../../../protocol/body/import-bodies.ts'
@@ -36,7 +37,7 @@ export function importHandlers(broker: Broker): HandlerFamily {
   const committed = new CommittedRecords(broker)
   return {
     [RequestCode.TERN_GET_COMMITTED_RANGES]: async (request) => ({
-      body: encodeImportEntries(await committed.ranges(request.text('topic'))),
+      body: encodeCommittedRanges(await committed.ranges(request.text('topic'))),
     }),
     [RequestCode.TERN_READ_COMMITTED]: async (request) => {
       const queue = { topic: request.text('topic'), queueId: request.integer('queueId') }

@@ -72,8 +72,8 @@ export class LateMessages {
     const isCurrent = (): boolean => this.#isActive && mappings.isCurrent(left)
     while (isCurrent() && left.lateOffset < queries.max(left)) {
       const offset = Math.max(left.lateOffset, queries.min(left))
-      const message = this.#read(left, offset)
-      if (message) await this.#send(left, message)
+      const message = await this.#read(left, offset)
+      if (message && isCurrent()) await this.#send(left, message)
       if (!isCurrent()) return
       left = { ...left, lateOffset: Math.min(offset + 1, queries.max(left)) }
       mappings.putLeft(left)
@@ -84,10 +84,9 @@ export class LateMessages {
   }
 
   /** Undefined if the message has expired or is damaged. */
-  #read({ queueId, topic }: LeftQueue, offset: number): MessageExt | undefined {
-    const { host, messages, store } = this.#broker
-    const entry = store.queues.existing(topic, queueId)?.entrySync(offset)
-    const record = entry && messages.at(entry.physicalOffset)
+  async #read({ queueId, topic }: LeftQueue, offset: number): Promise<MessageExt | undefined> {
+    const { host, views } = this.#broker
+    const record = await views.at({ topic, queueId })?.recordAt(offset)
     const [message] = record ? decodeMessages(record, () => undefined) : []
     if (!message) host.log.warn({ topic, queueId, offset }, 'a late message of a static topic cannot be read')
     return message

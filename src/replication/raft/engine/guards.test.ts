@@ -3,7 +3,14 @@ import { describe, it } from 'node:test'
 import { below } from '../../../base/host/simulated/random-range.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { payload, TestGroup } from './test-kit/test-group.ts'
-import { MessageType, rawChange, rawEntry, rawMessage, rawNodes, rawSnapshot } from './test-kit/test-messages.ts'
+import {
+  MessageType,
+  rawChange,
+  rawEntry,
+  rawMessage,
+  rawNodes,
+  rawSnapshot,
+} from './test-kit/test-messages.ts'
 
 type Fields = Parameters<typeof rawMessage>[0]
 

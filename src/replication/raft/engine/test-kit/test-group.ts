@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { SeededRandom } from '../../../../base/host/simulated/seeded-random.ts'
 import type { Engine, EngineEntry, EngineMessage, EngineOptions, NodeChange, Ready } from '../engine.ts'
-import { type Members, NOTHING_STORED, type Stored, type Surroundings, TestNode } from './test-node.ts'
 import { WasmEngine } from '../wasm-engine.ts'
+import { type Members, NOTHING_STORED, type Stored, type Surroundings, TestNode } from './test-node.ts'
 
 export interface GroupOptions extends Partial<Pick<EngineOptions, Limit>> {
   readonly voters?: readonly number[]

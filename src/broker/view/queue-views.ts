@@ -1,0 +1,57 @@
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import { LoadedBlocks } from './loaded-blocks.ts'
+import type { QueueSource, RetentionScope } from './queue-source.ts'
+import { type Isolation, QueueView, type ViewParts, type ViewScope } from './queue-view.ts'
+import { RangeReader } from './range-reader.ts'
+
+interface Parts extends Omit<ViewParts, 'blocks'> {
+  /** The scope of the protocol that uses a group. Undefined if that is open. */
+  readonly scopeOf: (group: string) => RetentionScope | undefined
+}
+
+/** Creates the views through which all protocols and commands read queues (docs/internals/broker.md). */
+export class QueueViews {
+  readonly ranges: RangeReader
+  readonly scopeOf: Parts['scopeOf']
+  readonly #parts: ViewParts
+  readonly #sources: QueueSource[]
+
+  constructor({ scopeOf, sources, store, topicStarts, transactions }: Parts) {
+    this.ranges = new RangeReader(store)
+    this.scopeOf = scopeOf
+    this.#sources = [...sources]
+    const blocks = new LoadedBlocks(store.clock)
+    this.#parts = { store, transactions, topicStarts, sources: this.#sources, blocks }
+  }
+
+  /** Adds a source between the others and the local log. Call it before the broker serves clients. */
+  addSource(source: QueueSource): void {
+    this.#sources.push(source)
+  }
+
+  of(queue: ConsumeQueue, scope: ViewScope = 'log', isolation: Isolation = 'committed'): QueueView {
+    return new QueueView(this.#parts, queue, scope, isolation)
+  }
+
+  /**
+   * Undefined if the queue has never had a message.
+   * @throws MqError storeUnreadable
+   */
+  at({ queueId, topic }: TopicQueue, scope?: ViewScope, isolation?: Isolation): QueueView | undefined {
+    const queue = this.#parts.store.queues.existing(topic, queueId)
+    return queue && this.of(queue, scope, isolation)
+  }
+
+  /** The scope of a group's lag. Records that a topic hides from the group count while the log has them. */
+  lagScopeOf(group: string | undefined): ViewScope {
+    return group !== undefined && this.scopeOf(group) === 'topic' ? 'all' : 'log'
+  }
+
+  /** Like `QueueView.next`, but stays before deleted records, so that a client notices their loss. */
+  resumeAt({ queueId, topic }: TopicQueue, offset: number): number {
+    const { store, transactions } = this.#parts
+    const queue = transactions.isUnused ? undefined : store.queues.existing(topic, queueId)
+    return queue ? transactions.afterSkipped(queue, offset) : offset
+  }
+}
