@@ -138,9 +138,11 @@ export class RealConnection implements Connection {
   /** @returns whether to continue reading */
   readonly #take = (chunk: Buffer): boolean => {
     if (this.#isEnded) return true
+    if (!this.#isPaused) this.#events?.data(chunk)
+    // bytes from before `start` wait in the stream of the socket, and must not be overtaken
+    else if (this.#socket.readableLength > 0) this.#socket.push(Buffer.from(chunk))
     // a socket that was resumed in this turn may read once more after a pause
-    if (this.#isPaused) this.#held = Buffer.from(chunk)
-    else this.#events?.data(chunk)
+    else this.#held = Buffer.from(chunk)
     if (this.#isPaused) return false
     // more data waits after a full read. The other connections come first: Node.js would read up to
     // 32 times in a row
