@@ -1,6 +1,7 @@
 // Measures the CPU time of the summaries that the dashboard refreshes, with 10,000 topics, 50,000 queues and
 // 2,000 groups that have offsets in all of them. The caller runs in this process, as it does in a broker
 // that serves the dashboard.
+
 import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { callOf } from '#ternmq/admin/calls/call.ts'
@@ -10,6 +11,7 @@ import { mapTogether } from '#ternmq/admin/cluster/many-requests.ts'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { type Client, connect } from '#ternmq/client/index.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { expectCount, GrownServer, topicOf } from './growth/grown-server.ts'
 import { runProgram } from './peer/server-processes.ts'
 
@@ -87,7 +89,14 @@ async function fill(server: GrownServer, used: number): Promise<void> {
 
 async function run(client: Client, words: string, rowCount: number): Promise<void> {
   const { signal } = new AbortController()
-  const context = { client, user: undefined, clock: new RealClock(), signal, reach: async () => undefined }
+  const context = {
+    client,
+    user: undefined,
+    dialects: DIALECTS,
+    clock: new RealClock(),
+    signal,
+    reach: async () => undefined,
+  }
   const result = await callVerb(callOf(offerNamed(words) as Offer, {}), context)
   const rows = (result.rows ?? []).filter(({ group, topic }) => String(group ?? topic).startsWith('grown-'))
   expectCount(`rows of ${words}`, rows.length, rowCount)

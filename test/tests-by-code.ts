@@ -12,6 +12,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
   'test/e2e/alerts.sweep.test.ts': ['TERN_GET_ALERTS', 'TERN_TEST_ALERT'],
   'test/e2e/stated-address.test.ts': ['TERN_STATE_ORIGIN'],
   'test/e2e/reports.test.ts': ['TERN_REPORT_TOPICS', 'TERN_REPORT_GROUPS', 'TERN_COUNT_PARKED'],
+  'test/e2e/dialects.test.ts': ['TERN_GET_PROTOCOLS'],
   'test/e2e/kafka-port.test.ts': ['TERN_GET_KAFKA_NODES'],
   'test/e2e/kafka-followers.test.ts': ['TERN_FORWARD_KAFKA_CALL'],
   'src/gateways/grpc/cluster/cluster-routes.test.ts': ['TERN_GET_GRPC_ROUTE', 'TERN_FORWARD_GRPC_CALL'],

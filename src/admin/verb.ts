@@ -4,6 +4,8 @@ import type { WrittenFile } from '../base/written/text.ts'
 import { ClientError } from '../client/client-error.ts'
 import type { Machine } from './capacity/machine.ts'
 import type { Cluster } from './cluster/cluster.ts'
+import type { Dialects } from './dialects/dialects.ts'
+import type { Spelling } from './dialects/spelling.ts'
 import type { InputOf, OptionTable } from './option.ts'
 import type { StoreLocation, StoreTool } from './store-tool.ts'
 
@@ -82,6 +84,9 @@ export interface VerbContext {
   /** Not available in local verbs. */
   readonly cluster: Cluster
   readonly store: StoreTool
+  readonly dialects: Dialects
+  /** Options of the forms `<topic>` and `<group>`, and results, are translated for the verb. */
+  readonly spelling: Spelling
   /** Loads what measures this machine. Only the command line has it. */
   readonly machine?: (() => Promise<Machine>) | undefined
   readonly clock: Clock

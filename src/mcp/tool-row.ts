@@ -14,7 +14,13 @@ export interface TextLimits {
 const ENTRIES_MAX = 50
 
 /** Cells that the sender of a message has filled, with their names in `userData`. */
-const USER_CELLS: Readonly<Record<string, string>> = { tag: 'tag', keys: 'keys', propertyMap: 'properties' }
+const USER_CELLS: Readonly<Record<string, string>> = {
+  tag: 'tag',
+  keys: 'keys',
+  propertyMap: 'properties',
+  keyBase64: 'keyBase64',
+  headerList: 'headers',
+}
 
 /** Cells that repeat others. */
 const REPEATED_CELLS = ['keyList', 'properties', 'cursor']
@@ -49,7 +55,7 @@ export function fieldsOf(row: Row): Fields {
 export function shownRow(fields: Fields, limits: TextLimits): Fields {
   const isMessage = 'keys' in fields || 'body' in fields
   if (!isMessage) return cutFields(fields, limits.charactersMax)
-  const { body, bodyBase64, isBodyCut, ...others } = fields
+  const { body, bodyBase64, isBodyCut, display, ...others } = fields
   const { row, userData } = setApart(others)
   const { charactersMax, bodyFrom } = limits
   const whole = bodyBase64 ?? body
@@ -60,8 +66,18 @@ export function shownRow(fields: Fields, limits: TextLimits): Fields {
     userData: {
       ...cutFields(userData, charactersMax),
       ...(part && { [bodyBase64 === undefined ? 'body' : 'bodyBase64']: part.text }),
+      ...(display !== undefined && { display: displayOf(display as Fields, limits) }),
     },
   }
+}
+
+/** The field `display` of a message. It has the sender's key and value, so all of it is set apart. */
+function displayOf(display: Fields, limits: TextLimits): Fields {
+  const { userData, ...row } = shownRow(
+    { body: undefined, ...display, bodyBase64: display.bodyBase64 ?? undefined },
+    limits,
+  )
+  return { ...row, ...(userData as Fields) }
 }
 
 /** A result of `shownRow` as part of a list. */

@@ -6,6 +6,7 @@ import type { Row } from '../admin/verb.ts'
 import { messageOf } from '../base/errors.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Client } from '../client/index.ts'
+import type { Dialect } from '../protocol/model/dialect.ts'
 import { runChange } from './change-tool.ts'
 import { Previews } from './previews.ts'
 import { runRead } from './read-tool.ts'
@@ -35,6 +36,7 @@ export interface ToolServerParts {
   readonly host: Pick<Host, 'clock' | 'random' | 'log'>
   readonly version: string
   readonly allowsChanges: boolean
+  readonly dialects: readonly Dialect[]
   /** As in `VerbContext`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
 }
@@ -94,10 +96,10 @@ export class ToolServer {
   }
 
   #runner({ caller, request }: Asking): ToolCall['run'] {
-    const { host, reach } = this.#parts
+    const { dialects, host, reach } = this.#parts
     const signal = AbortSignal.any([request.signal, caller.signal])
     return (call, onRow) => {
-      const context = { user: caller.user, clock: host.clock, signal, reach }
+      const context = { user: caller.user, clock: host.clock, signal, reach, dialects }
       const onEvent = onRow && this.#listener(request, onRow)
       return caller.use(call, (client) => callVerb(call, { ...context, client, onEvent }))
     }

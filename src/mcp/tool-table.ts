@@ -52,6 +52,7 @@ export const toolTable: Readonly<Record<string, ToolTerms>> = {
     'Topics, largest lag first, with their queues, number of messages, rate, and the groups that read them.',
     byLag,
   ),
+  'topic describe': list('The settings of one topic, such as its retention and compaction.'),
   'topic status': list(
     'The first and last offset of each queue of one topic, and the time of its last message.',
   ),

@@ -45,7 +45,8 @@ export const firstStart: Checks = {
     }),
 }
 
-async function withServer(
+/** Runs a check on a new broker of its own. */
+export async function withServer(
   { another }: CheckParts,
   flags: readonly string[],
   use: (visitor: Visitor, server: ServerProcess) => Promise<void>,

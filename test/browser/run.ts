@@ -1,4 +1,5 @@
 // `npm run test:browser`: the dashboard in Chromium, on real brokers.
+
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
@@ -8,6 +9,7 @@ import { allPages } from './all-pages.ts'
 import type { CheckParts, Checks } from './check.ts'
 import { launchChromium } from './chromium.ts'
 import { firstStart } from './first-start.ts'
+import { kafkaTasks } from './kafka-tasks.ts'
 import { pictures } from './pictures.ts'
 import { promises } from './promises.ts'
 import { type Scene, type SceneOptions, startScene } from './scene.ts'
@@ -15,7 +17,7 @@ import { tasks } from './tasks.ts'
 import { DESKTOP, Visitor } from './visitor.ts'
 
 const checksBySize: Readonly<Record<SceneOptions['size'], Checks>> = {
-  small: { ...tasks, ...promises, ...firstStart, ...allPages, ...pictures },
+  small: { ...tasks, ...promises, ...firstStart, ...kafkaTasks, ...allPages, ...pictures },
   large: tasks,
 }
 const names = Object.keys(checksBySize.small)

@@ -8,6 +8,7 @@ import type { Client } from '#ternmq/client/index.ts'
 import type { Fields, Schema } from '#ternmq/dashboard/api/fields.ts'
 import { openApiDocument } from '#ternmq/dashboard/api/openapi.ts'
 import { results } from '#ternmq/dashboard/api/results.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -57,7 +58,13 @@ const problems = new Set<string>()
 
 /** Calls verbs, and compares their results with the OpenAPI document. */
 function callerOf(client: Client): (words: string, options?: Json) => Promise<Answer> {
-  const context = { client, user: undefined, clock: new RealClock(), reach: async () => undefined }
+  const context = {
+    client,
+    user: undefined,
+    dialects: DIALECTS,
+    clock: new RealClock(),
+    reach: async () => undefined,
+  }
   return async (words, options = {}) => {
     const offer = offerNamed(words)
     assert(offer, words)

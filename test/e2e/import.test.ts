@@ -526,8 +526,11 @@ describe('ternmq import (TERN_GET_IMPORT_PROGRESS, TERN_IMPORT_DELAYS, TERN_IMPO
       (await target.cli.run('import', ...words)).error
     assert.match(await errorOf(target.system.namesrv), /Source and target are the same/)
     assert.match(await errorOf(source.system.namesrv, '--topics', 'odrers'), /nothing that matches odrers/)
-    assert.match(await errorOf(source.system.namesrv, '--topics', 'shop.e*'), /use its alias 'shop%e\*'/)
-    assert.match(await errorOf(source.system.namesrv, '--groups', 'g.mid'), /use its alias '?g%mid/)
+    assert.match(
+      await errorOf(source.system.namesrv, '--topics', 'shop.e*'),
+      /nothing that matches shop\.e\*/,
+    )
+    assert.match(await errorOf(source.system.namesrv, '--groups', 'g.mid'), /nothing that matches g\.mid/)
     assert.match(await errorOf('old'), /There is no context old/)
     assert.match(await errorOf('127.0.0.1:1'), /Cannot read the source 127.0.0.1:1: .*ECONNREFUSED/)
     await target.cli.run('context', 'add', 'old', source.system.namesrv)

@@ -7,6 +7,7 @@ const ROOT = { accessKey: 'root', secretKey: 'root-secret' }
 
 async function setUp(t: TestContext) {
   const settings = {
+    kafkaListenPort: '0',
     authenticationEnabled: 'true',
     authorizationEnabled: 'true',
     initAuthenticationUser: '{"username":"root","password":"root-secret"}',
@@ -40,6 +41,16 @@ describe('a name of Kafka and its alias in permissions', () => {
     assert.deepEqual(await listed(), ['Allow Topic:*'])
   })
 
+  it('let a user who may only send use the name and the partitioner of Kafka', async (t) => {
+    const { cli } = await setUp(t)
+    await cli.json('topic', 'create', 'a.b', '--queues', '3')
+    await cli.json('acl', 'grant', 'User:billing', 'Topic:a.b', 'Pub')
+    cli.credentials = { accessKey: 'billing', secretKey: 'billing-secret' }
+    assert.equal((await cli.json<{ queue: number }>('message', 'send', 'a.b', 'm', '--keys', 'c-2')).queue, 1)
+    cli.credentials = ROOT
+    assert.doesNotMatch((await cli.run('broker', 'audit')).out, /refused/)
+  })
+
   it('are one resource in a cluster file, where a Deny wins', async (t) => {
     const { cli, listed } = await setUp(t)
     const apply = (entries: string) => {
@@ -54,7 +65,20 @@ describe('a name of Kafka and its alias in permissions', () => {
 })
 
 describe('a name of Kafka in a cluster file', () => {
-  it('is refused with its alias', async (t) => {
+  it('stands for its alias', async (t) => {
+    const cli = new TestCli(await TestSystem.start(t, { settings: { kafkaListenPort: '0' } }))
+    const content =
+      'topics: { a.b: {} }\ngroups: { g.h: { unreadable: [a.b], modes: { a.b: { mode: POP } } } }'
+    cli.files.set('c.yaml', content)
+    await cli.json('apply', 'c.yaml')
+    cli.files.set('aliases.yaml', content.replaceAll('.', '%'))
+    for (const file of ['c.yaml', 'aliases.yaml'])
+      assert.deepEqual(await cli.json('diff', file, '--prune'), [])
+    cli.files.set('c.yaml', 'topics: { a.b: {}, a%b: {} }')
+    await assert.rejects(cli.json('apply', 'c.yaml'), /c.yaml:1.* by its name and by its alias/)
+  })
+
+  it('is refused with its alias if no broker has a Kafka port', async (t) => {
     const cli = new TestCli(await TestSystem.start(t))
     for (const [kind, content] of [
       ['topic', 'topics: { a.b: {} }'],
@@ -64,7 +88,7 @@ describe('a name of Kafka in a cluster file', () => {
     ] as const) {
       cli.files.set('c.yaml', content)
       const { error } = await cli.run('apply', 'c.yaml')
-      assert.match(error, new RegExp(`c.yaml:1.*Kafka's ${kind} a.b, use its alias '?a%b`), content)
+      assert.match(error, new RegExp(`their ${kind} a.b, use its alias '?a%b.*c.yaml:1`, 's'), content)
     }
   })
 })

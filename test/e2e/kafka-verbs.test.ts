@@ -200,25 +200,4 @@ describe('verbs with a topic of Kafka', () => {
     await client.admin.ask(address, { code: RequestCode.CONSUMER_SEND_MSG_BACK, extFields: back })
     await until(async () => /gone .* <null>$/m.test((await cli.run('dlq', 'list', group)).out))
   })
-
-  it('name the alias after an error or an empty result', async (t) => {
-    const { cli } = await setUp(t)
-    const ofTopic = [
-      ['topic', 'status', NAME],
-      ['message', 'send', NAME, 'm'],
-      ['tail', NAME],
-      ['delay', 'list', '--topic', NAME],
-    ]
-    for (const words of ofTopic)
-      assert.match(
-        (await cli.run(...words)).error,
-        /Kafka's topic orders\.created, use its alias orders%created\./,
-      )
-    for (const verb of [
-      ['group', 'progress'],
-      ['check', 'lag'],
-    ])
-      assert.match((await cli.run(...verb, 'shop.billing:v2')).error, /use its alias 'shop%billing\|3Av2'\./)
-    assert.doesNotMatch((await cli.run('topic', 'status', 'no%such')).error, /alias/)
-  })
 })

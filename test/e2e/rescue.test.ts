@@ -3,6 +3,7 @@ import { describe, it } from 'node:test'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed } from '#ternmq/admin/calls/offers.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { until } from '../harness/eventually.ts'
 import { TestCli } from '../harness/test-cli.ts'
 import { TestSystem, untilTopic } from '../harness/test-system.ts'
@@ -54,7 +55,14 @@ describe('a redrive and a rescue', () => {
       const run = async (more: object, stopAt: number): Promise<string[]> => {
         const [stop, steps] = [new AbortController(), [] as string[]]
         await callVerb(callOf(offerNamed(words) ?? assert.fail(), { ...options, ...more }), {
-          ...{ client, user: undefined, clock: cli.clock, signal: stop.signal, reach: async () => undefined },
+          ...{
+            client,
+            user: undefined,
+            dialects: DIALECTS,
+            clock: cli.clock,
+            signal: stop.signal,
+            reach: async () => undefined,
+          },
           onEvent: (event) => {
             if (event.type === 'progress') steps.push(`${event.done}/${event.total}`)
             if (event.type === 'progress' && event.done === stopAt) stop.abort()

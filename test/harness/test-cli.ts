@@ -11,6 +11,7 @@ import type { Clock, Endpoint } from '#ternmq/base/host.ts'
 import { connectAs } from '#ternmq/client/connect.ts'
 import type { AdminRequest, ConnectOptions } from '#ternmq/client/index.ts'
 import { storeTool } from '#ternmq/server/cli/store-commands.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { FaultLog, type TestSystem } from './test-system.ts'
 
 /** Output and exit code of a command. */
@@ -63,6 +64,7 @@ export class TestCli {
     const environment: CliEnvironment = {
       variables: { ...this.#variables, TERNMQ_ACCESS_KEY: this.credentials?.accessKey },
       configDir: '/config',
+      dialects: DIALECTS,
       clock: this.clock,
       log: new FaultLog(),
       isTerminal: this.isTerminal,

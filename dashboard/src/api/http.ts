@@ -1,3 +1,5 @@
+import { displayed } from './displayed.ts'
+
 /** Options of a verb. Empty ones are not sent. */
 export type Input = Readonly<Record<string, string | number | boolean | undefined>>
 
@@ -67,12 +69,21 @@ export async function request<Body>(url: string, init: RequestInit = {}): Promis
 }
 
 /** Calls a verb and waits for its result. The options are in the body, as a cursor is too long for an address. */
-export function call<Row, Fields>(
+export async function call<Row, Fields>(
   verb: string,
   input: Input,
   signal: AbortSignal | null = null,
 ): Promise<Result<Row, Fields>> {
-  return request(urlOf(verb), { ...postOf(input), signal })
+  return displayedResult(await request(urlOf(verb), { ...postOf(input), signal }))
+}
+
+function displayedResult<Row, Fields>(result: Result<Row, Fields>): Result<Row, Fields> {
+  const { record, rows } = result
+  return {
+    ...result,
+    ...(rows && { rows: rows.map(displayed) }),
+    ...(record && { record: displayed(record) }),
+  }
 }
 
 /**
@@ -88,9 +99,10 @@ export async function stream<Row, Fields>(
   const { body } = await send(urlOf(verb), { ...postOf(input), signal }, 'application/x-ndjson')
   for await (const texts of linesOf(body, signal)) {
     const lines = texts.map((text): Line<Row, Fields> => JSON.parse(text))
-    onUpdates(lines.filter((line) => line.type !== 'result' && line.type !== 'error'))
+    const updates = lines.filter((line) => line.type !== 'result' && line.type !== 'error')
+    onUpdates(updates.map((line) => (line.type === 'row' ? { ...line, row: displayed(line.row) } : line)))
     const last = lines.at(-1)
-    if (last?.type === 'result') return last
+    if (last?.type === 'result') return displayedResult(last)
     if (last?.type === 'error') throw new ApiError(last.kind, last.message)
   }
   throw new ApiError('unreachable', 'the response has ended early')

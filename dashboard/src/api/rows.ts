@@ -40,6 +40,15 @@ export interface TopicRow {
   readonly lastStoredMs?: Maybe<number>
 }
 
+/** `topic describe` */
+export interface TopicSettingRow {
+  readonly broker: string
+  readonly setting: string
+  readonly value: Maybe<string>
+  /** Its name for `topic create`, if that changes it. */
+  readonly config?: string
+}
+
 /** `group summary` */
 export interface GroupRow {
   readonly group: string
@@ -78,6 +87,8 @@ export interface MessageRow extends MessagePlace {
   readonly retries?: number
   readonly body: string
   /** Only for a body that is not UTF-8. */
-  readonly bodyBase64?: string
+  readonly bodyBase64?: Maybe<string>
+  readonly isBodyNull?: boolean
+  readonly headerList?: readonly { readonly name: string; readonly value: string | null }[]
   readonly propertyMap: Readonly<Record<string, string>>
 }

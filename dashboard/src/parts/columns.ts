@@ -1,4 +1,5 @@
 import type { ReactNode } from 'react'
+import { asStored } from '../api/displayed.ts'
 import { bytesText, flagText, isKnown, numberText, secondsText, timeText, UNKNOWN } from '../text/format.ts'
 
 /** A column of a `DataTable`. */
@@ -57,7 +58,7 @@ export function filtered<Row>(
   if (words.length === 0) return rows
   return rows.filter((row) => {
     const all = keys
-      .map((key) => row[key] ?? '')
+      .map((key) => `${row[key] ?? ''}\n${asStored(row)[key] ?? ''}`)
       .join('\n')
       .toLowerCase()
     return words.every((word) => all.includes(word))

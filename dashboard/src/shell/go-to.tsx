@@ -40,7 +40,7 @@ function Targets(): ReactNode {
   const { close } = useDialogs()
   const [text, setText] = useState('')
   const wanted = text.trim()
-  const [topics, groups] = [useNames('topic'), useNames('group')]
+  const [topics, groups] = [useNames('topic', wanted), useNames('group', wanted)]
   // a user who may not list names can still open those that it knows
   const namesOf = (all: readonly string[] | undefined): readonly string[] =>
     wanted === '' ? [] : matchingNames(all ?? [wanted], wanted).slice(0, NAMES_MAX)

@@ -33,8 +33,10 @@ export const chinese = {
   'Audit log': '审计日志',
   'Authentication is off, so there are no users. To use them, set authenticationEnabled and authorizationEnabled on the brokers.':
     '未开启认证，因此没有用户。如需使用，请在 Broker 上设置 authenticationEnabled 和 authorizationEnabled。',
+  Automatic: '自动',
   Behind: '落后',
   'Binary data': '二进制数据',
+  'Binary key': '二进制 Key',
   Body: '消息体',
   Broker: 'Broker',
   'Broker {broker} ({address}) does not respond.': 'Broker {broker}（{address}）没有响应。',
@@ -83,6 +85,7 @@ export const chinese = {
   'Dead letter': '死信',
   'Dead letters': '死信消息',
   Decision: '决策',
+  Default: '默认',
   'Delay level {level}': '延时等级 {level}',
   'Delayed messages': '延时消息',
   'Delayed messages and open transactions are not in their topic yet.':
@@ -135,6 +138,7 @@ export const chinese = {
   Groups: '消费组',
   'Groups and their lag': '消费组及堆积量',
   'Groups with dead letters': '有死信的消费组',
+  Headers: '消息头',
   Hex: '十六进制',
   Idle: '空闲',
   'In per second': '每秒写入',
@@ -222,6 +226,7 @@ export const chinese = {
   'Group {group} has unread messages in {topic}, but no member subscribes to it: {count}.':
     '消费组 {group} 在 {topic} 中有 {count} 条未消费的消息，但没有成员订阅该 Topic。',
   'A replica of {broker} ({address}) is not in sync.': '{broker} 的副本（{address}）未同步。',
+  'Queue (partition)': '队列（分区）',
   sent: '已发送',
   'handler started': '开始处理',
   'handler ended': '处理结束',
@@ -231,8 +236,10 @@ export const chinese = {
   Attempts: '尝试次数',
   'Not acknowledged': '未确认',
   'Not in sync': '未同步',
-  'Only messages with a message group or sharding key keep their order.':
-    '只有带消息组或 Sharding Key 的消息才能保持顺序。',
+  'Only messages with a message group, a sharding key or a Kafka key keep their order.':
+    '只有带消息组、分区键或 Kafka Key 的消息保持顺序。',
+  'The value is null: a tombstone. In a compacted topic, it deletes its key.':
+    '值为 null，即墓碑消息。在压实的主题中，它会删除对应的 Key。',
   'What you change here is saved on all brokers that run.': '此处的更改会保存到所有运行中的 Broker。',
   'Not redriven': '未重投',
   'Nothing is changed yet. Dead letters to send: {count}. Skipped, as they were redriven before: {skipped}.':

@@ -17,7 +17,7 @@ function callWith(
   const offer = offerNamed(words)
   assert(offer, words)
   return callVerb(callOf({ ...offer, verb: { ...offer.verb, run } }, options), {
-    ...{ client: {} as Client, user: undefined, clock: new VirtualClock(0) },
+    ...{ client: {} as Client, user: undefined, dialects: [], clock: new VirtualClock(0) },
     signal: new AbortController().signal,
     reach: async () => undefined,
   })

@@ -2,8 +2,11 @@ import { MqError } from '../../base/errors.ts'
 import type { Clock, Endpoint } from '../../base/host.ts'
 import type { Client } from '../../client/index.ts'
 import type { RemotingCommand } from '../../protocol/frame/remoting-command.ts'
-import { aliasHintAfter } from '../alias-hint.ts'
+import type { Dialect } from '../../protocol/model/dialect.ts'
 import { Cluster, type Fields, type Hints } from '../cluster/cluster.ts'
+import { Dialects } from '../dialects/dialects.ts'
+import { spelledContext, spelledOutput } from '../dialects/spelled-output.ts'
+import { Spelling } from '../dialects/spelling.ts'
 import { withCauseOfMissingTopic } from '../topics/missing-topic.ts'
 import type { Lines, Output, Row, VerbContext } from '../verb.ts'
 import { type Call, commandOf } from './call.ts'
@@ -28,6 +31,7 @@ export interface CallContext {
   readonly client: Client
   readonly user: string | undefined
   readonly clock: Clock
+  readonly dialects: readonly Dialect[]
   readonly signal: AbortSignal
   /** As in `VerbContext`. */
   readonly reach: (to: Endpoint, greeting?: Buffer) => Promise<void>
@@ -62,7 +66,7 @@ type Content = Omit<CallResult, 'notes' | 'warnings' | 'command'>
  */
 export async function callVerb(call: Call, context: CallContext): Promise<CallResult> {
   const collected = new Collected(context)
-  const verbContext = verbContextOf(call, context, collected)
+  const verbContext = spelledContext(verbContextOf(call, context, collected))
   const rowsOf = async (reading: Call): Promise<readonly Row[]> => {
     const { rows = [], warnings } = await callVerb(reading, { ...context, onEvent: undefined })
     for (const text of warnings) if (!collected.warnings.includes(text)) collected.warn(text)
@@ -82,23 +86,23 @@ export async function callVerb(call: Call, context: CallContext): Promise<CallRe
       command: commandOf(call),
     }
   } catch (error) {
-    throw await withCauseOfMissingTopic(new Cluster(context.client), error)
+    throw verbContext.spelling.inError(await withCauseOfMissingTopic(new Cluster(context.client), error))
   }
 }
 
 async function contentOf(call: Call, context: VerbContext, collected: Collected): Promise<Content> {
-  const { offer, input, isPreview } = call
+  const { offer, isPreview } = call
   const { verb } = offer
-  const confirm = verb.destroys?.(input)
+  const { spelling } = context
+  const input = await spelling.storedInput(verb.options, call.input)
+  const confirm = verb.destroys?.(call.input)
   if (isPreview && offer.ownPreview === undefined) {
-    const text = (await verb.question?.(context, input)) ?? effectOf(call)
+    const text = verb.question ? spelling.inText(await verb.question(context, input)) : effectOf(call)
     return { text, ...(confirm !== undefined && { confirm }) }
   }
-  if (!isPreview && confirm !== undefined && call.confirm !== confirm)
+  if (!isPreview && confirm !== undefined && (call.confirm && spelling.known(call.confirm)) !== confirm)
     throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)
-  const output = await verb.run(context, input)
-  const alias = aliasHintAfter(output, verb, call.given)
-  if (alias !== undefined) collected.warn(alias)
+  const output = await spelledOutput(spelling, await verb.run(context, input))
   if (output.kind === 'table' && output.note !== undefined) collected.note(textOf(output.note))
   return {
     ...shownOf(output),
@@ -203,7 +207,10 @@ function verbContextOf(
   const noFiles = (): never => {
     throw new MqError('noPermission', 'Only the command line can use files.')
   }
+  const dialects = new Dialects(context.dialects, clock, client)
   return {
+    dialects,
+    spelling: new Spelling(dialects, warn),
     cluster: new PacedCluster(client, whenRead, { notify, warn }),
     clock,
     user,

@@ -34,6 +34,7 @@ export const offeredTerms: Readonly<Record<string, Terms>> = {
   'topic perm': CHANGES,
   'topic list': READS,
   'topic summary': READS,
+  'topic describe': READS,
   'topic route': READS,
   'topic status': READS,
   'group create': CHANGES,

@@ -1,4 +1,5 @@
 import { terminalText } from '../../base/written/terminal-text.ts'
+import { displayed } from '../output/displayed.ts'
 import { proseText, recordText, tableText } from '../output/table-text.ts'
 import { stateText } from '../output/terminal.ts'
 import type { Lines, Output, Row } from '../verb.ts'
@@ -42,8 +43,10 @@ function jsonOf(output: Output): unknown {
 function textOf(output: Output, environment: CliEnvironment, empty: string): string {
   if (output.kind === 'done') return linesText(output.text)
   if (output.kind === 'check') return checkText(output, environment)
-  if (output.kind === 'record') return recordText(output.record, environment)
-  const body = output.rows.length === 0 ? terminalText(output.empty ?? empty) : tableText(output, environment)
+  if (output.kind === 'record') return recordText(displayed(output.record), environment)
+  const rows = output.rows.map(displayed)
+  const body =
+    rows.length === 0 ? terminalText(output.empty ?? empty) : tableText({ ...output, rows }, environment)
   const note = linesText(output.note ?? '')
   return note === '' ? body : `${body}\n${proseText(note, environment)}`
 }

@@ -1,6 +1,7 @@
 import type { Clock, Endpoint, Logger } from '../../base/host.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
+import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Machine } from '../capacity/machine.ts'
 import type { Terminal } from '../output/terminal.ts'
 import type { StoreTool } from '../store-tool.ts'
@@ -14,6 +15,7 @@ export interface CliEnvironment extends Terminal {
   readonly configDir: string
   readonly clock: Clock
   readonly log: Logger
+  readonly dialects: readonly Dialect[]
   /** Whether standard error is a terminal. Then long operations show their progress. */
   readonly isErrorTerminal: boolean
   /** Aborted when the user interrupts. */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { ClientError } from '../../client/client-error.ts'
 import type { ClientErrorCode } from '../../client/index.ts'
 import { verbs } from '../verbs.ts'
-import { errorText, reasonText } from './error-text.ts'
+import { errorText } from './error-text.ts'
 
 /** The text after an error of a server. */
 function textOf(words: string, code: ClientErrorCode, message: string): string {
@@ -37,16 +37,6 @@ describe('the hint after an error', () => {
       if (hint) assert.match(text, hint)
       else assert.equal(text, message)
     })
-
-  it('names the alias of a Kafka topic, also for the API, unless the server does not respond', () => {
-    const verb = verbs.find(({ name }) => name === 'tail') ?? assert.fail()
-    const failed = { verb, given: { topic: 'a.b' } }
-    assert.equal(
-      reasonText(new ClientError('topicNotExist', 'topic a.b does not exist'), failed),
-      "topic a.b does not exist. If you mean Kafka's topic a.b, use its alias a%b.",
-    )
-    assert.equal(reasonText(new ClientError('timeout', 'no response'), failed), 'no response')
-  })
 
   it('replaces the text of RocketMQ for a missing topic', () => {
     assert.match(

@@ -1,7 +1,6 @@
 import { type ErrorKind, MqError, messageOf } from '../../base/errors.ts'
 import { terminalText } from '../../base/written/terminal-text.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { aliasHint } from '../alias-hint.ts'
 import { certificateAdvice } from '../cluster/certificate-advice.ts'
 import { NothingDeletedError, type Verb } from '../verb.ts'
 
@@ -21,8 +20,6 @@ interface FailedCommand extends FailedVerb {
 /** The text of an error for a user, with a hint what to do next below it. */
 export function errorText(error: unknown, command: FailedCommand): string {
   const plain = error instanceof ClientError ? plainText(error, command) : undefined
-  const alias = aliasHintOf(error, command)
-  if (alias !== undefined) return `${plain?.split('\n')[0] ?? wholeMessageOf(error)}\n  ${alias}`
   if (plain !== undefined) return plain
   const hint = hintOf(error, command)
   return `${wholeMessageOf(error)}${hint === undefined ? '' : `\n  ${hint}`}`
@@ -30,19 +27,7 @@ export function errorText(error: unknown, command: FailedCommand): string {
 
 /** The text of an error without hints for a terminal. It includes what the verb requires of the server. */
 export function reasonText(error: unknown, failed: FailedVerb | undefined): string {
-  if (!failed) return wholeMessageOf(error)
-  const [reason, alias] = [reasonOf(error, failed), aliasHintOf(error, failed)]
-  return alias === undefined ? reason : `${reason.replace(/\.$/, '')}. ${alias}`
-}
-
-/** Returns no hint if a server does not respond, because no name causes that error. */
-export function aliasHintOf(error: unknown, { given, verb }: FailedVerb): string | undefined {
-  const isAboutName = error instanceof MqError && !['connectionLost', 'timeout'].includes(error.kind)
-  return isAboutName ? aliasHint(verb, given) : undefined
-}
-
-function reasonOf(error: unknown, failed: FailedVerb): string {
-  if (!(error instanceof ClientError)) return wholeMessageOf(error)
+  if (!failed || !(error instanceof ClientError)) return wholeMessageOf(error)
   const { needs, needsCodes } = failed.verb
   const isUnmet = needs !== undefined && error.code === 'notSupported' && needsCodes.includes(error.code)
   return plainText(error, failed)?.split('\n')[0] ?? `${wholeMessageOf(error)}${isUnmet ? `. ${needs}` : ''}`

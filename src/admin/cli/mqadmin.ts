@@ -46,7 +46,14 @@ export async function runMqadmin(
     context: before.context,
   })
   const labelOf = (option: string): string => flagOf(alias, option)
-  const options = { namesrv, isJson: before.isJson, isSure: true, isMissingNameOk: true, labelOf }
+  const options = {
+    namesrv,
+    isJson: before.isJson,
+    isSure: true,
+    isMissingNameOk: true,
+    showsAliases: true,
+    labelOf,
+  }
   return runVerb(verb, parsed.given, { options, environment })
 }
 

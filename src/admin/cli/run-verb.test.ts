@@ -19,6 +19,7 @@ async function refusals(words: string, given: Readonly<Record<string, string>>):
       isErrorTerminal: false,
       width: 80,
       variables: {},
+      dialects: [],
       connect: async () => client,
       storeTool: async () => ({}) as StoreTool,
       writeError: (text: string) => texts.push(text),

@@ -4,8 +4,10 @@ import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { ToolOrigin } from '../../client/cluster/tool-origin.ts'
 import type { Client } from '../../client/index.ts'
-import { aliasHintAfter } from '../alias-hint.ts'
 import { Cluster } from '../cluster/cluster.ts'
+import { Dialects } from '../dialects/dialects.ts'
+import { spelledContext, spelledOutput } from '../dialects/spelled-output.ts'
+import { Spelling } from '../dialects/spelling.ts'
 import { flagOf, inputOf } from '../option.ts'
 import { proseText } from '../output/table-text.ts'
 import type { StoreTool } from '../store-tool.ts'
@@ -23,7 +25,7 @@ import {
 import { linesText, printOutput } from './command-output.ts'
 import { namesrvOf } from './contexts.ts'
 import type { CliEnvironment } from './environment.ts'
-import { aliasHintOf, errorText } from './error-text.ts'
+import { errorText } from './error-text.ts'
 import { ProgressBar } from './progress-bar.ts'
 import { ask, askSecret, Styled, show, showError } from './screen.ts'
 
@@ -40,6 +42,8 @@ export interface RunOptions {
   readonly isSure: boolean
   /** Whether deleting a name that does not exist has exit code 0. Default: false. */
   readonly isMissingNameOk?: boolean
+  /** Whether results have the stored names, as RocketMQ's tools print them. Default: false. */
+  readonly showsAliases?: boolean
   /** An option as the user types it, for errors. Default: `--read-queues` for `readQueues`. */
   readonly labelOf?: (option: string) => string
 }
@@ -56,32 +60,31 @@ export async function runVerb(
 ): Promise<number> {
   const progress = new ProgressBar(environment)
   try {
-    const input = typedInput(verb, given, options)
-    const name = options.isSure ? undefined : nameToConfirm(verb, input, environment)
+    const typed = typedInput(verb, given, options)
+    const name = options.isSure ? undefined : nameToConfirm(verb, typed, environment)
     const client =
-      verb.isLocal || verb.worksOffline?.(input)
+      verb.isLocal || verb.worksOffline?.(typed)
         ? undefined
         : await environment.connect(options.namesrv, originOf(verb))
+    const dialects = new Dialects(environment.dialects, environment.clock, client)
+    const spelling = new Spelling(dialects, notifier(environment))
     try {
-      const printer = new Printer(environment, options, { progress, empty: verb.empty?.(input) })
+      const input = await spelling.storedInput(verb.options, typed)
+      const printer = new Printer(environment, options, { progress, empty: verb.empty?.(typed) })
       const store = verb.noun === 'store' || !client ? await environment.storeTool() : undefined
-      const context = contextOf({ client, store }, environment, printer)
+      const context = spelledContext(contextOf({ client, store, dialects, spelling }, environment, printer))
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
-      printer.end(output)
-      warnIfAny(environment, aliasHintAfter(output, verb, given))
+      printer.end(options.showsAliases ? output : await spelledOutput(spelling, output))
       return exitCodeOf(output)
     } catch (error) {
-      throw client ? await withCauseOfMissingTopic(new Cluster(client), error) : error
+      throw spelling.inError(client ? await withCauseOfMissingTopic(new Cluster(client), error) : error)
     } finally {
       await client?.close()
     }
   } catch (error) {
     progress.clear()
-    if (verb.noun === 'check') {
-      warnIfAny(environment, aliasHintOf(error, { verb, given }))
-      return unknownState(error, options, environment)
-    }
+    if (verb.noun === 'check') return unknownState(error, options, environment)
     const { namesrv } = options
     const hasTls = (environment.variables.TERNMQ_TLS || 'false') !== 'false'
     const text = `ternmq: ${errorText(error, { namesrv, verb, given, hasTls })}`
@@ -96,10 +99,6 @@ export async function runVerb(
 /** Prints messages beside the result on standard error. */
 function notifier(environment: CliEnvironment): (text: string) => void {
   return (text) => showError(environment, `ternmq: ${terminalMessage(text)}\n`)
-}
-
-function warnIfAny(environment: CliEnvironment, text: string | undefined): void {
-  if (text !== undefined) notifier(environment)(text)
 }
 
 function exitCodeOfError(error: unknown, { isMissingNameOk }: RunOptions): number {
@@ -134,7 +133,14 @@ function typedInput(
 }
 
 function contextOf(
-  { client, store }: { client: Client | undefined; store: StoreTool | undefined },
+  {
+    client,
+    store,
+    ...parts
+  }: { client: Client | undefined; store: StoreTool | undefined } & Pick<
+    VerbContext,
+    'dialects' | 'spelling'
+  >,
   environment: CliEnvironment,
   printer: Printer,
 ): VerbContext {
@@ -145,6 +151,7 @@ function contextOf(
   const warn = notifier(environment)
   const cluster = client && new Cluster(client, { notify, warn })
   return {
+    ...parts,
     clock,
     signal,
     isJson: printer.isJson,
@@ -329,8 +336,8 @@ async function confirm(
 ): Promise<void> {
   const question = (await verb.question?.(context, input)) ?? effectOf(verb, input)
   const request = verb.isLossless ? 'Continue? (y/N) ' : `Type ${name} to confirm: `
-  const answer = (await ask(environment, `${question} ${request}`)).trim()
-  if (verb.isLossless ? /^y(es)?$/i.test(answer) : answer === name) return
+  const answer = (await ask(environment, `${context.spelling.inText(question)} ${request}`)).trim()
+  if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.known(answer) === name) return
   throw new MqError('invalidParameter', 'Not confirmed. Nothing was changed.')
 }
 

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { Spelling } from '../dialects/spelling.ts'
 import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 import { type FileAcl, readRights, readUser } from './acl-file.ts'
 import { entriesOf, entryOf } from './file-entries.ts'
@@ -19,9 +20,11 @@ const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
 /** Reads the state that a file means for a broker. What an entry does not name stays as it is there. */
 export class WantedCluster {
   readonly #fields: Record<keyof ClusterFile, YamlValue>
+  readonly #spelling: Spelling
 
   /** @throws MqError invalidParameter with the place in the file */
-  constructor(file: WrittenFile) {
+  constructor(file: WrittenFile, spelling: Spelling) {
+    this.#spelling = spelling
     const content = readYaml(file)
     // `export --json` repeats the content as a text
     this.#fields = content.fields(content.table().has('done') ? [...PARTS, 'done'] : PARTS)
@@ -43,10 +46,16 @@ export class WantedCluster {
   of(now: Held, acl: FileAcl | undefined, prune: boolean): ClusterFile {
     const { isTernmq, knowsKafka } = now
     const fields = this.#fields
-    const topics = entriesOf(fields.topics, now.topics, (entry, known, name) => {
-      if (now.isSystem(name)) throw entry.error('is a system topic, which cannot be changed')
-      return readTopic(entry, known, { name, isTernmq, knowsKafka })
-    })
+    const storedTopic = (name: string): string => this.#spelling.stored('topic', name)
+    const topics = entriesOf(
+      fields.topics,
+      now.topics,
+      (entry, known, name) => {
+        if (now.isSystem(name)) throw entry.error('is a system topic, which cannot be changed')
+        return readTopic(entry, known, { name, isTernmq, knowsKafka })
+      },
+      storedTopic,
+    )
     const stays = (name: string): boolean => !(prune && entryOf(now.created.topics, name))
     const hasTopic = (name: string): boolean =>
       Object.hasOwn(topics, name) || (now.configs.has(name) && stays(name))
@@ -56,8 +65,11 @@ export class WantedCluster {
       fields[part].given && readRights(fields[part], acl?.[part], { users: all, isTernmq })
     return {
       topics,
-      groups: entriesOf(fields.groups, now.groups, (entry, known, name) =>
-        readGroup(entry, known, { name, isTernmq, hasTopic }),
+      groups: entriesOf(
+        fields.groups,
+        now.groups,
+        (entry, known, name) => readGroup(entry, known, { name, isTernmq, hasTopic, storedTopic }),
+        (name) => this.#spelling.stored('group', name),
       ),
       users,
       rights: rightsOf('rights'),
@@ -74,7 +86,7 @@ export class WantedCluster {
       return await make()
     } catch (error) {
       if (!isRefusal(error)) throw error
-      const entry = this.#fields[part].table().get(name) ?? this.#fields[part]
+      const entry = this.#fields[part].table().get(this.#spelling.known(name)) ?? this.#fields[part]
       const { message } = entry.error(`was refused: ${error.message}`)
       throw new MqError(
         'refused',

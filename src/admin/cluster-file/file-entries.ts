@@ -1,7 +1,6 @@
-import { MqError } from '../../base/errors.ts'
 import { type AttributeRules, alterAttributes } from '../../protocol/model/attributes.ts'
+import type { NameKind } from '../../protocol/model/dialect.ts'
 import { checkGroup, checkTopic } from '../../protocol/model/names.ts'
-import { type NameKind, withAliasHint } from '../alias-hint.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
 
 /** Entries of a cluster file by their names. */
@@ -12,15 +11,23 @@ export function entryOf<Entry>(table: Named<Entry> | undefined, name: string): E
   return table && Object.hasOwn(table, name) ? table[name] : undefined
 }
 
-/** @param read gets the entry that the broker has now, if there is one */
+/**
+ * @param read gets the entry that the broker has now, if there is one
+ * @param storedOf returns the stored name for a key
+ */
 export function entriesOf<Entry>(
   value: YamlValue,
   now: Named<Entry> | undefined,
   read: (entry: YamlValue, now: Entry | undefined, name: string) => Entry,
+  storedOf = (key: string): string => key,
 ): Named<Entry> {
-  return Object.fromEntries(
-    [...value.table()].map(([name, entry]) => [name, read(entry, entryOf(now, name), name)]),
-  )
+  const entries = new Map<string, Entry>()
+  for (const [key, entry] of value.table()) {
+    const name = storedOf(key)
+    if (entries.has(name)) throw entry.error('is listed by its name and by its alias. Remove one')
+    entries.set(name, read(entry, entryOf(now, name), name))
+  }
+  return Object.fromEntries(entries)
 }
 
 export function sortedTable<Entry>(entries: readonly (readonly [string, Entry])[]): Named<Entry> {
@@ -63,14 +70,5 @@ export function readAttributes(
 
 /** @throws MqError with the place in the file */
 export function checkNewName(entry: YamlValue, kind: NameKind, name: string): void {
-  entry.check(() => {
-    try {
-      if (kind === 'topic') checkTopic(name)
-      else checkGroup(name)
-    } catch (error) {
-      throw error instanceof MqError
-        ? new MqError(error.kind, withAliasHint(error.message, kind, name))
-        : error
-    }
-  })
+  entry.check(() => (kind === 'topic' ? checkTopic(name) : checkGroup(name)))
 }

@@ -8,7 +8,6 @@ import {
   subscriptionGroupConfig,
 } from '../../protocol/model/subscription-group-config.ts'
 import { TOPIC_QUEUES_MAX } from '../../protocol/model/topic-config.ts'
-import { withAliasHint } from '../alias-hint.ts'
 import type { YamlValue } from '../yaml/yaml-value.ts'
 import {
   attributeChanges,
@@ -93,13 +92,12 @@ export function groupEntry(config: SubscriptionGroupConfig, { unreadable, modes 
 
 /**
  * @param known has what the entry does not name
- * @param about `hasTopic`: whether the broker has a topic once the file is applied
  * @throws MqError invalidParameter with the place in the file
  */
 export function readGroup(
   entry: YamlValue,
   known: FileGroup | undefined,
-  about: { readonly name: string; readonly isTernmq: boolean; readonly hasTopic: (name: string) => boolean },
+  about: { readonly name: string; readonly isTernmq: boolean } & FileTopics,
 ): FileGroup {
   if (!known) checkNewName(entry, 'group', about.name)
   const now = known ?? NEW_GROUP
@@ -123,7 +121,7 @@ export function readGroup(
     sysFlag: fields.sysFlag.given?.integer(INT32) ?? now.sysFlag,
     attributes: readAttributes(fields.attributes, known?.attributes, rules),
     subscriptions: subscriptions ? sortedSubscriptions(subscriptions) : now.subscriptions,
-    ...readTopics(fields, now, about.hasTopic),
+    ...readTopics(fields, now, about),
   }
 }
 
@@ -158,24 +156,35 @@ export function groupOfEntry(
   }
 }
 
+interface FileTopics {
+  /** Whether the broker has a topic once the file is applied. */
+  hasTopic(name: string): boolean
+  storedTopic(written: string): string
+}
+
 function readTopics(
   { unreadable, modes }: Record<keyof GroupTopics, YamlValue>,
   now: GroupTopics,
-  hasTopic: (name: string) => boolean,
+  { hasTopic, storedTopic }: FileTopics,
 ): GroupTopics {
   const existing = (value: YamlValue, topic: string): string => {
     if (hasTopic(topic)) return topic
-    throw value.error(withAliasHint('names a topic that does not exist. Add it to topics', 'topic', topic))
+    throw value.error('names a topic that does not exist. Add it to topics')
   }
-  const listed = unreadable.whole?.list().map((item) => existing(item, item.text()))
-  const named = entriesOf(modes, now.modes, (entry, known, topic): FileMode => {
-    if (isRetryTopic(existing(entry, topic))) throw entry.error('is a retry topic, which has no mode')
-    const { mode, shareQueues } = entry.fields(['mode', 'shareQueues'])
-    return {
-      mode: known && !mode.given ? known.mode : mode.word(messageRequestModes),
-      shareQueues: shareQueues.given?.integer({ ...INT32, min: -1 }) ?? known?.shareQueues ?? 0,
-    }
-  })
+  const listed = unreadable.whole?.list().map((item) => existing(item, storedTopic(item.text())))
+  const named = entriesOf(
+    modes,
+    now.modes,
+    (entry, known, topic): FileMode => {
+      if (isRetryTopic(existing(entry, topic))) throw entry.error('is a retry topic, which has no mode')
+      const { mode, shareQueues } = entry.fields(['mode', 'shareQueues'])
+      return {
+        mode: known && !mode.given ? known.mode : mode.word(messageRequestModes),
+        shareQueues: shareQueues.given?.integer({ ...INT32, min: -1 }) ?? known?.shareQueues ?? 0,
+      }
+    },
+    storedTopic,
+  )
   return {
     unreadable: listed ? [...new Set(listed)].toSorted() : now.unreadable,
     // no request deletes a mode

@@ -1,11 +1,8 @@
 import { ClientError } from '../../client/client-error.ts'
 import { groupOfTopic, isRetryTopic, isSystemGroup } from '../../protocol/model/names.ts'
-import { withAliasHint } from '../alias-hint.ts'
 import { partsOf } from '../option.ts'
 import type { ImportOptions } from './import-job.ts'
 import type { SourceBroker } from './source-broker.ts'
-
-const KIND_OF_ONE = { topics: 'topic', groups: 'group' } as const
 
 /** The topics and groups that an import takes. Retry and dead-letter topics go with their group. */
 export class Selection {
@@ -57,8 +54,7 @@ export class Selection {
             `${pattern} goes with its group. Name that with --groups.`,
           )
         if (names[kind].some(matcherOf(pattern))) continue
-        const problem = `--${kind}: the source has nothing that matches ${pattern}`
-        throw new ClientError('notFound', withAliasHint(problem, KIND_OF_ONE[kind], ...pattern.split('*')))
+        throw new ClientError('notFound', `--${kind}: the source has nothing that matches ${pattern}`)
       }
   }
 }

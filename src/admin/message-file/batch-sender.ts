@@ -1,8 +1,9 @@
 import { ClientError } from '../../client/client-error.ts'
-import type { Message, Producer, SendOptions } from '../../client/index.ts'
+import type { Message, SendOptions } from '../../client/index.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { Pace } from '../resend/resend.ts'
 import type { VerbContext } from '../verb.ts'
+import type { Destination } from './destination.ts'
 
 const COUNT_MAX = 256
 const BYTES_MAX = 256 * 1024
@@ -36,26 +37,19 @@ export class BatchSender implements MessageSink {
   /** Messages that were stored, but not flushed or copied in time. */
   unsureCount = 0
   readonly #context: VerbContext
-  readonly #producer: Producer
-  readonly #queues: readonly MessageQueue[] | undefined
+  readonly #destination: Destination
   readonly #pace: Pace
   readonly #countMax: number
   #waiting: NumberedMessage[] = []
   #waitingBytes = 0
+  /** The queue for the keys of the waiting messages. */
+  #queue: MessageQueue | undefined
   #turn = 0
 
-  /** @param limits `queues`: default all; `rate`: messages per second */
-  constructor(
-    context: VerbContext,
-    producer: Producer,
-    {
-      queues,
-      rate,
-    }: { readonly queues: readonly MessageQueue[] | undefined; readonly rate: number | undefined },
-  ) {
+  /** @param rate messages per second */
+  constructor(context: VerbContext, destination: Destination, rate: number | undefined) {
     this.#context = context
-    this.#producer = producer
-    this.#queues = queues
+    this.#destination = destination
     this.#pace = new Pace(context, rate)
     this.#countMax = rate === undefined ? COUNT_MAX : Math.min(COUNT_MAX, Math.ceil(rate / 10))
   }
@@ -68,8 +62,10 @@ export class BatchSender implements MessageSink {
     const [first] = this.#waiting
     const bytes = Buffer.byteLength(next.message.body)
     const isFull = this.#waiting.length >= this.#countMax || this.#waitingBytes + bytes > BYTES_MAX
-    if (first && (isFull || first.hashKey !== next.hashKey || isDelayed(first) || isDelayed(next)))
-      await this.flush()
+    const queue = await this.#destination.queueOf(next.message, next.hashKey)
+    const isElsewhere = queue !== this.#queue || first?.hashKey !== next.hashKey
+    if (first && (isFull || isElsewhere || isDelayed(first) || isDelayed(next))) await this.flush()
+    this.#queue = queue
     this.#waiting.push(next)
     this.#waitingBytes += bytes
   }
@@ -93,16 +89,18 @@ export class BatchSender implements MessageSink {
     const [first] = messages
     const options = this.#choice()
     const { status } = await (first && count === 1
-      ? this.#producer.send(first, options)
-      : this.#producer.sendBatch(messages, options))
+      ? this.#destination.producer.send(first, options)
+      : this.#destination.producer.sendBatch(messages, options))
     this.#waiting = this.#waiting.slice(count)
     this.count += count
     if (status !== 'SEND_OK') this.unsureCount += count
   }
 
   #choice(): SendOptions {
+    if (this.#queue) return { queue: this.#queue }
+    const { queues } = this.#destination
     const hashKey = this.#waiting[0]?.hashKey
-    const queue = this.#queues?.[this.#turn++ % this.#queues.length]
+    const queue = queues?.[this.#turn++ % queues.length]
     if (hashKey === undefined) return queue ? { queue } : {}
     if (queue)
       throw new ClientError(

@@ -1,10 +1,9 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import { type Line, LineError, writtenLines } from '../../base/written/lines.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { Message, Producer } from '../../client/index.ts'
+import type { Message } from '../../client/index.ts'
 import { MessagePreparer, PREPARE_DEFAULTS } from '../../client/message/prepared-message.ts'
 import { UniqueKeyMaker } from '../../protocol/message/message-id.ts'
-import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isSilence } from '../cluster/cluster.ts'
 import { counted } from '../output/rows.ts'
 import { done, type Output, type VerbContext } from '../verb.ts'
@@ -15,6 +14,7 @@ import {
   type MessageSink,
   type NumberedMessage,
 } from './batch-sender.ts'
+import type { Destination } from './destination.ts'
 import { EarlyLineError, withExportChecked } from './export-check.ts'
 import type { FileMessage } from './message-fields.ts'
 import { type MessageFormat, type MessageReader, messageReader } from './message-formats.ts'
@@ -34,15 +34,16 @@ export interface FileOrder {
 
 /**
  * Sends the messages of a file up to its first mistake.
- * @param way `queues`: default all; `rate`: messages per second
+ * @param rate messages per second
  */
 export async function sendFile(
   context: VerbContext,
   order: FileOrder,
-  way: { producer: Producer; queues: readonly MessageQueue[] | undefined; rate: number | undefined },
+  destination: Destination,
+  rate: number | undefined,
 ): Promise<Output> {
   const { topic } = order.shared
-  const sender = new BatchSender(context, way.producer, way)
+  const sender = new BatchSender(context, destination, rate)
   const stop = await new FileWalk(context, order, sender).run(isStoredNdjson(order))
   const { count: sent, unsureCount: unsure } = sender
   // such errors have hints, and no line is their cause

@@ -8,7 +8,7 @@ import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
 import { CONSUMERS_WAIT, holdsText, SEE_PENDING } from '../queues/held-queues.ts'
 import type { GroupFacts } from './group-facts.ts'
-import { filterOf } from './message-filter.ts'
+import { subscriptionFilter } from './message-filter.ts'
 
 /** What has become of a message in one group. */
 export interface MessageFate {
@@ -254,7 +254,8 @@ function filteredFate(facts: GroupFacts, more: string): MessageFate | undefined 
   if (!subscription) return undefined
   const { expression, isSql } = subscription
   try {
-    if (filterOf(isSql ? { sql: expression } : { tags: expression })(found.message)) return undefined
+    if (subscriptionFilter(isSql ? { sql: expression } : { tags: expression })(found.message))
+      return undefined
   } catch (error) {
     if (!(error instanceof MqError)) throw error
     return { state: 'unknown', finding: `The group's filter ${shown(expression)} is invalid.${more}` }

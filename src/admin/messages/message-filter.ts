@@ -4,8 +4,9 @@ import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { matchesTag, parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { compileSql } from '../../protocol/sql/compiled-sql.ts'
+import type { Dialects } from '../dialects/dialects.ts'
+import { bodyOf, hasKey, storedOf, textOrHex } from '../dialects/message-content.ts'
 import { type InputOf, moment, text, textOr, timeMs } from '../option.ts'
-import { bodyOf, keysOf } from './message-text.ts'
 
 /** The latest time that a date can have. */
 export const TIME_MAX = 8_640_000_000_000_000
@@ -31,24 +32,37 @@ export type MessageFilter = (message: MessageExt) => boolean
  * The filter runs here, so SQL works with every broker.
  * @throws MqError invalidParameter for an invalid expression
  */
-export function filterOf({ tags, sql, grep, key }: Partial<InputOf<typeof filterOptions>>): MessageFilter {
+export function subscriptionFilter({ tags, sql }: Partial<InputOf<typeof filterOptions>>): MessageFilter {
   const tagged = parsed('--tags', () => parseTagExpression(tags))
   const compiled = sql === undefined ? undefined : parsed('--sql', () => compileSql(sql))
   const scan = new PropertyScan()
   return (message) => {
     const { properties, propertiesBytes } = message
     if (!matchesTag(tagged, properties.get(PropertyName.TAGS))) return false
-    if (key !== undefined && !keysOf(message).includes(key)) return false
     if (compiled) {
       scan.read(propertiesBytes, 0, propertiesBytes.length)
       if (!compiled.matches(scan)) return false
     }
-    return (
-      grep === undefined ||
-      properties.get(PropertyName.KEYS)?.includes(grep) ||
-      bodyOf(message).includes(grep)
-    )
+    return true
   }
+}
+
+/** @throws MqError as `subscriptionFilter` */
+export function filterOf(dialects: Dialects, input: InputOf<typeof filterOptions>): MessageFilter {
+  const { grep, key } = input
+  const isSubscribed = subscriptionFilter(input)
+  return (message) =>
+    isSubscribed(message) &&
+    (key === undefined || hasKey(dialects, message, key)) &&
+    (grep === undefined || contains(dialects, message, grep))
+}
+
+function contains(dialects: Dialects, message: MessageExt, text: string): boolean {
+  const content = dialects.contentOf(storedOf(message))
+  if (!content)
+    return message.properties.get(PropertyName.KEYS)?.includes(text) || bodyOf(message).includes(text)
+  const { key, value } = content
+  return [key, key && textOrHex(key), value].some((part) => part?.includes(text))
 }
 
 /**

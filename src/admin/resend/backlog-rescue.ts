@@ -1,16 +1,16 @@
 import { pushAll } from '../../base/lists.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { MessageExt } from '../../protocol/message/message-codec.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PullSysFlag } from '../../protocol/message/sys-flag.ts'
 import { type MessageQueue, messageQueueKey } from '../../protocol/model/message-queue.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { Failover, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
+import { storedOf } from '../dialects/message-content.ts'
+import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
 import { clientCount, consumeStatsOf } from '../groups/group-progress.ts'
 import { counted } from '../output/rows.ts'
 import { holdsAmong, warnOfHolds } from '../queues/held-queues.ts'
@@ -29,6 +29,7 @@ export interface RescueOrder {
   readonly into: string
   /** Queues of that topic per broker. */
   readonly queueCount: number
+  readonly partitioning: Partitioning
   /** Messages per second. Undefined: no limit. */
   readonly rate: number | undefined
   /** Whether to continue although clients of the group are connected. */
@@ -144,9 +145,17 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
   let done = 0
   context.progress(0, total, `messages of ${order.topic}`)
   const targets = new Map(backlogs.filter(({ from, end }) => end > from).map((each) => [each.address, each]))
+  const queueCounts = new Map<string, number | undefined>()
   for (const backlog of targets.values())
-    await failover.run(backlog, () => prepareTarget(context, order, backlog))
-  const movers = backlogs.map((backlog) => new BacklogMover(context, order, backlog, failover))
+    queueCounts.set(
+      backlog.queue.brokerName,
+      await failover.run(backlog, () => prepareTarget(context, order, backlog)),
+    )
+  const isOneBroker = new Set(backlogs.map(({ queue }) => queue.brokerName)).size === 1
+  const movers = backlogs.map((backlog) => {
+    const range = { count: queueCounts.get(backlog.queue.brokerName) || order.queueCount, isOneBroker }
+    return new BacklogMover(context, { ...order, range }, backlog, failover)
+  })
   for (const mover of movers) {
     for await (const handled of mover.moveAll(pace, count)) {
       done += handled
@@ -166,12 +175,13 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
 /**
  * Creates the target topic on the broker of a backlog, and gives the group offsets in it. Without
  * offsets its lag would not be shown, and a consumer that starts at the end would skip the messages.
+ * @returns the number of its writable queues
  */
 async function prepareTarget(
   { cluster }: VerbContext,
   { group, into, queueCount }: RescueOrder,
   { address, queue: { brokerName } }: Backlog,
-): Promise<void> {
+): Promise<number> {
   const known = await cluster.topicConfig(address, into)
   if (!known) await cluster.client.admin.createTopic({ topic: into, queueCount, brokerName })
   const queueIds = Array.from({ length: known?.readQueueNums ?? queueCount }, (_, queueId) => queueId)
@@ -187,6 +197,7 @@ async function prepareTarget(
       await cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, { ...fields, commitOffset: 0 })
     }
   })
+  return known?.writeQueueNums ?? queueCount
 }
 
 /** Counts how many of these messages the group has consumed. */
@@ -206,12 +217,15 @@ async function consumedOf(
   return consumed
 }
 
+/** An order with the queues that its target has on one broker. */
+type MoverOrder = RescueOrder & { readonly range: QueueRange }
+
 /** Moves the unread messages of one queue. */
 class BacklogMover {
   /** Positions of messages that an earlier run has moved. */
   readonly skipped: Place[] = []
   readonly #context: VerbContext
-  readonly #order: RescueOrder
+  readonly #order: MoverOrder
   readonly #backlog: Backlog
   readonly #reader: QueueReader
   readonly #failover: Failover
@@ -227,7 +241,7 @@ class BacklogMover {
   #moved = 0
   #isAtEnd = false
 
-  constructor(context: VerbContext, order: RescueOrder, backlog: Backlog, failover: Failover) {
+  constructor(context: VerbContext, order: MoverOrder, backlog: Backlog, failover: Failover) {
     this.#failover = failover
     this.#context = context
     this.#order = order
@@ -319,10 +333,7 @@ class BacklogMover {
       this.#isAtEnd = true
       return this.#backlog.end - before
     }
-    // ordered messages are moved one by one into one queue, to keep their order
-    const isOrdered = messages.some(({ properties }) => properties.has(PropertyName.SHARDING_KEY))
-    if (isOrdered) for (const message of messages) await this.#move(message)
-    else await mapTogether(messages, (message) => this.#move(message))
+    await this.#moveTogether(messages)
     await this.#commit(last.queueOffset + 1)
     if (this.#committed === undefined) await this.#checkCommitted(last.queueOffset + 1)
     this.#committed = last.queueOffset + 1
@@ -332,9 +343,27 @@ class BacklogMover {
     return last.queueOffset + 1 - before
   }
 
-  async #move(message: MessageExt): Promise<void> {
+  /** Messages with keys are moved one by one into each queue, to keep their order. */
+  async #moveTogether(messages: readonly MessageExt[]): Promise<void> {
+    const { partitioning, range } = this.#order
+    const lanes = new Map<number | MessageExt, { queueId: number; waiting: MessageExt[] }>()
+    for (const message of messages) {
+      const chosen = await partitioning.indexOf(storedOf(message), () => range)
+      const lane = lanes.get(chosen ?? message) ?? {
+        queueId: chosen ?? message.queueOffset % range.count,
+        waiting: [],
+      }
+      lane.waiting.push(message)
+      lanes.set(chosen ?? message, lane)
+    }
+    await mapTogether([...lanes.values()], async ({ queueId, waiting }) => {
+      for (const message of waiting) await this.#move(message, queueId)
+    })
+  }
+
+  async #move(message: MessageExt, queueId: number): Promise<void> {
     const { cluster } = this.#context
-    const { into, queueCount } = this.#order
+    const { into } = this.#order
     const offset = message.queueOffset
     if (this.#handled.has(offset)) return
     const where = { address: this.#reader.address, topic: into }
@@ -347,10 +376,8 @@ class BacklogMover {
       this.skipped.push({ queue: { topic: into, brokerName, queueId }, queueOffset })
       return
     }
-    const key = message.properties.get(PropertyName.SHARDING_KEY)
-    const queueId = key === undefined ? message.queueOffset : Math.abs(javaHashCode(key))
     this.#sent.add(offset)
-    if (!copy) await resend(cluster, message, { ...where, queueId: queueId % queueCount, drop: [] })
+    if (!copy) await resend(cluster, message, { ...where, queueId, drop: [] })
     this.#handled.add(offset)
     this.#moved++
   }

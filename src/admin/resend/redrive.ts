@@ -7,6 +7,8 @@ import type { Cluster } from '../cluster/cluster.ts'
 import { Failover, isOutage, type QueuePlace } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
 import { statusAt, statusIfSupported } from '../cluster/refused-brokers.ts'
+import { hasKey, storedOf } from '../dialects/message-content.ts'
+import type { Partitioning, QueueRange } from '../dialects/partitioning.ts'
 import { type QueueReader, readersIfThere } from '../queues/queue-reader.ts'
 import type { VerbContext } from '../verb.ts'
 import { RedrivenCopies, type RedriveTarget, targetTopicOf } from './redriven-copies.ts'
@@ -68,6 +70,7 @@ interface RedriveRules {
   /** Dead letters per second. */
   readonly rate: number | undefined
   readonly again: boolean
+  readonly partitioning: Partitioning
 }
 
 /**
@@ -96,7 +99,7 @@ export async function* lettersOf(
   let seen = 0
   report(0)
   for await (const { messages: pulled, place } of pullsOf(queues, failover)) {
-    const selected = pulled.filter((message) => isSelected(message, choice))
+    const selected = pulled.filter((message) => isSelected(context, message, choice))
     for (let at = 0; at < selected.length && !isOver(); ) {
       const messages = selected.slice(at, at + Math.min(countMax, max - taken()))
       yield { place, messages }
@@ -165,6 +168,7 @@ class Redrive implements RedriveResult {
   readonly #sent = new Set<MessageExt>()
   /** By address: whether a broker stores the messages of a connection in their order. */
   readonly #keepsOrder = new Map<string, boolean>()
+  readonly #ranges = new Map<string, QueueRange>()
 
   constructor(
     context: VerbContext,
@@ -202,6 +206,7 @@ class Redrive implements RedriveResult {
         this.#count(message, this.#sent.has(message) ? 'redriven' : 'skipped')
       }),
     )
+    const queueIds = target === 'retry' ? undefined : await this.#chooseQueues()
     const due = [...this.#open]
     if (due.length === 0 || signal.aborted) return
     await this.#pace.step(due.length)
@@ -214,13 +219,40 @@ class Redrive implements RedriveResult {
         await resend(cluster, message, {
           address,
           topic,
-          queueId: -1,
+          queueId: queueIds?.get(message) ?? -1,
           drop,
           set: target === 'retry' ? popMarkOf(message) : [],
         })
         this.#count(message, 'redriven')
       })
     await mapTogether(due, sendOne, (await this.#isInOrder(address)) ? undefined : 1)
+  }
+
+  /** The queues of the open dead letters in their first topics. They are chosen before the sends, which must stay in order. */
+  async #chooseQueues(): Promise<Map<MessageExt, number | undefined>> {
+    const queueIds = new Map<MessageExt, number | undefined>()
+    for (const message of [...this.#open])
+      await this.#attempt(message, async (topic) => {
+        queueIds.set(
+          message,
+          await this.#rules.partitioning.indexOf(storedOf(message), () => this.#rangeOf(topic)),
+        )
+      })
+    return queueIds
+  }
+
+  /** A copy stays on its broker. So there is no choice in a topic that is on several, or on none yet. */
+  async #rangeOf(topic: string): Promise<QueueRange> {
+    const known = this.#ranges.get(topic)
+    if (known) return known
+    const route = await this.#context.cluster.client.admin.route(topic).catch((error: unknown) => {
+      if (error instanceof ClientError && error.code === 'topicNotExist') return undefined
+      throw error
+    })
+    const [only, second] = route?.queueDatas ?? []
+    const range = { count: only && !second ? only.writeQueueNums : 0, isOneBroker: true }
+    if (route) this.#ranges.set(topic, range)
+    return range
   }
 
   /** RocketMQ stores the messages of one connection in several threads. */
@@ -310,12 +342,13 @@ async function* pullsOf(queues: readonly LetterQueue[], failover: Failover): Asy
 
 /** Whether a dead letter matches all fields of a choice. */
 export function isSelected(
+  { dialects }: VerbContext,
   message: MessageExt,
   { fromMs = 0, toMs = Number.POSITIVE_INFINITY, key, id }: LetterChoice,
 ): boolean {
   const { properties, storeTimestamp } = message
   if (storeTimestamp < fromMs || storeTimestamp >= toMs) return false
-  if (key !== undefined && !properties.get(PropertyName.KEYS)?.split(' ').includes(key)) return false
+  if (key !== undefined && !hasKey(dialects, message, key)) return false
   const ids = [
     properties.get(PropertyName.UNIQ_KEY),
     properties.get(PropertyName.ORIGIN_MESSAGE_ID),

@@ -35,7 +35,7 @@ export async function checkTarget(
   const lacking = settings?.filter((name) => !ofInto?.includes(name)) ?? []
   if (lacking.length > 0)
     warn(
-      `${into} does not get these Kafka settings of ${topic}: ${lacking.join(', ')}. Its messages can expire earlier, and those of one key can go to different queues`,
+      `${into} does not get these Kafka settings of ${topic}: ${lacking.join(', ')}. Its messages can expire earlier. Set them with ternmq topic create --config`,
     )
   const ofTarget = await groupsAt(cluster, brokers, into)
   // an interrupted rescue must be able to continue

@@ -1,4 +1,5 @@
 import { Failover } from '../cluster/failover.ts'
+import { spelledRow } from '../dialects/spelled-output.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
@@ -73,7 +74,7 @@ const print = verb('message', 'print', {
     },
   ],
   async run(context, input) {
-    const isWanted = filterOf(input)
+    const isWanted = filterOf(context.dialects, input)
     const scan = await TopicScan.open(context, scanOrderOf(context, input, 'queues'))
     const rows: Row[] = []
     const rowOf = listedRows(context)
@@ -98,7 +99,7 @@ const browse = verb('message', 'browse', {
   positional: ['topic'],
   async run(context, input) {
     const { clock, warn } = context
-    const isWanted = filterOf(input)
+    const isWanted = filterOf(context.dialects, input)
     const order = input.oldestFirst || input.offset !== undefined ? 'oldest' : 'newest'
     const cursor = new PageCursor(`${order} ${input.topic}`, input.cursor)
     const scan = await TopicScan.open(context, {
@@ -109,7 +110,7 @@ const browse = verb('message', 'browse', {
     const rows: Row[] = []
     const endMs = clock.monoMs() + PAGE_MS_MAX
     for (let found = await scan.next(); found; found = await scan.next()) {
-      if (isWanted(found.message)) rows.push(shortRow(found, clock))
+      if (isWanted(found.message)) rows.push(shortRow(found, context))
       if (rows.length === input.max || scan.count === PAGE_SCAN_MAX || clock.monoMs() > endMs) break
     }
     const scanned = scan.count
@@ -139,7 +140,7 @@ const exportAll = verb('message', 'export', {
   },
   positional: ['topic'],
   async run(context, input) {
-    const isWanted = filterOf(input)
+    const isWanted = filterOf(context.dialects, input)
     const failover = new Failover(context)
     const scan = await TopicScan.open(context, { ...scanOrderOf(context, input, 'oldest'), failover })
     const csv = input.format === 'csv' && !context.isJson ? new CsvWriter() : undefined
@@ -148,7 +149,7 @@ const exportAll = verb('message', 'export', {
       if (scan.count % PROGRESS_COUNT === 0) context.progress(scan.count, scan.total, 'messages')
       if (!isWanted(found.message)) continue
       const row = exportedRow(found, context)
-      context.print(row, csv && new Verbatim(csv.line(row)))
+      context.print(row, csv && new Verbatim(csv.line(spelledRow(context.spelling, row))))
       await context.whenRead?.()
       if (++messages === input.max) break
     }

@@ -114,16 +114,17 @@ export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
 
 /** Reads the file for all brokers first, so that a mistake in it changes none of them. */
 async function plansOf(
-  { cluster, readFile, user }: VerbContext,
+  { cluster, readFile, spelling, user }: VerbContext,
   input: { readonly file: string } & ApplyRules & BrokerChoice,
 ): Promise<BrokerPlan[]> {
-  const wanted = new WantedCluster(readFile(input.file))
+  const wanted = new WantedCluster(readFile(input.file), spelling)
   // a failed export leaves such a file
   if (input.prune && wanted.isEmpty)
     throw new ClientError(
       'invalidParameter',
       `${input.file} is empty. To delete everything, write topics: {} in it.`,
     )
+  await spelling.load()
   const plans: BrokerPlan[] = []
   for (const broker of await cluster.masters(input))
     plans.push(await BrokerPlan.of({ cluster, broker, file: wanted, rules: input, caller: user }))

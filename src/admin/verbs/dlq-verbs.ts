@@ -3,9 +3,10 @@ import type { MessageExt } from '../../protocol/message/message-codec.ts'
 import { dlqTopicOf } from '../../protocol/model/names.ts'
 import { Failover } from '../cluster/failover.ts'
 import { mapTogether } from '../cluster/many-requests.ts'
+import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { mustExist } from '../groups/group-progress.ts'
 import { windowOf } from '../messages/message-filter.ts'
-import { bodyTable, lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
+import { lineOf, listedRows, messageRecord } from '../messages/message-text.ts'
 import { type FoundMessage, foundAt, TopicScan } from '../messages/topic-scan.ts'
 import { flag, integer, moment, oneOf, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
@@ -24,7 +25,7 @@ import {
   redriveTargets,
   targetTopicOf,
 } from '../resend/redriven-copies.ts'
-import { type Output, type Row, record, type Verb, type VerbContext, verb } from '../verb.ts'
+import { type Output, type Row, record, table, type Verb, type VerbContext, verb } from '../verb.ts'
 
 const COUNT = { min: 1, max: 1_000_000_000 }
 
@@ -77,7 +78,7 @@ const list = verb('dlq', 'list', {
       'body',
     ]
     return {
-      ...bodyTable(rows, columns),
+      ...table(rows, columns),
       spare: ['id', 'queue', 'offset', 'retries', 'tag', 'isRedriven'],
       shown: { isRedriven: { heading: 'redriven' } },
     }
@@ -95,16 +96,18 @@ const send = verb('dlq', 'redrive', {
     ),
     max: integer(1_000_000_000, COUNT, 'maximum number of dead letters to send'),
     rate: optionalInteger(RATE, 'dead letters per second'),
+    partitioner: partitionerOption,
     again: flag('also send those that were already sent'),
     dryRun: flag('only list them, and count those that would be sent'),
   },
   positional: ['group'],
   async run(context, input) {
     const choice = choiceOf(context, input)
+    const partitioning = new Partitioning(context.dialects, input.partitioner)
     if (input.target === 'retry') await checkRetryTarget(context, input.group)
     if (input.dryRun) return dryRun(context, choice, input)
     const { target, rate, again } = input
-    const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again })
+    const { counts, hopeless, reason } = await redrive(context, choice, { target, rate, again, partitioning })
     if (counts.matched === 0) await mustExist(context.cluster, input.group, {})
     const advice = [
       `${counted(counts.failed, 'dead letter')} could not be sent.`,
@@ -144,7 +147,7 @@ async function* listedLetters(
   for (let count = 0; count < max; ) {
     const found = await scan?.next()
     if (!found) break
-    if (!isSelected(found.message, choice)) continue
+    if (!isSelected(context, found.message, choice)) continue
     count++
     if (part.push(found) === LOOKUPS_TOGETHER) yield part.splice(0)
   }
@@ -193,7 +196,7 @@ async function dryRun(
   choice: LetterChoice,
   { target, again }: { readonly target: RedriveTarget; readonly again: boolean },
 ): Promise<Output> {
-  const { cluster, clock } = context
+  const { cluster, spelling } = context
   const { group } = choice
   await checkMasters(context, group)
   const counts = { matched: 0, wouldSend: 0, redriven: 0, skipped: 0, failed: 0 }
@@ -202,8 +205,13 @@ async function dryRun(
       counts.matched++
       if (targetTopicOf(found.message, group, target) === undefined) counts.failed++
       else counts[isSent && !again ? 'skipped' : 'wouldSend']++
-      const row: Row = { ...letterRow(found.message, messageRecord(found, clock)), isRedriven: isSent }
-      context.print(row, `${row.origin} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`)
+      const row: Row = { ...letterRow(found.message, messageRecord(found, context)), isRedriven: isSent }
+      const origin = String(row.origin)
+      await spelling.loadFor('topic', [origin])
+      context.print(
+        row,
+        `${spelling.shown('topic', origin)} ${lineOf(row, row.id, ...(isSent ? ['(redriven)'] : []))}`,
+      )
       await context.whenRead?.()
     }
   }

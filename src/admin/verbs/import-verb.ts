@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { NameKind } from '../../protocol/model/dialect.ts'
 import { wholeMessageOf } from '../cli/error-text.ts'
 import { tableSizesOf } from '../cluster/broker-tables.ts'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -33,7 +34,12 @@ const importing = verb('', 'import', {
   },
   positional: ['source'],
   needs: 'The target, which -n or --context names, must be a TernMQ cluster with this command.',
-  async run(context, options) {
+  async run(context, input) {
+    const options = {
+      ...input,
+      topics: storedPatterns(context, 'topic', input.topics),
+      groups: storedPatterns(context, 'group', input.groups),
+    }
     if (options.follow && (options.dryRun || options.delays === 'take'))
       throw new MqError(
         'invalidParameter',
@@ -57,6 +63,15 @@ const importing = verb('', 'import', {
 })
 
 export const importVerbs: readonly Verb[] = [importing]
+
+/** Translates the texts between commas and stars. They are names of the source, so the target's ports do not matter. */
+function storedPatterns(
+  { spelling }: VerbContext,
+  kind: NameKind,
+  list: string | undefined,
+): string | undefined {
+  return list?.replace(/[^,*]+/g, (part) => spelling.stored(kind, part.trim()))
+}
 
 /**
  * Connects to the source and tries its brokers. The usual hints for errors would name the options of the target.

@@ -2,12 +2,12 @@ import { ClientError } from '../../client/client-error.ts'
 import { decodeConsumeQueueRange } from '../../protocol/body/consume-queue-data.ts'
 import { decodeConsumeResult } from '../../protocol/body/consume-result.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { BrokerAddress } from '../cluster/servers.ts'
 import { mustExist } from '../groups/group-progress.ts'
+import { findMessages } from '../messages/key-search.ts'
 import { TIME_MAX, windowOf, windowOptions } from '../messages/message-filter.ts'
-import { byId, byPosition, queryMessages, warnIfHeld } from '../messages/message-lookup.ts'
-import { keysOf, listedRows, messageOutput, messageTable } from '../messages/message-text.ts'
+import { byId, byPosition, warnIfHeld } from '../messages/message-lookup.ts'
+import { listedRows, messageRecord, messageTable } from '../messages/message-text.ts'
 import { integer, oneOf, optional, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { ternmq } from '../output/shell-words.ts'
@@ -60,14 +60,14 @@ const get = verb('message', 'get', {
       },
     },
   ],
-  async run({ cluster, clock, isJson, warn }, input) {
+  async run({ cluster, clock, dialects, warn }, input) {
     const { consumer, group } = input
     // a single word is the id
     const [name, id] = input.id === undefined ? [undefined, input.topic] : [input.topic, input.id]
     if (id === undefined) throw new ClientError('invalidParameter', 'Missing id: unique id, or offset id')
     const found = await byId({ cluster, warn }, name, id)
     await warnIfHeld({ cluster, warn }, [found])
-    if (consumer === undefined) return messageOutput(found, { clock, isJson })
+    if (consumer === undefined) return record(messageRecord(found, { clock, dialects }))
     const { address, message } = found
     const fields = {
       consumerGroup: group,
@@ -87,7 +87,7 @@ const byKey = verb('message', 'find', {
     `No messages of ${topic} have the ${isByTag(by) ? 'tag' : 'key'} ${key} in this time.`,
   options: {
     topic,
-    key: required('key', 'one of the keys of the messages, or their tag'),
+    key: required('key', 'one of the keys of the messages, or their tag. A binary key is 0x and its bytes'),
     by: oneOf('key', ['key', 'tag', 'K', 'T'], 'what to search for'),
     ...windowOptions,
     max: integer(64, { min: 1, max: 64 }, 'maximum number of messages per broker'),
@@ -106,31 +106,26 @@ const byKey = verb('message', 'find', {
       'l,lastKey': '',
     },
   },
-  async run({ cluster, clock, warn }, input) {
+  async run(context, input) {
+    const { cluster, clock, warn } = context
     const { fromMs = 0, toMs = TIME_MAX } = windowOf(input, clock.nowMs())
     const isTag = isByTag(input.by)
-    const { found, failure, isCut } = await queryMessages(
-      { cluster, warn },
-      {
-        from: fromMs,
-        to: toMs,
-        topic: input.topic,
-        key: input.key,
-        max: input.max,
-        isTag,
-      },
-    )
-    const exact = found.filter(({ message }) =>
-      isTag ? message.properties.get(PropertyName.TAGS) === input.key : keysOf(message).includes(input.key),
-    )
-    await warnIfHeld({ cluster, warn }, exact)
+    const { found, failure, isCut } = await findMessages(context, {
+      from: fromMs,
+      to: toMs,
+      topic: input.topic,
+      key: input.key,
+      max: input.max,
+      isTag,
+    })
+    await warnIfHeld({ cluster, warn }, found)
     if (isCut) {
       const all = ternmq('message', 'export', input.topic, isTag ? '--tags' : '--key', input.key)
       warn(
         `a broker returns only its newest ${counted(input.max, 'message')}, so there may be more. Choose an earlier time, or get all with ${all}`,
       )
     }
-    return { ...messageTable(exact.map(listedRows({ clock, warn }))), failure }
+    return { ...messageTable(found.map(listedRows(context))), failure }
   },
 })
 
@@ -157,7 +152,7 @@ const at = verb('message', 'at', {
   async run(context, input) {
     const found = await byPosition(context, input)
     if (found.hold) warnOfHolds(context, [found.hold], HELD_MESSAGE)
-    return messageOutput(found, context)
+    return record(messageRecord(found, context))
   },
 })
 

@@ -97,6 +97,11 @@ const skip = verb('offset', 'skip', {
   effect: ({ group }) => `This skips all unread messages of ${group}.`,
   async question({ cluster }, { group, topic }) {
     const rows = await offsetsOfGroup(cluster, group, topic)
+    // fails if the brokers would refuse the change
+    await plannedRows(cluster, {
+      brokers: await cluster.readableOf(topic),
+      fields: { topic, group, timestamp: END },
+    })
     const unread = rows.reduce(
       (sum, { lag, maxOffset, minOffset }) => sum + Number(lag ?? Number(maxOffset) - Number(minOffset)),
       0,

@@ -1,3 +1,4 @@
+import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { clientCount, mustExist } from '../groups/group-progress.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
@@ -15,13 +16,17 @@ const move = verb('group', 'rescue', {
     topic: required('topic', 'name of the topic'),
     into: text('topic', 'topic to move to (default: <topic>-rescue)'),
     queues: integer(32, { min: 1, max: 65_536 }, 'queues of that topic per broker, if it is created'),
+    partitioner: partitionerOption,
     rate: optionalInteger(RATE, 'messages per second'),
     force: flag('continue although clients of the group are connected'),
     dryRun: flag('only show the numbers of messages'),
   },
   positional: ['group', 'topic'],
   async run(context, input) {
-    const { group, topic, into = `${topic}-rescue`, queues, rate, force } = input
+    const { dialects, spelling } = context
+    const { group, topic, queues, rate, force } = input
+    const into = input.into ?? spelling.stored('topic', `${spelling.known(topic)}-rescue`)
+    const partitioning = new Partitioning(dialects, input.partitioner)
     const columns = ['broker', 'queue', 'from', 'to', 'moved', 'skipped']
     await mustExist(context.cluster, group, {})
     const readable = await context.cluster.readableOf(topic)
@@ -37,7 +42,7 @@ const move = verb('group', 'rescue', {
         }),
       )
     }
-    const order = { group, topic, into, queueCount: queues, rate, isForced: force }
+    const order = { group, topic, into, queueCount: queues, partitioning, rate, isForced: force }
     const { rows, consumed, isHeld } = await rescue(context, order)
     if (context.signal.aborted)
       return {

@@ -1,10 +1,14 @@
 import { ClientError } from '../../client/client-error.ts'
-import type { Message, Producer } from '../../client/index.ts'
-import type { MessageQueue } from '../../protocol/model/message-queue.ts'
+import type { Message } from '../../client/index.ts'
+import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusOfRefused, waitingText } from '../cluster/refused-brokers.ts'
+import type { Dialects } from '../dialects/dialects.ts'
+import { bytesOfHex } from '../dialects/message-content.ts'
+import { Partitioning, partitionerOption } from '../dialects/partitioning.ts'
 import { isDelayed } from '../message-file/batch-sender.ts'
+import { Destination } from '../message-file/destination.ts'
 import { DELAY_LEVELS, propertyPairs } from '../message-file/message-fields.ts'
 import { formatOfPath, messageFormats } from '../message-file/message-formats.ts'
 import { checkFile, sendFile } from '../message-file/send-file.ts'
@@ -26,6 +30,7 @@ const options = {
   body: text('text', 'body of the message, unless there is --file'),
   tag: text('tag', 'tag that consumers can filter by'),
   keys: joined(' ', 'keys', 'keys to find the message by, separated by spaces'),
+  keyHex: text('bytes', 'a binary key instead of --keys, such as 0x0000002a'),
   property: joined(',', 'name=value', 'further properties, joined by commas'),
   delayLevel: optionalInteger(DELAY_LEVELS, 'delay level of the delivery'),
   delaySeconds: optionalInteger({ min: 1, max: 2 ** 31 - 1, unit: 's' }, 'deliver it after so many seconds'),
@@ -33,6 +38,7 @@ const options = {
   messageGroup: text('name', 'message group for a FIFO topic. It chooses the queue'),
   broker: text('broker', 'only to this broker, by name or host:port'),
   queue: optionalInteger({ min: 0, max: 65_536 }, 'only to this queue'),
+  partitioner: partitionerOption,
   file: text('file', 'send the messages of this file, or with - those of standard input'),
   format: optionalOneOf(messageFormats, 'format of the file (default: by its name, otherwise lines)'),
   fromLine: optionalInteger({ min: 1, max: Number.MAX_SAFE_INTEGER }, 'begin at this line of the file'),
@@ -80,16 +86,18 @@ export const sendVerb: Verb = verb('message', 'send', {
     }
     return dryRun
       ? checkFile(context, order)
-      : sendFile(context, order, { ...(await wayOf(context, input)), rate })
+      : sendFile(context, order, await destinationOf(context, input), rate)
   },
 })
 
 async function sendOne(context: VerbContext, input: Input, body: string): Promise<Output> {
   const message = { ...sharedOf(context, input), body }
-  const { producer, queues } = await wayOf(context, input)
-  // several sends should not all use the first queue
-  const chosen = queues?.[context.clock.nowMs() % queues.length]
+  const destination = await destinationOf(context, input)
+  const { producer, queues } = destination
   const hashKey = message.messageGroup
+  // several sends should not all use the first queue
+  const chosen =
+    (await destination.queueOf(message, hashKey)) ?? queues?.[context.clock.nowMs() % queues.length]
   const { status, messageId, offsetMessageId, queue, queueOffset } = await producer.send(
     message,
     chosen ? { queue: chosen } : hashKey === undefined ? {} : { hashKey },
@@ -106,17 +114,22 @@ async function sendOne(context: VerbContext, input: Input, body: string): Promis
   })
 }
 
-function sharedOf({ clock }: VerbContext, input: Input): Omit<Message, 'body'> {
-  const { topic, tag, keys, property, delayLevel, delaySeconds, deliverAt, messageGroup } = input
+function sharedOf({ clock, dialects }: VerbContext, input: Input): Omit<Message, 'body'> {
+  const { topic, tag, property, delayLevel, delaySeconds, deliverAt, messageGroup } = input
   if ([delayLevel, delaySeconds, deliverAt].filter((delay) => delay !== undefined).length > 1)
     throw usage('Give only one of --delay-level, --delay-seconds and --deliver-at.')
   if (messageGroup !== undefined && (input.queue ?? input.broker) !== undefined)
     throw usage('--message-group chooses the queue. Remove it, or --queue and --broker.')
+  const { [PropertyName.KEYS]: keys = input.keys, ...ofKey } = binaryKeyOf(dialects, input)
+  const pairs = [
+    ...(property === undefined ? [] : propertyPairs('--property', property)),
+    ...Object.entries(ofKey),
+  ]
   return {
     topic,
     ...(tag !== undefined && { tag }),
     ...(keys !== undefined && { keys: keys.split(' ').filter((key) => key !== '') }),
-    ...(property !== undefined && { properties: Object.fromEntries(propertyPairs('--property', property)) }),
+    ...(pairs.length > 0 && { properties: Object.fromEntries(pairs) }),
     ...(delayLevel !== undefined && { delayLevel }),
     ...(delaySeconds !== undefined && { delayMs: delaySeconds * 1000 }),
     ...(deliverAt !== undefined && { deliverAtMs: timeMs(deliverAt, clock.nowMs()) }),
@@ -124,17 +137,23 @@ function sharedOf({ clock }: VerbContext, input: Input): Omit<Message, 'body'> {
   }
 }
 
-/**
- * A producer, and the queues that `--broker` and `--queue` leave it. Undefined: all.
- * @throws ClientError notFound if there is none
- */
-async function wayOf(
-  { cluster }: VerbContext,
-  input: Input,
-): Promise<{ producer: Producer; queues: MessageQueue[] | undefined }> {
+/** The properties for `--key-hex`. */
+function binaryKeyOf(dialects: Dialects, { keyHex, keys }: Input): Record<string, string> {
+  if (keyHex === undefined) return {}
+  if (keys !== undefined) throw usage('Give either --keys or --key-hex.')
+  const key = bytesOfHex(keyHex) ?? bytesOfHex(`0x${keyHex}`)
+  if (!key) throw usage(`--key-hex must be pairs of hex digits, got "${keyHex.slice(0, 100)}"`)
+  const records = dialects.all.find((each) => each.records)?.records
+  if (!records) throw usage('No protocol has binary keys. Use --keys.')
+  return records.propertiesOfKey(key)
+}
+
+/** @throws ClientError notFound if `--broker` and `--queue` leave no queue */
+async function destinationOf({ cluster, dialects }: VerbContext, input: Input): Promise<Destination> {
+  const partitioning = new Partitioning(dialects, input.partitioner)
   const { queue, topic } = input
   const producer = cluster.client.producer({ group: 'ternmq-cli' })
-  if (queue === undefined && input.broker === undefined) return { producer, queues: undefined }
+  if (queue === undefined && input.broker === undefined) return new Destination(producer, partitioning)
   const named = input.broker
   const isAsGiven = named === undefined || isLogicalQueue({ brokerName: named })
   const broker = isAsGiven ? named : await nameOfMaster(cluster, named)
@@ -145,7 +164,8 @@ async function wayOf(
       (queue === undefined || each.queueId === queue) &&
       (broker === undefined || [nameOf?.(each), each.brokerName].includes(broker)),
   )
-  if (queues.length > 0) return { producer, queues: queue === undefined ? queues : queues.slice(0, 1) }
+  if (queues.length > 0)
+    return new Destination(producer, partitioning, queue === undefined ? queues : queues.slice(0, 1))
   const what = queue === undefined ? 'writable queue' : `queue ${queue}`
   throw new ClientError(
     'notFound',

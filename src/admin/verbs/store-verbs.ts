@@ -1,4 +1,5 @@
 import { PropertyName } from '../../protocol/message/message-properties.ts'
+import { hasKey } from '../dialects/message-content.ts'
 import { lineOf, messageRow } from '../messages/message-text.ts'
 import { flag, integer, optionalInteger, required, text } from '../option.ts'
 import { counted, localText, timeCells } from '../output/rows.ts'
@@ -52,20 +53,18 @@ const dump = verb('store', 'dump', {
   positional: ['dir'],
   isLocal: true,
   opens: locationOf,
-  async run({ store, clock, signal, print }, input) {
+  async run({ store, clock, dialects, signal, spelling, print }, input) {
     let shown = 0
     store.dump(input.dir, input.from, (message) => {
       const { topic, properties, commitLogOffset } = message
-      const keys = [
-        properties.get(PropertyName.UNIQ_KEY),
-        ...(properties.get(PropertyName.KEYS) ?? '').split(' '),
-      ]
       const isWanted =
         (input.topic === undefined || input.topic === topic) &&
-        (input.key === undefined || keys.includes(input.key))
+        (input.key === undefined ||
+          properties.get(PropertyName.UNIQ_KEY) === input.key ||
+          hasKey(dialects, message, input.key))
       if (isWanted) {
-        const row: Row = { logOffset: commitLogOffset, ...messageRow(message, clock) }
-        print(row, `${commitLogOffset} ${topic}/${lineOf(row, row.id)}`)
+        const row: Row = { logOffset: commitLogOffset, ...messageRow(message, { clock, dialects }) }
+        print(row, `${commitLogOffset} ${spelling.known(topic)}/${lineOf(row, row.id)}`)
         shown++
       }
       return shown !== input.max && !signal.aborted

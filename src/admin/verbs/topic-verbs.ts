@@ -8,7 +8,7 @@ import { DELETED_COUNT, RequestCode } from '../../protocol/frame/request-code.ts
 import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { permissionText } from '../../protocol/model/permission.ts'
-import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
+import { encodeTopicConfigList } from '../../protocol/model/topic-config.ts'
 import { listOfAll } from '../cluster/ask-all.ts'
 import { topicAt, topicsOf } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
@@ -40,6 +40,7 @@ import {
 } from '../topics/queue-lists.ts'
 import { refuseStaticQueues } from '../topics/static-mappings.ts'
 import { leftoversOf, partOf, routeOf } from '../topics/topic-part.ts'
+import { changeSettings, settingChanges, settingRows, warnIfSpread } from '../topics/topic-settings.ts'
 import { putTopics, reduceReadQueues } from '../topics/unread-queues.ts'
 import { done, NothingDeletedError, type Row, table, type Verb, verb } from '../verb.ts'
 
@@ -66,6 +67,11 @@ const create = verb('topic', 'create', {
     perm: optional(permission(`${PERM_ABOUT} (default for a new topic: 6)`)),
     order: optionalBoolean('whether clients use a fixed list of queues, for ordered messages'),
     attributes: joined(',', 'attributes', 'attributes, such as +message.type=FIFO,-cleanup.policy'),
+    config: joined(
+      ',',
+      'name=value',
+      "a protocol's settings, such as Kafka's cleanup.policy=compact. No value restores the default",
+    ),
   },
   positional: ['topic'],
   mqadmin: {
@@ -83,8 +89,10 @@ const create = verb('topic', 'create', {
       's,hasUnitSub': '',
     },
   },
-  async run({ cluster }, input) {
+  async run(context, input) {
+    const { cluster, dialects } = context
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
+    const changes = settingChanges(dialects.all, input.config)
     const { masters, notes } = await mastersForTopic(cluster, input)
     await refuseStaticQueues(cluster, masters, input)
     const ordered: OrderedTopic[] = []
@@ -120,7 +128,9 @@ const create = verb('topic', 'create', {
         }
         pushAll(notes, await reduceReadQueues(cluster, master, { ...change, put }))
       }
+      await changeSettings(cluster, master, topic, changes)
     }
+    warnIfSpread(context, { topic, changes }, masters)
     if (input.order === 'true') await putQueueList(cluster, topic, ordered)
     else pushAll(notes, await keepQueueLists(cluster, ordered))
     const text = [`${isNew ? 'Created' : 'Changed'} topic ${topic} on ${namesOf(masters)}.`, ...notes]
@@ -295,34 +305,24 @@ const list = verb('topic', 'list', {
 
 const describe = verb('topic', 'describe', {
   about: 'show the settings of a topic on each broker, with its attributes and those of Kafka clients',
-  options: { topic: required('topic', 'name of the topic') },
+  options: {
+    topic: required('topic', 'name of the topic'),
+    unset: flag('add the usual settings that the topic does not have'),
+  },
   positional: ['topic'],
-  async run(context, { topic }) {
-    const { cluster } = context
+  async run(context, { topic, unset }) {
+    const { cluster, dialects } = context
+    const offered = (unset && (await dialects.served())) || []
     const brokers = await cluster.readableOf(topic)
     const { items, failure } = await listOfAll(context, brokers, async ({ address, brokerName }) => {
       const found = await topicAt(cluster, address, topic, { withKafka: true })
       return found
-        ? settingsOf(found.config).map(([setting, value]): Row => ({ broker: brokerName, setting, value }))
+        ? settingRows(found.config, dialects.all, offered).map((row): Row => ({ broker: brokerName, ...row }))
         : []
     })
     return { ...table(items, ['broker', 'setting', 'value']), failure }
   },
 })
-
-/** By their names in `ternmq diff`. */
-function settingsOf(config: TopicConfig): [string, string][] {
-  const prefixed = (prefix: string, values: ReadonlyMap<string, string> | undefined): [string, string][] =>
-    [...(values ?? [])].toSorted().map(([name, value]) => [`${prefix}.${name}`, value])
-  return [
-    ['readQueues', String(config.readQueueNums)],
-    ['writeQueues', String(config.writeQueueNums)],
-    ['perm', permissionText(config.perm)],
-    ['order', String(config.order)],
-    ...prefixed('attributes', config.attributes),
-    ...prefixed('kafka', config.kafka),
-  ]
-}
 
 const route = verb('topic', 'route', {
   about: 'show the brokers and queues of a topic, as clients see them',

@@ -35,7 +35,7 @@ const tail = verb('', 'tail', {
   positional: ['topic'],
   async run(context, input) {
     const { cluster, clock, signal } = context
-    const isWanted = filterOf(input)
+    const isWanted = filterOf(context.dialects, input)
     const from = input.from === undefined ? 'end' : { timestampMs: timeMs(input.from, clock.nowMs()) }
     const readers = await readersOf(cluster, input.topic, {
       broker: input.broker,
@@ -52,7 +52,7 @@ const tail = verb('', 'tail', {
         if (signal.aborted) break
         isQuiet = false
         if (!isWanted(found.message)) continue
-        const row = messageRecord(found, clock)
+        const row = messageRecord(found, context)
         context.print(row, `${found.broker}/${lineOf(row)}`)
         if (++shown === input.max) return done('', { messages: shown })
       }
@@ -82,6 +82,7 @@ const top = verb('', 'top', {
         if (context.signal.aborted) break
         const now = await ends(context, shown)
         const rows = busiest(before, now, topics)
+        await context.spelling.loadFor('topic', rows.map(({ topic }) => topic))
         context.redraw({
           ...table(rows, ['topic', 'in/s', 'end'], await brokerLines(context)),
           shown: { end: { heading: 'messages' } },

@@ -68,8 +68,12 @@ export class OffsetReset {
     )
   }
 
-  /** Returns the changes that the result of `plan` would make in each queue. */
+  /**
+   * Returns the changes that the result of `plan` would make in each queue.
+   * @throws MqError as `checkMovable`
+   */
   previewing({ group }: ResetRequest, table: OffsetTable): Steps<PreviewedMove[]> {
+    this.checkMovable(group)
     const { queries } = this.#broker
     return mapInSteps(table, ([queue, after]) => ({
       queueId: queue.queueId,

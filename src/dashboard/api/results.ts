@@ -13,6 +13,7 @@ export const results: Readonly<Record<string, VerbResult>> = {
   'topic perm': { rows: 'ChangedPerm' },
   'topic list': { rows: 'TopicName' },
   'topic summary': { rows: 'TopicSummary' },
+  'topic describe': { rows: 'TopicSetting' },
   'topic route': { rows: 'TopicRoute' },
   'topic status': { rows: 'TopicQueue' },
   'group create': { record: 'ChangedGroup' },

@@ -15,7 +15,7 @@ const brokerNames = text('names, joined by commas')
 const brokerId = count('brokerId. That of a master is 0')
 const member = text('its name in a Raft group')
 const role = text('such as ASYNC_MASTER, SYNC_MASTER, SLAVE, LEADER, FOLLOWER or DOWN')
-const protocol = text('remoting or grpc')
+const protocol = text('remoting, grpc or kafka')
 const subscribed = text('topics with their filters, such as orders(*)')
 const delayKind = text('level or timer')
 const notes = text('hints for people, joined by semicolons')
@@ -32,14 +32,30 @@ const setting = { ...plain(text, 'name', 'value'), effect: text('none, if the se
 const pending = { ...plain(text, 'broker', 'topic', 'tag'), id, keys, ...stored }
 const groupRates = { clients: count(), topics: count(), tps: decimal('messages consumed per second') }
 
+const display: Schema = {
+  type: 'object',
+  description:
+    'other values for fields of this row, as the clients of its protocol see them, such as Kafka names',
+}
+
 const messageShapes = {
   Message: objectOf({
+    display,
     ...plain(text, 'topic', 'tag'),
     ...{ ...queue, offset: count('in its queue'), id, offsetId, keys, keyList: texts() },
     ...{ ...stored, ...time('born', 'when the producer sent it') },
     body: text('decompressed, and read as UTF-8'),
     bodyBase64: text('the bytes of a body that is not text'),
     isBodyNull: yesOrNo('a Kafka producer has sent null, not an empty value'),
+    keyBase64: text('the key of a Kafka record that has headerList'),
+    headerList: listOf(
+      objectOf({
+        name: text(),
+        value: { type: ['string', 'null'], description: 'its text, or 0x and its bytes' },
+        valueBase64: text('the bytes of a value that is not text'),
+      }),
+      'all headers of a Kafka record that keys, propertyMap and body cannot express',
+    ),
     isBodyCut: yesOrNo('message at returns the whole body'),
     bodyBytes: count('size of the whole body, if it is cut'),
     isBodyCompressed: yesOrNo('in an export: bodyBase64 is as stored, since it cannot be decompressed'),
@@ -57,12 +73,14 @@ const messageShapes = {
   Page: objectOf({ cursor: text('continues with the next page'), scanned: count('messages that were read') }),
   MessageCount: objectOf({ messages: count('returned'), scanned: count('of an export: read') }),
   SentMessage: objectOf({
+    display,
     status: text(
       'SEND_OK; or stored, but not confirmed: FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT, SLAVE_NOT_AVAILABLE',
     ),
     ...{ topic: text(), id, offsetId, ...queue, offset: count('left out for a delayed message') },
   }),
   MessageFate: objectOf({
+    display,
     ...{ group: text(), finding: text(), command, retries: count() },
     state: text(
       'consumed, waiting, noMembers, filtered, contradiction, retrying, deadLetter, disabled, skipped or unknown',
@@ -70,6 +88,7 @@ const messageShapes = {
     ahead: count('unread messages before it in its queue'),
   }),
   TraceEvent: objectOf({
+    display,
     ...{ ...time('time', 'when it happened'), ...plain(text, 'group', 'topic'), id },
     what: text('begins with sent, handler started or handler ended'),
     client: text('its address'),
@@ -91,12 +110,14 @@ const messageShapes = {
     skipped: count('sent by an earlier call'),
     failed: count(),
   }),
-  Delay: objectOf({ ...pending, kind: delayKind, ...time('due', 'when it is delivered') }),
+  Delay: objectOf({ display, ...pending, kind: delayKind, ...time('due', 'when it is delivered') }),
   DelayCount: objectOf({
+    display,
     ...{ broker: text(), kind: delayKind, topic: text('of timers'), level: count('the delay level') },
     ...{ pending: count('messages'), ...time('nextDue', 'when the next one is delivered') },
   }),
   PendingTransaction: objectOf({
+    display,
     ...{ ...pending, group: text('of the producer, or the Kafka transactional id'), ageSeconds: count() },
     kind: text('rocketmq: a message. kafka: a transaction in one queue, without id, tag and keys'),
     ...{
@@ -112,10 +133,11 @@ const messageShapes = {
 }
 
 const topicShapes = {
-  ChangedTopic: objectOf({ topic: text(), ...changedBrokers, notes }),
+  ChangedTopic: objectOf({ display, topic: text(), ...changedBrokers, notes }),
   ChangedPerm: objectOf({ broker: text(), before: perm, now: perm }),
-  TopicName: objectOf({ topic: text(), groups: text('names, separated by spaces') }),
+  TopicName: objectOf({ display, topic: text(), groups: text('names, separated by spaces') }),
   TopicSummary: objectOf({
+    display,
     ...{ topic: text(), perm, brokers: brokerNames, messages: count('stored now'), ...lastStored },
     type: text('NORMAL, FIFO, DELAY, TRANSACTION, MIXED, UNSPECIFIED, RETRY, DLQ or SYSTEM'),
     queues: count('on all brokers'),
@@ -128,6 +150,10 @@ const topicShapes = {
     lag: count('unread messages of the group that has most'),
     groupList: listOf(objectOf({ group: text(), lag })),
   }),
+  TopicSetting: objectOf({
+    ...{ ...plain(text, 'broker', 'setting'), value: text('left out if it is not set') },
+    config: text('its name for the option config of topic create, if that changes it'),
+  }),
   TopicRoute: objectOf({
     ...{ ...plain(text, 'broker', 'cluster'), ...plain(count, 'readQueues', 'writeQueues'), perm },
     addresses: text('brokerId=host:port, separated by spaces'),
@@ -136,7 +162,7 @@ const topicShapes = {
 }
 
 const groupShapes = {
-  ChangedGroup: objectOf({ group: text(), ...changedBrokers, notes }),
+  ChangedGroup: objectOf({ display, group: text(), ...changedBrokers, notes }),
   GroupConfig: objectOf({
     broker: text(),
     ...plain(yesOrNo, 'consumeEnable', 'consumeBroadcastEnable', 'consumeMessageOrderly'),
@@ -146,8 +172,8 @@ const groupShapes = {
     slowBrokerId: count('the replica that it reads from when it is far behind'),
     notify: yesOrNo('whether members are notified when others join or leave'),
   }),
-  GroupReadable: objectOf({ ...plain(text, 'group', 'topic'), readable: yesOrNo() }),
-  GroupLag: objectOf({ group: text(), lag, ...groupRates }),
+  GroupReadable: objectOf({ display, ...plain(text, 'group', 'topic'), readable: yesOrNo() }),
+  GroupLag: objectOf({ display, group: text(), lag, ...groupRates }),
   GroupProgress: objectOf(
     {
       ...{ topic: text('with a group, rows are about queues; without, about groups'), ...queue },
@@ -157,6 +183,7 @@ const groupShapes = {
     'GroupLag',
   ),
   GroupSummary: objectOf({
+    display,
     ...{ group: text(), members: count(), lagSeconds, outPerSecond: decimal('messages') },
     state: text(
       'ok; idle (no members, no lag); noMembers (with lag); stuck (members, old lag, no progress); behind; disabled',
@@ -172,11 +199,13 @@ const groupShapes = {
     hasContradiction: yesOrNo('whether its members contradict each other'),
   }),
   GroupQueue: objectOf({
+    display,
     ...{ topic: text(), ...queue, committed, maxOffset, lag, lagSeconds },
     inFlight: count('popped messages that are not acknowledged'),
     member: text('id of the client that consumes it'),
   }),
   GroupMember: objectOf({
+    display,
     ...{ ...client, queues: count(), lag, lagSeconds, subscribed },
     isPopping: yesOrNo('whether it pops, and so has no queues and no lag of its own'),
     inFlight: count('if it pops: the messages that it has received and not acknowledged'),
@@ -186,6 +215,7 @@ const groupShapes = {
     contradictionList: texts('topics about which the members disagree'),
   }),
   MemberQueue: objectOf({
+    display,
     ...{ ...plain(text, 'client', 'topic'), ...queue },
     commitOffset: count('the next offset, as the client has it'),
     cached: count('messages that it holds'),
@@ -193,6 +223,7 @@ const groupShapes = {
     stack: text('its threads, in a row of their own'),
   }),
   Connection: objectOf({
+    display,
     ...{ ...plain(text, 'clientId', 'clientAddr', 'language'), protocol },
     version: count('the number of a RocketMQ release'),
     versionText: text('the version of a gRPC client'),
@@ -203,6 +234,7 @@ const groupShapes = {
   ),
   ProducerConnection: objectOf(plain(text, 'broker', 'group'), 'Connection'),
   Client: objectOf({
+    display,
     ...{ ...client, kind: text('producer or consumer'), group: text(), brokers: brokerNames },
     ...time('lastHeartbeat', 'its last heartbeat'),
   }),
@@ -218,8 +250,9 @@ const groupShapes = {
     messages: count('consumed again if positive, skipped if negative. Unknown without a previous offset'),
     undoId: count('the id for offset undo'),
   }),
-  ClonedOffsets: objectOf({ from: text('a group'), to: text('a group'), topic: text() }),
+  ClonedOffsets: objectOf({ display, from: text('a group'), to: text('a group'), topic: text() }),
   OffsetChange: objectOf({
+    display,
     ...{ ...plain(text, 'broker', 'group', 'topic'), id: count('for offset undo'), queues: count() },
     ...{ kind: text('reset, clone or undo'), ...time('at', 'when it was made') },
   }),
@@ -277,6 +310,7 @@ const brokerShapes = {
   }),
   Promotion: objectOf({ master: text('its address'), leader: member }),
   AuditEntry: objectOf({
+    display,
     ...{ ...time('at', 'the first of these requests'), lastMs: count('the last one, in ms since 1970') },
     ...{ ...plain(text, 'user', 'details', 'brokerAddress'), broker: text('its name, or NameServer') },
     address: text('of the caller'),
@@ -288,6 +322,7 @@ const brokerShapes = {
   }),
   Cluster: objectOf({ cluster: text(), ...plain(count, 'masters', 'replicas'), brokers: brokerNames }),
   Problem: objectOf({
+    display,
     ...{ ...plain(text, 'group', 'topic', 'broker', 'address', 'client', 'user', 'finding'), command },
     queue: count('for stuck: the queue that has made no progress for the longest time'),
     severity: text('critical or warning'),
@@ -295,6 +330,7 @@ const brokerShapes = {
     count: decimal('messages; for replicaBehind bytes, for disk percent'),
   }),
   Check: objectOf({
+    display,
     ...{ ok: text('yes, NO or skipped'), isOk: yesOrNo('false only for NO') },
     ...{ what: text('what was checked'), finding: text(), todo: text('what to do about it') },
   }),

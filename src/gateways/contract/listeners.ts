@@ -63,6 +63,11 @@ export class Listeners implements ClientPorts, GroupState {
     return port
   }
 
+  /** The names of the protocols that are not off. */
+  get served(): string[] {
+    return this.#all.filter(({ isServed }) => isServed).map(({ protocol }) => protocol.name)
+  }
+
   /** See `Service.facts`. */
   facts(): Record<string, string> {
     return Object.fromEntries(this.#all.flatMap(({ service }) => Object.entries(service.facts?.() ?? {})))

@@ -17,6 +17,8 @@ export interface Management {
   readonly showsSetting: (name: string) => boolean
   /** Returns the fields of the runtime information that the process and all protocols add. */
   facts(): Readonly<Record<string, string>>
+  /** Returns the names of the protocols that are not off. */
+  protocols(): readonly string[]
   /** Returns the handlers for requests that manage users, permissions and accounts. */
   accountHandlers(broker: Broker): readonly HandlerFamily[]
 }

@@ -1,3 +1,4 @@
+import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Setting, ValuesOf } from '../../base/setting.ts'
 import type { Service, ServiceContext } from './service.ts'
 
@@ -16,6 +17,8 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
   readonly clients: string
   readonly settings: Table
   readonly listener: ListenerSpec
+  /** For the tools. Default: they show names and messages as they are stored. */
+  readonly dialect?: Dialect
   /**
    * What a Raft follower does with a connection. `proxy`: it pipes the bytes to the leader. `serve`: its own gateway
    * responds. `relay`: `Service.relay` passes single requests on, which only the protocol of the main port does.

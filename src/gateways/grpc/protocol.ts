@@ -1,3 +1,4 @@
+import { grpcDialect } from './dialect.ts'
 import { dialedAddress, dynamic, flag, integer, word } from '../../base/setting.ts'
 import { PORT_MODES, type Protocol } from '../contract/protocol.ts'
 import { GrpcService } from './service.ts'
@@ -61,6 +62,7 @@ export const grpc: Protocol<typeof settings> = {
     brokerDistance: 2,
     shown: { separator: ';', hint: 'for 5.x clients', logField: 'grpcEndpoints' },
   },
+  dialect: grpcDialect,
   atFollower: 'proxy',
   awaitsCommits: true,
   start: (context) => new GrpcService(context),

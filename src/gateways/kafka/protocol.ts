@@ -1,3 +1,4 @@
+import { kafkaDialect } from './dialect.ts'
 import { dialedAddress, dynamic, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { KafkaService } from './service.ts'
@@ -45,6 +46,7 @@ export const kafka: Protocol<typeof settings> = {
     waitMsMax: 2000,
     shown: { separator: ',', hint: 'bootstrap.servers', logField: 'kafkaServers' },
   },
+  dialect: kafkaDialect,
   atFollower: 'serve',
   awaitsCommits: true,
   start: (context) => new KafkaService(context),

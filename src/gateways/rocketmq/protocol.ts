@@ -1,3 +1,4 @@
+import { rocketmqDialect } from './dialect.ts'
 import { dialedAddress, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { RocketmqService } from './service.ts'
@@ -22,6 +23,7 @@ export const rocketmq: Protocol<typeof settings> = {
     addressSetting: 'advertisedAddress',
     aliases: [{ what: "the broker's VIP listener", distance: -2 }],
   },
+  dialect: rocketmqDialect,
   atFollower: 'relay',
   awaitsCommits: true,
   start: (context) => new RocketmqService(context),

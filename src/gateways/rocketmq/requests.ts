@@ -1,3 +1,4 @@
+import { protocolRequests } from './admin/protocol-requests.ts'
 import type { Declaration } from '../../auth/requests/declaration.ts'
 import { MqError } from '../../base/errors.ts'
 import { namesrvConfigRequests } from '../../nameserver/config-handlers.ts'
@@ -61,6 +62,7 @@ const families = [
   permissionTestRequests,
   plainAclAdminRequests,
   progressRequests,
+  protocolRequests,
   reportRequests,
   roleRequests,
   topicRequests,

@@ -1,3 +1,4 @@
+import { protocolHandlers } from './admin/protocol-requests.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
 import type { Request } from '../../protocol/frame/request.ts'
@@ -49,6 +50,7 @@ export class RocketmqService implements Service {
     broker.alerting = alerting
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(permissionTestHandlers(access.authority, sources))
+    gateway.add(protocolHandlers(management.protocols))
     gateway.add(leaderHistoryHandlers(leaders))
     gateway.add(upgradeHandlers(broker, roleCheck(mayChange, 'the feature level')))
     gateway.add(alertHandlers(broker, (peer) => config.mayChange(peer)))

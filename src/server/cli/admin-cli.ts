@@ -1,13 +1,13 @@
+import type { Command } from 'commander'
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import type { Command } from 'commander'
 import { addAdminCommands, addCalledVerbs } from '../../admin/cli/commands.ts'
 import type { CliEnvironment } from '../../admin/cli/environment.ts'
 import { terminalWidth } from '../../admin/output/terminal.ts'
 import { reachWith } from '../../admin/reach.ts'
 import { verbsOf } from '../../admin/verb-files.ts'
 import { replaceFileSync } from '../../base/atomic-file.ts'
-import { errnoOf, MqError, messageOf } from '../../base/errors.ts'
+import { errnoOf, messageOf, MqError } from '../../base/errors.ts'
 import { realHost } from '../../base/host/real/real-host.ts'
 import { readWrittenFile } from '../../base/host/real/written-file.ts'
 import { SILENT_LOG } from '../../base/silent-log.ts'
@@ -16,6 +16,7 @@ import { booleanOf } from '../../base/written/values.ts'
 import type { ConnectOptions } from '../../client/index.ts'
 import { clientVariables } from '../config/client-variables.ts'
 import { homeDir } from '../config/home-dir.ts'
+import { DIALECTS } from '../dialects.ts'
 import { addBackupCommands } from './backup-commands.ts'
 import { addDashboardCommand } from './dashboard-command.ts'
 import { addMcpCommand } from './mcp-command.ts'
@@ -59,6 +60,7 @@ function processEnvironment(): CliEnvironment {
   process.on('SIGINT', onInterrupt)
   return {
     variables: process.env,
+    dialects: DIALECTS,
     configDir: `${XDG_CONFIG_HOME || `${homeDir()}/.config`}/ternmq`,
     clock,
     log: SILENT_LOG,

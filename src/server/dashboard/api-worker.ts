@@ -1,4 +1,5 @@
 // The program of the thread that runs the verbs of the dashboard. scripts/bundle.mjs makes a bundle of it.
+
 import { parentPort, workerData } from 'node:worker_threads'
 import { callVerb } from '../../admin/calls/call-verb.ts'
 import { reachWith } from '../../admin/reach.ts'
@@ -7,6 +8,7 @@ import { SILENT_LOG } from '../../base/silent-log.ts'
 import { type AnswerParts, answer } from '../../dashboard/api/answer.ts'
 import type { Reply } from '../../dashboard/exchange.ts'
 import { Refusal } from '../../dashboard/refusal.ts'
+import { DIALECTS } from '../dialects.ts'
 import { CallerClients } from './caller-clients.ts'
 import type { FromWorker, ToWorker } from './worker-messages.ts'
 
@@ -42,7 +44,15 @@ async function serve({ id, request, access }: ToWorker & { type: 'call' }): Prom
   const run: AnswerParts['run'] = (call, listener) => {
     if (call.isChange) post({ id, type: 'change' })
     return clients.use({ caller, access, isOwn: call.isChange }, (client) =>
-      callVerb(call, { ...listener, client, clock, signal, reach, user: caller.credentials?.accessKey }),
+      callVerb(call, {
+        ...listener,
+        client,
+        clock,
+        signal,
+        reach,
+        dialects: DIALECTS,
+        user: caller.credentials?.accessKey,
+      }),
     )
   }
   calls.set(id, open)

@@ -21,12 +21,12 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
     sockets: new ClientSockets(host, config.values, tls),
     authority: auth.authority,
     auditLog: histories.brokerAudit,
-    management: managementOf(parts, () => ({ [START_ID_INFO]: startId, ...listeners.facts() })),
+    management: managementOf(parts, { facts: () => ({ [START_ID_INFO]: startId, ...listeners.facts() }), protocols: () => listeners.served }),
   })
   return listeners
 }
 
-function managementOf(parts: SharedParts, facts: Management['facts']): Management {
+function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' | 'protocols'>): Management {
   const { alerting, auth, config, histories, mayChangeSettings } = parts
   return {
     config: {
@@ -42,7 +42,7 @@ function managementOf(parts: SharedParts, facts: Management['facts']): Managemen
     alerting,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),
-    facts,
+    ...ofListeners,
     accountHandlers: (broker) => accountHandlers(parts, broker),
   }
 }

@@ -9,6 +9,7 @@ import { verbs } from '../../../dist/admin/verbs.js'
 import { RealClock } from '../../../dist/base/host/real/real-clock.js'
 import { realHost } from '../../../dist/base/host/real/real-host.js'
 import { connect } from '../../../dist/client/index.js'
+import { DIALECTS } from '../../../dist/server/dialects.js'
 
 const VERB_MS_MAX = 120_000
 const ATTEMPTS_MAX = 3
@@ -89,6 +90,7 @@ export class CommandLine {
     return {
       variables: { NAMESRV_ADDR: this.#namesrv },
       configDir: '/config',
+      dialects: DIALECTS,
       clock: new RealClock(),
       log: silent,
       isTerminal: false,

@@ -62,7 +62,7 @@ export function GroupForm({
   }
   const { values, text, flag } = useFields(first)
   // the verb would change it
-  const isTaken = useNames('group')?.includes(values.group.trim()) && !config
+  const isTaken = useNames('group', values.group)?.includes(values.group.trim()) && !config
   return (
     <ChangeForm
       verb="group create"

@@ -66,7 +66,7 @@ export function RescueForm({
         {t(
           'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.',
         )}{' '}
-        {t('Only messages with a message group or sharding key keep their order.')}
+        {t('Only messages with a message group, a sharding key or a Kafka key keep their order.')}
       </Text>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <NameInput kind="topic" names={topics} {...choice('topic')} />

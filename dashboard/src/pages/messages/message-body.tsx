@@ -15,7 +15,15 @@ export function MessageBody({ message }: { readonly message: MessageRow }): Reac
   const bytes = useMemo(() => bytesOf(message), [message])
   const json = useMemo(() => indentedJson(body), [body])
   const likely = json === undefined ? 'text' : 'json'
-  const [view, setView] = useState(bodyBase64 === undefined ? likely : 'hex')
+  const [view, setView] = useState(bodyBase64 ? 'hex' : likely)
+  if (message.isBodyNull)
+    return (
+      <Panel title={t('Body')}>
+        <Text size="sm">
+          {t('The value is null: a tombstone. In a compacted topic, it deletes its key.')}
+        </Text>
+      </Panel>
+    )
   const text = view === 'json' && json !== undefined ? json : body
   const views = [
     { value: 'text', label: t('Text') },
@@ -49,7 +57,7 @@ export function MessageBody({ message }: { readonly message: MessageRow }): Reac
 }
 
 function bytesOf({ body, bodyBase64 }: MessageRow): Uint8Array<ArrayBuffer> {
-  if (bodyBase64 === undefined) return new TextEncoder().encode(body)
+  if (!bodyBase64) return new TextEncoder().encode(body)
   return Uint8Array.from(atob(bodyBase64), (letter) => letter.charCodeAt(0))
 }
 

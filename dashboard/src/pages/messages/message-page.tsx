@@ -24,7 +24,12 @@ export function MessagePage(): ReactNode {
           <VerbPanel title={t('Details')} query={query}>
             {() => message && <Details message={message} />}
           </VerbPanel>
-          {message && (
+          {message?.headerList?.[0] && (
+            <Panel title={t('Headers')}>
+              <Facts facts={message.headerList.map(({ name, value }) => [name, value ?? '<null>'])} />
+            </Panel>
+          )}
+          {message && Object.keys(message.propertyMap).length > 0 && (
             <Panel title={t('Properties')}>
               <Facts facts={Object.entries(message.propertyMap)} />
             </Panel>

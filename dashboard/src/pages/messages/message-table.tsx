@@ -53,7 +53,7 @@ export function bodyColumn<Row extends MessageRow>(): Column<Row> {
   return {
     title: t('Body'),
     kind: 'code',
-    cell: ({ body, bodyBase64 }) => (bodyBase64 === undefined ? excerptOf(body) : <i>{t('Binary data')}</i>),
+    cell: ({ body, bodyBase64 }) => (bodyBase64 ? <i>{t('Binary data')}</i> : excerptOf(body)),
   }
 }
 

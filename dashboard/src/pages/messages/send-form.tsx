@@ -32,6 +32,8 @@ function SendForm({ topic }: { readonly topic: string }): ReactNode {
     body: '',
     tag: '',
     keys: '',
+    keyHex: '',
+    queue: '',
     property: '',
     deliverAt: '',
     messageGroup: '',
@@ -52,6 +54,14 @@ function SendForm({ topic }: { readonly topic: string }): ReactNode {
       <SimpleGrid cols={{ base: 1, xs: 2 }}>
         <TextInput label={t('Tag')} {...text('tag')} />
         <TextInput label={t('Keys')} placeholder="order-1 customer-7" {...text('keys')} />
+        <TextInput label={t('Binary key')} placeholder="0x0000002a" {...text('keyHex')} />
+        <TextInput
+          label={t('Queue (partition)')}
+          type="number"
+          min={0}
+          placeholder={t('Automatic')}
+          {...text('queue')}
+        />
         <TimeInput label={t('Deliver at')} {...choice('deliverAt')} />
         <TextInput label={t('Message group (FIFO)')} {...text('messageGroup')} />
       </SimpleGrid>

@@ -8,6 +8,7 @@ import { useNames } from '../../parts/name-input.tsx'
 import { Notice } from '../../parts/notice.tsx'
 import { useFields } from '../../parts/use-fields.ts'
 import { t } from '../../text/language.ts'
+import { SettingInputs } from './topic-settings.tsx'
 
 const TYPES = ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION']
 
@@ -15,7 +16,8 @@ const TYPES = ['UNSPECIFIED', 'NORMAL', 'FIFO', 'DELAY', 'TRANSACTION']
 export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
   const first = fieldsOf(topic)
   const { values, text } = useFields(first)
-  const names = useNames('topic')
+  const names = useNames('topic', values.topic)
+  const changes = useFields<string>({})
   const brokers = useVerb<BrokerRow>('broker summary', {}, { refreshMs: false }).data?.rows ?? []
   const input: Input = {
     topic: values.topic.trim(),
@@ -24,6 +26,9 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
     queues: topic && values.queues === first.queues ? undefined : values.queues,
     perm: values.perm === first.perm ? undefined : values.perm,
     attributes: values.type === first.type ? undefined : `+message.type=${values.type}`,
+    config: Object.entries(changes.values)
+      .map(([name, value]) => `${name}=${value.trim()}`)
+      .join(','),
   }
   // the verb would change it
   const isTaken = !topic && names?.includes(values.topic.trim())
@@ -53,6 +58,7 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
           data={[{ value: '', label: t('All brokers') }, ...new Set(brokers.map(({ broker }) => broker))]}
           {...text('broker')}
         />
+        {topic && <SettingInputs topic={topic.topic} changes={changes} />}
       </SimpleGrid>
       {topic && values.queues !== '' && Number(values.queues) < Number(first.queues) && (
         <Notice tone="warning">

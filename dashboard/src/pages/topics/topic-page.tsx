@@ -16,6 +16,7 @@ import { t } from '../../text/language.ts'
 import { groupColumns } from '../groups/group-columns.tsx'
 import { SendButton } from '../messages/send-form.tsx'
 import { TopicForm } from './topic-form.tsx'
+import { TopicSettings, useTopicSettings } from './topic-settings.tsx'
 
 interface QueueRow {
   readonly broker: string
@@ -31,6 +32,9 @@ export function TopicPage(): ReactNode {
   const { data, error } = useVerb<TopicRow>('topic summary', { topic })
   const summary = data?.rows?.[0]
   const groups = useVerb<GroupRow>('group summary', { topic })
+  const settings = useTopicSettings(topic)
+  const cleanup = settings.data?.rows?.find(({ config }) => config === 'cleanup.policy')?.value
+  const type = cleanup && summary?.type === 'UNSPECIFIED' ? cleanup : summary?.type
   if (isMissing(error))
     return (
       <Page kind={t('Topic')} title={topic}>
@@ -41,7 +45,7 @@ export function TopicPage(): ReactNode {
     <Page
       kind={t('Topic')}
       title={topic}
-      state={summary?.type && <Pill tone="plain">{summary.type}</Pill>}
+      state={type && <Pill tone="plain">{type}</Pill>}
       actions={<Actions topic={topic} summary={summary} />}
     >
       <Figures
@@ -65,6 +69,7 @@ export function TopicPage(): ReactNode {
         )}
       </VerbPanel>
       <Queues topic={topic} />
+      <TopicSettings query={settings} />
     </Page>
   )
 }

@@ -1,9 +1,7 @@
 import { javaHashCode } from '../../../protocol/bytes/java-hash.ts'
+import { jumpHash } from '../../../protocol/bytes/jump-hash.ts'
 import { isWritable } from '../../../protocol/model/permission.ts'
 import type { BrokerRoute } from '../grpc-parts.ts'
-
-/** Multiplier of the generator in jump consistent hashing (Lamping and Veach, 2014). */
-const MULTIPLIER = 2862933555777941757n
 
 /**
  * Chooses among the writable queues of all brokers. A message group gets the same queue as from RocketMQ's
@@ -23,15 +21,4 @@ export function chooseQueue(
     queueId -= writeQueueNums
   }
   return undefined
-}
-
-/** In the variant of Guava's `Hashing.consistentHash`. */
-function jumpHash(key: number, count: number): number {
-  let state = BigInt(key)
-  for (let bucket = 0; ; ) {
-    state = BigInt.asUintN(64, state * MULTIPLIER + 1n)
-    const next = Math.trunc((bucket + 1) / (((Number(state >> 33n) + 1) | 0) / 2 ** 31))
-    if (next < 0 || next >= count) return bucket
-    bucket = next
-  }
 }

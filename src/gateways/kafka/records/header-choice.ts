@@ -9,6 +9,9 @@ export const CANDIDATES_MAX = 63
 /** Limit of these properties together. */
 const PLAIN_BYTES_MAX = 24 * 1024
 
+/** A longer key is not KEYS. */
+const KEYS_BYTES_MAX = 1024
+
 const [TAB, CARRIAGE_RETURN, SPACE, DELETE] = [9, 13, 32, 127]
 
 /**
@@ -82,12 +85,17 @@ export class HeaderChoice {
   }
 }
 
+/** Whether a key is stored as the property KEYS. */
+export function isPlainKey(buffer: Buffer, at: number, end: number): boolean {
+  return end - at <= KEYS_BYTES_MAX && isText(buffer, at, end, false)
+}
+
 /**
  * Whether bytes are UTF-8 without control characters, and not empty. RocketMQ's clients decode all properties
  * as one text.
  * @param mayHaveBlanks whether spaces, tabs and line ends are allowed
  */
-export function isText(buffer: Buffer, at: number, end: number, mayHaveBlanks: boolean): boolean {
+function isText(buffer: Buffer, at: number, end: number, mayHaveBlanks: boolean): boolean {
   let bits = 0
   for (let index = at; index < end; index++) {
     const byte = buffer[index] as number

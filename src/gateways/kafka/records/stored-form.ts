@@ -4,14 +4,11 @@ import { putVarint, VarintReader } from '../../../protocol/bytes/varint.ts'
 import { PropertyName } from '../../../protocol/message/message-properties.ts'
 import { PROPERTIES_BYTES_MAX } from '../../../protocol/message/record-draft.ts'
 import { EXTRAS, ExtrasFlag } from '../../../protocol/message/record-extras.ts'
-import { HeaderChoice, isText } from './header-choice.ts'
+import { HeaderChoice, isPlainKey } from './header-choice.ts'
 import { HEADER_ORDER, putOrderMark } from './header-order.ts'
 import type { RecordWalk } from './record-walk.ts'
 
 const [NAME_END, SEPARATOR, DIGIT_0] = [1, 2, 48]
-
-/** A longer key is not KEYS. */
-const KEYS_BYTES_MAX = 1024
 
 /** Leaves room for the mark of the producer, and for what a retry adds. */
 const OWN_BYTES_MAX = 30 * 1024
@@ -56,7 +53,7 @@ export class StoredForm {
     this.bodyAt = valueAt
     this.bodyEnd = valueAt + Math.max(valueBytes, 0)
     this.propertiesEnd = 0
-    const isKeyPlain = keyBytes <= KEYS_BYTES_MAX && isText(buffer, keyAt, keyAt + keyBytes, false)
+    const isKeyPlain = isPlainKey(buffer, keyAt, keyAt + keyBytes)
     if (isKeyPlain) {
       this.#putText(PropertyName.KEYS, NAME_END)
       this.#putBytes(keyAt, keyAt + keyBytes, SEPARATOR)

@@ -1,0 +1,63 @@
+import { MqError } from '../../base/errors.ts'
+import type { Dialect, StoredMessage } from '../../protocol/model/dialect.ts'
+import { type Option, text } from '../option.ts'
+import type { Dialects } from './dialects.ts'
+
+export const partitionerOption: Option<string | undefined> = text(
+  'protocol',
+  'choose queues as the producers of this protocol do (default: by message group as rocketmq, else by key as kafka if a broker has its port)',
+)
+
+/** The queues that a message can go to. */
+export interface QueueRange {
+  readonly count: number
+  readonly isOneBroker: boolean
+}
+
+/** Chooses the queue that a producer would choose, so that a tool does not spread a key over several queues. */
+export class Partitioning {
+  readonly isChosen: boolean
+  readonly #dialects: Dialects
+  readonly #candidates: readonly Dialect[]
+
+  /**
+   * @param protocol default: the first served one that finds a key in the message
+   * @throws MqError invalidParameter
+   */
+  constructor(dialects: Dialects, protocol: string | undefined) {
+    const all = dialects.all.filter(({ partitioner }) => partitioner)
+    this.isChosen = protocol !== undefined
+    this.#dialects = dialects
+    this.#candidates = all.filter(({ name }) => name === (protocol ?? name))
+    if (protocol !== undefined && this.#candidates.length === 0)
+      throw new MqError(
+        'invalidParameter',
+        `--partitioner must be one of ${all.map(({ name }) => name).join(', ')}, got "${protocol.slice(0, 100)}"`,
+      )
+  }
+
+  /**
+   * Returns the index of the queue. Undefined if any will do.
+   * @param rangeOf called only for a message with a key
+   */
+  async indexOf(
+    message: StoredMessage,
+    rangeOf: () => QueueRange | Promise<QueueRange>,
+  ): Promise<number | undefined> {
+    for (const dialect of this.#candidates) {
+      const hash = dialect.partitioner?.hashOf(message)
+      if (hash === undefined || !(await this.#isServed(dialect))) continue
+      const { count, isOneBroker } = await rangeOf()
+      if (count > 0 && (isOneBroker || this.isChosen || !dialect.needsOneBroker))
+        return dialect.partitioner?.queueOf(hash, count)
+    }
+    return undefined
+  }
+
+  /** If no broker has responded, the key decides: that harms no consumer. */
+  async #isServed(dialect: Dialect): Promise<boolean> {
+    return (
+      this.isChosen || dialect.isAlwaysServed || ((await this.#dialects.served())?.includes(dialect) ?? true)
+    )
+  }
+}

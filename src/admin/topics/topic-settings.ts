@@ -1,0 +1,118 @@
+import { propertyPairs } from '../message-file/message-fields.ts'
+import { nearestName } from '../../base/written/nearest-name.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { Dialect } from '../../protocol/model/dialect.ts'
+import { permissionText } from '../../protocol/model/permission.ts'
+import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
+import { topicAt } from '../cluster/broker-tables.ts'
+import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
+
+/** A new value for a setting of a protocol. An empty one restores the default. */
+interface SettingChange {
+  readonly dialect: Dialect
+  readonly name: string
+  readonly value: string
+}
+
+/**
+ * The settings of a topic, by their names in `ternmq diff`.
+ * @param offered dialects whose usual settings are listed also if they have no value
+ */
+export function settingRows(
+  config: TopicConfig,
+  dialects: readonly Dialect[],
+  offered: readonly Dialect[],
+): Row[] {
+  const rows: Row[] = [
+    { setting: 'readQueues', value: String(config.readQueueNums) },
+    { setting: 'writeQueues', value: String(config.writeQueueNums) },
+    { setting: 'perm', value: permissionText(config.perm) },
+    { setting: 'order', value: String(config.order) },
+  ]
+  for (const dialect of dialects) {
+    const { changes, of, prefix } = dialect.topicSettings ?? {}
+    const values = of?.(config)
+    if (!values) continue
+    const usual = changes && offered.includes(dialect) ? changes.usual : []
+    for (const name of [...new Set([...values.keys(), ...usual])].sort())
+      rows.push({
+        setting: `${prefix}.${name}`,
+        value: values.get(name),
+        ...(changes && { config: new JsonOnly(name) }),
+      })
+  }
+  return rows
+}
+
+/**
+ * @param config `name=value`, joined by commas. A name may have its prefix
+ * @throws MqError invalidParameter
+ */
+export function settingChanges(
+  dialects: readonly Dialect[],
+  config: string | undefined,
+): SettingChange[] {
+  if (!config) return []
+  const all = dialects.flatMap((dialect) =>
+    (dialect.topicSettings?.changes?.names ?? []).map((name) => ({ dialect, name })),
+  )
+  return propertyPairs('--config', config).map(([given, value]) => {
+    const found = all.find(({ dialect, name }) =>
+      [name, `${dialect.topicSettings?.prefix}.${name}`].includes(given),
+    )
+    if (!found) {
+      const meant = nearestName(
+        given,
+        all.map(({ name }) => name),
+      )
+      throw new ClientError(
+        'invalidParameter',
+        `Topics have no setting "${given.slice(0, 100)}".${meant ? ` Did you mean ${meant}?` : ''}`,
+      )
+    }
+    if (value !== '') found.dialect.topicSettings?.changes?.check(found.name, value)
+    return { ...found, value }
+  })
+}
+
+/**
+ * Changes settings of an existing topic. Its other settings stay.
+ * @throws ClientError topicNotExist, notSupported
+ */
+export async function changeSettings(
+  cluster: Cluster,
+  { address, brokerName }: BrokerAddress,
+  topic: string,
+  changes: readonly SettingChange[],
+): Promise<void> {
+  if (changes.length === 0) return
+  const found = await topicAt(cluster, address, topic, { withKafka: true })
+  if (!found) throw new ClientError('topicNotExist', `topic ${topic} does not exist on ${brokerName}`)
+  // a request has only the attributes that change
+  const config: TopicConfig = { ...found.config, attributes: new Map() }
+  for (const { dialect, name, value } of changes) {
+    const present = dialect.topicSettings?.of(config)
+    if (!present)
+      throw new ClientError(
+        'notSupported',
+        `${brokerName} has topic ${topic} now, but does not support ${dialect.title} settings such as ${name}`,
+      )
+    const values = new Map(present).set(name, value)
+    if (value === '') values.delete(name)
+    Object.assign(config, dialect.topicSettings?.changes?.replacing(values))
+  }
+  await cluster.broker(address, RequestCode.UPDATE_AND_CREATE_TOPIC_LIST, {}, encodeTopicConfigList([config]))
+}
+
+/** Warns if the name or the settings of a topic are those of a protocol whose clients cannot use it on these brokers. */
+export function warnIfSpread(
+  { spelling, warn }: VerbContext,
+  { changes, topic }: { readonly topic: string; readonly changes: readonly SettingChange[] },
+  brokers: readonly BrokerAddress[],
+): void {
+  const dialect = changes[0]?.dialect ?? spelling.dialectOf('topic', spelling.known(topic))
+  if (dialect?.needsOneBroker && brokers.length > 1)
+    warn(`${dialect.title} clients cannot use a topic that is on several brokers. Create it with --broker.`)
+}

@@ -1,0 +1,291 @@
+import assert from 'node:assert/strict'
+import { describe, it, type TestContext } from 'node:test'
+import kafkajs from 'kafkajs'
+import { callOf } from '#ternmq/admin/calls/call.ts'
+import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
+import { offerNamed } from '#ternmq/admin/calls/offers.ts'
+import { fieldsOf, shownRow } from '#ternmq/mcp/tool-row.ts'
+import { javaHashCode } from '#ternmq/protocol/bytes/java-hash.ts'
+import { jumpHash } from '#ternmq/protocol/bytes/jump-hash.ts'
+import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
+import { DIALECTS } from '#ternmq/server/dialects.ts'
+import { until } from '../harness/eventually.ts'
+import { GROUP, kafkaUser, STACK_TRACE, TOPIC } from '../harness/kafka-user.ts'
+import { TestCli } from '../harness/test-cli.ts'
+import { TestSystem } from '../harness/test-system.ts'
+
+type Listed = Readonly<Record<string, unknown>> & { readonly display?: Readonly<Record<string, unknown>> }
+
+const ALIASES = /web%clicks|warehouse%loader/
+
+/** The group has all messages of the topic before it. */
+async function setUp(t: TestContext) {
+  const system = await TestSystem.start(t, { settings: { kafkaListenPort: '0' } })
+  const { host, port } = system.kafkaAddress ?? assert.fail()
+  const user = await kafkaUser(`${host}:${port}`)
+  t.after(user.close)
+  const [cli, client] = [new TestCli(system), await system.client()]
+  await until(async () => (await cli.run('topic', 'route', TOPIC)).exitCode === 0)
+  await cli.json('group', 'create', GROUP)
+  await cli.json('offset', 'reset', GROUP, TOPIC, '--to', 'earliest')
+  const call = (words: string, options: Record<string, unknown>) =>
+    callVerb(callOf(offerNamed(words) ?? assert.fail(), options), {
+      ...{ client, user: undefined, clock: cli.clock, dialects: DIALECTS },
+      ...{ signal: cli.interruption.signal, reach: async () => undefined },
+    })
+  /** Checks that each message of a topic is in the partition that KafkaJS chooses. */
+  const assertPartitions = async (topic: string, count: number): Promise<Listed[]> => {
+    const partitionMetadata =
+      (await user.admin.fetchTopicMetadata({ topics: [topic] })).topics[0]?.partitions ?? []
+    const rows = await cli.json<Listed[]>('message', 'print', topic)
+    assert.equal(rows.length, count)
+    for (const { keyBase64, keys, queue } of rows) {
+      const message = {
+        key: keyBase64 ? Buffer.from(String(keyBase64), 'base64') : String(keys),
+        value: null,
+      }
+      assert.equal(queue, kafkajs.Partitioners.DefaultPartitioner()({ topic, partitionMetadata, message }))
+    }
+    return rows
+  }
+  return { ...user, assertPartitions, call, cli, client }
+}
+
+describe('the names of Kafka in the tools', () => {
+  it('are accepted and shown', async (t) => {
+    const { cli } = await setUp(t)
+    cli.files.set('c.yaml', `topics: { ${TOPIC}: { perm: R } }\ngroups: { '${GROUP}': { retryMax: 3 } }`)
+    for (const command of [
+      ...[
+        'topic list --groups',
+        'topic summary',
+        'group list',
+        'group summary',
+        'cluster problems',
+        'offset changes',
+      ],
+      ...[
+        `group queues ${GROUP}`,
+        `group progress ${GROUP}`,
+        `check lag ${GROUP}`,
+        `dlq list ${GROUP}`,
+        'broker audit',
+      ],
+      ...[
+        `topic create ${TOPIC}`,
+        `message send ${TOPIC} m`,
+        `offset clone ${GROUP} other.group ${TOPIC}`,
+        'diff c.yaml',
+      ],
+    ]) {
+      const { error, out } = await cli.run(...command.split(' '))
+      assert.match(out, /web\.clicks|warehouse\.loader:v2/, `${command}: ${out}${error}`)
+      assert.doesNotMatch(out + error, ALIASES, `${command}: ${out}${error}`)
+    }
+    assert.match((await cli.run('topic', 'status', 'no.such')).error, /no\.such does not exist/)
+    Object.assign(cli, { isTerminal: true, typed: TOPIC })
+    assert.match((await cli.run('topic', 'delete', TOPIC)).out, /Deleted topic web\.clicks/)
+    assert.match(cli.question, /deletes topic web\.clicks .* Type web\.clicks to confirm/)
+  })
+
+  it('leave the fields of JSON, bodies, mqadmin and a typed alias as they are', async (t) => {
+    const { call, cli } = await setUp(t)
+    const [row] = await cli.json<Listed[]>('topic', 'summary')
+    assert.deepEqual(
+      [row?.topic, row?.groupList],
+      ['web%clicks', [{ group: 'warehouse%loader|3Av2', lag: 5 }]],
+    )
+    assert.deepEqual(row?.display, { topic: TOPIC, groupList: [{ group: GROUP, lag: 5 }] })
+    assert.match((await cli.run('message', 'find', TOPIC, 'c-2')).out, /plain web%clicks/)
+    assert.match((await cli.run('mqadmin', 'topicList')).out, ALIASES)
+    assert.match((await cli.run('topic', 'create', 'web%clicks')).out, ALIASES)
+    assert.equal((await call('topic delete', { topic: TOPIC, preview: true })).confirm, TOPIC)
+    assert.match(
+      (await call('topic delete', { topic: TOPIC, confirm: TOPIC })).text ?? '',
+      /Deleted topic web\.clicks/,
+    )
+  })
+
+  it('keep the alias where a name would be unreadable, ambiguous or a part of a command', async (t) => {
+    const { cli } = await setUp(t)
+    for (const group of ["it's", 'a|0Ab', 'a|7Cb']) await cli.json('offset', 'clone', GROUP, group, TOPIC)
+    const { out } = await cli.run('group', 'summary')
+    for (const name of ["it's", 'a|0Ab', 'a|7Cb']) assert.ok(out.includes(name), name)
+    const problem = (await cli.json<Listed[]>('cluster', 'problems')).find(({ group }) => group === 'it|27s')
+    assert.match(String(problem?.display?.command ?? problem?.command), /'it\|27s'/)
+  })
+
+  it('do not apply without a Kafka port, where % belongs to a namespace', async (t) => {
+    const cli = new TestCli(await TestSystem.start(t))
+    await cli.json('topic', 'create', 'shop%orders')
+    await until(async () => (await cli.run('topic', 'list')).out.includes('shop%orders'))
+    const { error, exitCode } = await cli.run('group', 'create', 'bad name')
+    assert.notEqual(exitCode, 0)
+    assert.match(error, /No broker reports a port for Kafka clients.* use its alias 'bad\|20name'/)
+  })
+})
+
+describe('the records of Kafka in the tools', () => {
+  it('are found by any key', async (t) => {
+    const { cli } = await setUp(t)
+    const bodies = async (...words: string[]): Promise<unknown[]> =>
+      (await cli.json<Listed[]>('message', ...words)).map(({ body }) => body)
+    for (const [key, body] of [
+      ['{"id": 5}', 'json key'],
+      ['0x0000002a', 'binary key'],
+    ] as const) {
+      assert.deepEqual(await bodies('find', TOPIC, key), [body])
+      assert.deepEqual(await bodies('browse', TOPIC, '--key', key), [body])
+      assert.deepEqual(await bodies('print', TOPIC, '--grep', key.slice(2)), [body])
+      assert.ok((await cli.run('message', 'print', TOPIC)).out.includes(key))
+      assert.deepEqual(await bodies('find', TOPIC, key, '--to', 'now-1h'), [])
+    }
+    await cli.json('message', 'send', TOPIC, 'fix', '--keys', '{"id": 5}')
+    assert.deepEqual(await bodies('find', TOPIC, '{"id": 5}'), ['json key', 'fix'])
+  })
+
+  it('show their headers, and not in the body', async (t) => {
+    const { call, cli } = await setUp(t)
+    const [row] = await cli.json<Listed[]>('message', 'find', TOPIC, '{"id": 5}')
+    assert.equal(row?.keys, '')
+    assert.deepEqual(row?.headerList, [
+      { name: 'source', value: 'web' },
+      { name: 'attempt', value: '0x00000003', valueBase64: 'AAAAAw==' },
+    ])
+    assert.match(
+      (await cli.run('message', 'get', TOPIC, String(row?.id))).out,
+      /^properties +source=web attempt=0x00000003$/m,
+    )
+    for (const command of ['message print', 'message browse', 'tail --from now-1h --max 1'])
+      assert.match(
+        (await cli.run(...command.split(' '), TOPIC, '--key', 'failed')).out,
+        /^[^\\]* dead letter\n$/,
+      )
+    const letter = fieldsOf((await call('message find', { topic: TOPIC, key: 'failed' })).rows?.[0] ?? {})
+    assert.deepEqual(letter.headerList, [{ name: 'trace', value: STACK_TRACE }])
+    const { userData, ...trusted } = shownRow(letter, { charactersMax: 100, bodyFrom: 0 })
+    assert.equal((userData as Listed).display?.body, 'dead letter')
+    assert.doesNotMatch(JSON.stringify(trusted), /dead letter|failed|Listener|keyBase64/)
+  })
+})
+
+describe('a key that a tool writes', () => {
+  it("goes to the partition of Kafka's producer when it is sent or rescued", async (t) => {
+    const { assertPartitions, cli } = await setUp(t)
+    for (const topic of [TOPIC, 'new.topic'])
+      for (const key of [
+        ['--keys', 'c-2'],
+        ['--keys', 'two words'],
+        ['--key-hex', '0x0000002a'],
+        ['--key-hex', 'fffe80'],
+      ])
+        await cli.json('message', 'send', topic, 'fix', ...key)
+    await assertPartitions('new.topic', 4)
+    const lines = Array.from({ length: 30 }, (_, at) =>
+      JSON.stringify({ keys: 'k'.repeat(1 + (at % 10)), body: `${at}` }),
+    )
+    cli.files.set('m.ndjson', lines.join('\n'))
+    await cli.json('message', 'send', TOPIC, '--file', 'm.ndjson')
+    await assertPartitions(TOPIC, 39)
+    await cli.json('topic', 'create', `${TOPIC}-rescue`, '--queues', '7')
+    assert.match(
+      (await cli.run('group', 'rescue', GROUP, TOPIC)).out,
+      /Moved 39 messages to web\.clicks-rescue/,
+    )
+    const rows = await assertPartitions(`${TOPIC}-rescue`, 39)
+    assert.deepEqual(
+      rows.filter(({ keys }) => keys === 'k').map(({ body }) => body),
+      ['0', '10', '20'],
+    )
+  })
+
+  it('goes there when it is redriven', async (t) => {
+    const { assertPartitions, cli, client } = await setUp(t)
+    for (const { offsetId, storeHost } of await assertPartitions(TOPIC, 5)) {
+      const offset = String(Number.parseInt(String(offsetId).slice(16), 16))
+      const extFields = {
+        offset,
+        group: 'warehouse%loader|3Av2',
+        delayLevel: '-1',
+        originTopic: 'web%clicks',
+      }
+      await client.admin.ask(String(storeHost), { code: RequestCode.CONSUMER_SEND_MSG_BACK, extFields })
+    }
+    await until(async () => (await cli.json<Listed[]>('dlq', 'list', GROUP)).length === 5)
+    assert.match(
+      (await cli.run('dlq', 'list', GROUP, '--key', '0x0000002a')).out,
+      /^web\.clicks .* binary key$/m,
+    )
+    await cli.json('dlq', 'redrive', GROUP, '--target', 'origin')
+    await assertPartitions(TOPIC, 10)
+  })
+
+  it('follows --queue and --partitioner', async (t) => {
+    const { cli } = await setUp(t)
+    await cli.json('topic', 'create', 'wide', '--queues', '50')
+    const queueOf = async (...words: string[]): Promise<unknown> =>
+      (await cli.json<Listed>('message', 'send', 'wide', 'm', '--keys', 'k', ...words)).queue
+    assert.equal(await queueOf('--queue', '7'), 7)
+    assert.equal(await queueOf('--message-group', 'g'), javaHashCode('g') % 50)
+    assert.equal(
+      await queueOf('--message-group', 'g', '--partitioner', 'grpc'),
+      jumpHash(javaHashCode('g'), 50),
+    )
+    await assert.rejects(queueOf('--partitioner', 'x'), /must be one of rocketmq, grpc, kafka/)
+    await assert.rejects(queueOf('--key-hex', '00'), /either --keys or --key-hex/)
+  })
+})
+
+describe('the tools with Kafka clients', () => {
+  it('show and change the settings of a topic', async (t) => {
+    const { admin, cli } = await setUp(t)
+    const change = (config: string): Promise<unknown> =>
+      cli.json('topic', 'create', TOPIC, '--config', config)
+    await change('retention.ms=86400000')
+    const resources = [
+      {
+        type: kafkajs.ConfigResourceTypes.TOPIC,
+        name: TOPIC,
+        configNames: ['cleanup.policy', 'retention.ms'],
+      },
+    ]
+    const described = await admin.describeConfigs({ resources, includeSynonyms: false })
+    assert.deepEqual(
+      described.resources[0]?.configEntries.map(({ configValue }) => configValue),
+      ['compact', '86400000'],
+    )
+    await change('cleanup.policy=compact,delete,kafka.retention.ms=')
+    await assert.rejects(change('retention.ms=soon'), /retention\.ms must be a whole number/)
+    await assert.rejects(change('retenton.ms=1'), /Did you mean retention\.ms/)
+    const rows = await cli.json<Listed[]>('topic', 'describe', TOPIC, '--unset')
+    const values = resources[0]?.configNames.map(
+      (name) => (rows.find(({ config }) => config === name) ?? assert.fail()).value,
+    )
+    assert.deepEqual(values, ['compact,delete', undefined])
+  })
+
+  it('list producers and members, and refuse the preview of a reset that would be refused', async (t) => {
+    const { call, cli, kafka, producer } = await setUp(t)
+    const listed = async (): Promise<string[]> =>
+      (await cli.json<Listed[]>('client', 'list'))
+        .map(({ display, kind, protocol }) => `${protocol} ${kind} ${display?.group ?? '-'}`)
+        .sort()
+    assert.deepEqual(await listed(), ['kafka producer -'])
+    const consumer = kafka.consumer({ groupId: GROUP, maxWaitTimeInMs: 50 })
+    try {
+      await consumer.subscribe({ topic: TOPIC })
+      await new Promise((resolve, reject) =>
+        consumer.run({ eachMessage: async (record) => resolve(record) }).catch(reject),
+      )
+      assert.deepEqual(await listed(), [`kafka consumer ${GROUP}`, 'kafka producer -'])
+      const preview = { group: GROUP, topic: TOPIC, preview: true }
+      const refusal = /cannot move group warehouse\.loader:v2 while it has Kafka members/
+      await assert.rejects(call('offset reset', { ...preview, to: 'earliest' }), refusal)
+      await assert.rejects(call('offset skip', preview), refusal)
+    } finally {
+      await consumer.disconnect()
+    }
+    await producer.disconnect()
+    await until(async () => (await listed()).length === 0)
+  })
+})
