@@ -1,5 +1,5 @@
 import { shownKindOf } from '../../protocol/body/client-kind.ts'
-import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/body/listed-client.ts'
+import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/model/listed-client.ts'
 import { decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'

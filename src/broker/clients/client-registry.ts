@@ -1,7 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
-import type { ListedClient } from '../../protocol/body/listed-client.ts'
+import type { ListedClient } from '../../protocol/model/listed-client.ts'
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { type Client, ConsumerGroup, withoutRelayedCopies } from './consumer-group.ts'
 import { declarationOf } from './contradictions.ts'

@@ -1,4 +1,4 @@
-import type { ListedClient } from '../../protocol/body/listed-client.ts'
+import type { ListedClient } from '../../protocol/model/listed-client.ts'
 import type { Feature } from './call.ts'
 import { languageOf } from './client-kinds.ts'
 import type { GroupCoordinator } from './groups/group-coordinator.ts'

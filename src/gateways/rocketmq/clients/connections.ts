@@ -11,7 +11,7 @@ import {
   consumerConnectionJson,
 } from '../../../protocol/body/consumer-connection.ts'
 import { encodeGroupSubscription } from '../../../protocol/body/group-subscription.ts'
-import { WITH_LISTED } from '../../../protocol/body/listed-client.ts'
+import { WITH_LISTED } from '../../../protocol/model/listed-client.ts'
 import { decodeConsumerStatus, encodeConsumerStatusTable } from '../../../protocol/body/offset-table.ts'
 import { encodeProducerConnection, encodeProducerTable } from '../../../protocol/body/producer-connection.ts'
 import { encodeTopicList } from '../../../protocol/body/topic-list.ts'
