@@ -44,8 +44,9 @@ describe('a name of Kafka and its alias in permissions', () => {
   it('let a user who may only send use the name and the partitioner of Kafka', async (t) => {
     const { cli } = await setUp(t)
     await cli.json('topic', 'create', 'a.b', '--queues', '3')
-    await cli.json('acl', 'grant', 'User:billing', 'Topic:a.b', 'Pub')
-    cli.credentials = { accessKey: 'billing', secretKey: 'billing-secret' }
+    await cli.json('acl', 'create-user', 'shop', '--password', 'shop-secret', '--with-namesrv')
+    await cli.json('acl', 'grant', 'User:shop', 'Topic:a.b', 'Pub', '--with-namesrv')
+    cli.credentials = { accessKey: 'shop', secretKey: 'shop-secret' }
     assert.equal((await cli.json<{ queue: number }>('message', 'send', 'a.b', 'm', '--keys', 'c-2')).queue, 1)
     cli.credentials = ROOT
     assert.doesNotMatch((await cli.run('broker', 'audit')).out, /refused/)
@@ -68,7 +69,7 @@ describe('a name of Kafka in a cluster file', () => {
   it('stands for its alias', async (t) => {
     const cli = new TestCli(await TestSystem.start(t, { settings: { kafkaListenPort: '0' } }))
     const content =
-      'topics: { a.b: {} }\ngroups: { g.h: { unreadable: [a.b], modes: { a.b: { mode: POP } } } }'
+      'topics: { a.b: { readQueues: 1, writeQueues: 1 } }\ngroups: { g.h: { unreadable: [a.b], modes: { a.b: { mode: POP } } } }'
     cli.files.set('c.yaml', content)
     await cli.json('apply', 'c.yaml')
     cli.files.set('aliases.yaml', content.replaceAll('.', '%'))

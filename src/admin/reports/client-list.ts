@@ -1,7 +1,7 @@
 import { shownKindOf } from '../../protocol/body/client-kind.ts'
-import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/model/listed-client.ts'
 import { decodeProducerTable } from '../../protocol/body/producer-connection.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { decodeListedClients, type ListedClient, WITH_LISTED } from '../../protocol/model/listed-client.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { timeCells } from '../output/rows.ts'

@@ -1,4 +1,3 @@
-import { propertyPairs } from '../message-file/message-fields.ts'
 import { nearestName } from '../../base/written/nearest-name.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -7,6 +6,7 @@ import { permissionText } from '../../protocol/model/permission.ts'
 import { encodeTopicConfigList, type TopicConfig } from '../../protocol/model/topic-config.ts'
 import { topicAt } from '../cluster/broker-tables.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
+import { propertyPairs } from '../message-file/message-fields.ts'
 import { JsonOnly, type Row, type VerbContext } from '../verb.ts'
 
 /** A new value for a setting of a protocol. An empty one restores the default. */
@@ -50,10 +50,7 @@ export function settingRows(
  * @param config `name=value`, joined by commas. A name may have its prefix
  * @throws MqError invalidParameter
  */
-export function settingChanges(
-  dialects: readonly Dialect[],
-  config: string | undefined,
-): SettingChange[] {
+export function settingChanges(dialects: readonly Dialect[], config: string | undefined): SettingChange[] {
   if (!config) return []
   const all = dialects.flatMap((dialect) =>
     (dialect.topicSettings?.changes?.names ?? []).map((name) => ({ dialect, name })),

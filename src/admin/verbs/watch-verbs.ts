@@ -82,7 +82,10 @@ const top = verb('', 'top', {
         if (context.signal.aborted) break
         const now = await ends(context, shown)
         const rows = busiest(before, now, topics)
-        await context.spelling.loadFor('topic', rows.map(({ topic }) => topic))
+        await context.spelling.loadFor(
+          'topic',
+          rows.map(({ topic }) => topic),
+        )
         context.redraw({
           ...table(rows, ['topic', 'in/s', 'end'], await brokerLines(context)),
           shown: { end: { heading: 'messages' } },

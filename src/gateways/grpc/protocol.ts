@@ -1,6 +1,6 @@
-import { grpcDialect } from './dialect.ts'
 import { dialedAddress, dynamic, flag, integer, word } from '../../base/setting.ts'
 import { PORT_MODES, type Protocol } from '../contract/protocol.ts'
+import { grpcDialect } from './dialect.ts'
 import { GrpcService } from './service.ts'
 
 const settings = {

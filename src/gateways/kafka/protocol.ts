@@ -1,6 +1,6 @@
-import { kafkaDialect } from './dialect.ts'
 import { dialedAddress, dynamic, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
+import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
 
 const settings = {

@@ -1,6 +1,6 @@
-import { rocketmqDialect } from './dialect.ts'
 import { dialedAddress, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
+import { rocketmqDialect } from './dialect.ts'
 import { RocketmqService } from './service.ts'
 
 const settings = {

@@ -1,9 +1,9 @@
 import type { FastJson } from '../json/fastjson.ts'
 import { fastJsonBytes } from '../json/fastjson-writer.ts'
 import { JsonFields } from '../json/json-fields.ts'
+import type { ListedClient } from '../model/listed-client.ts'
 import { type ClientConnection, clientConnectionJson, readClientConnection } from './client-connection.ts'
 import { type ClientKind, kindExtensionsJson, readClientKind } from './client-kind.ts'
-import type { ListedClient } from '../model/listed-client.ts'
 
 /** Encodes the producers of a group: the response to GET_PRODUCER_CONNECTION_LIST. */
 export function encodeProducerConnection(connections: readonly ClientConnection[]): Buffer {

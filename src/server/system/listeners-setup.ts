@@ -21,7 +21,10 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
     sockets: new ClientSockets(host, config.values, tls),
     authority: auth.authority,
     auditLog: histories.brokerAudit,
-    management: managementOf(parts, { facts: () => ({ [START_ID_INFO]: startId, ...listeners.facts() }), protocols: () => listeners.served }),
+    management: managementOf(parts, {
+      facts: () => ({ [START_ID_INFO]: startId, ...listeners.facts() }),
+      protocols: () => listeners.served,
+    }),
   })
   return listeners
 }

@@ -11,7 +11,6 @@ import {
   consumerConnectionJson,
 } from '../../../protocol/body/consumer-connection.ts'
 import { encodeGroupSubscription } from '../../../protocol/body/group-subscription.ts'
-import { WITH_LISTED } from '../../../protocol/model/listed-client.ts'
 import { decodeConsumerStatus, encodeConsumerStatusTable } from '../../../protocol/body/offset-table.ts'
 import { encodeProducerConnection, encodeProducerTable } from '../../../protocol/body/producer-connection.ts'
 import { encodeTopicList } from '../../../protocol/body/topic-list.ts'
@@ -21,6 +20,7 @@ import type { HandlerFamily, Response } from '../../../protocol/frame/request.ts
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../../protocol/frame/response-code.ts'
 import { parseOffsetMessageId } from '../../../protocol/message/message-id.ts'
+import { WITH_LISTED } from '../../../protocol/model/listed-client.ts'
 import type { MessageQueue } from '../../../protocol/model/message-queue.ts'
 import { tableBody } from '../reply/whole-tables.ts'
 import type { ClientChannels } from './client-channels.ts'
