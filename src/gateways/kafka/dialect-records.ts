@@ -1,4 +1,5 @@
 // Keys, values and headers for the tools. Fetches use `RecordContent`, which allocates nothing.
+import { pushAll } from '../../base/lists.ts'
 import { putVarint, VarintReader, varintBytes } from '../../protocol/bytes/varint.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -67,7 +68,8 @@ function mergedHeaders(plain: readonly Header[], extras: RecordExtras): Header[]
   let taken = 0
   for (let left = extras.headerCount; left > 0; left--) {
     const position = Math.max(reader.varint(), taken)
-    headers.push(...plain.slice(taken, position), [String(field()), field()])
+    pushAll(headers, plain.slice(taken, position))
+    headers.push([String(field()), field()])
     taken = position
   }
   return headers.concat(plain.slice(taken))
