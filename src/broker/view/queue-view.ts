@@ -44,8 +44,8 @@ export interface ViewParts {
   readonly transactions: TransactionResults
   /** The offsets before which the scope `topic` has no records. */
   readonly topicStarts: { of(queue: TopicQueue): number }
-  /** Oldest records first. The local log follows the last source. */
-  readonly sources: readonly QueueSource[]
+  /** The sources that each scope reads, oldest records first. The local log follows the last source. */
+  readonly sources: Readonly<Record<RetentionScope, readonly QueueSource[]>>
   readonly blocks: LoadedBlocks
 }
 
@@ -69,9 +69,10 @@ export class QueueView {
 
   /** First offset that can be read. */
   get start(): number {
-    if (this.#scope === 'log') return this.#firstOf('log')
-    const topicStart = this.#fromTopicStart(this.#firstOf('topic'))
-    return this.#scope === 'topic' ? topicStart : Math.min(topicStart, this.#firstOf('log'))
+    const { sources } = this.#parts
+    if (this.#scope === 'log') return this.#firstOf(sources.log)
+    const topicStart = this.#fromTopicStart(this.#firstOf(sources.topic))
+    return this.#scope === 'topic' ? topicStart : Math.min(topicStart, this.#firstOf(sources.log))
   }
 
   /** Offset before which reads end. */
@@ -124,9 +125,16 @@ export class QueueView {
   /**
    * Reads from one source, or from the local log. After the status `loading`, call `into.load` at once, and then
    * read again from `into.nextBeginOffset`.
-   * @param end at most the `maxOffset` of the queue
+   * @param end at most the `maxOffset` of the queue. Default: that of the view
    */
-  read(request: ReadRequest, into: MessageReader, end: number = this.end): ReadStatus {
+  read(request: ReadRequest, into: MessageReader, end?: number): ReadStatus {
+    const { sources, transactions } = this.#parts
+    // most pulls and pops see the queue as the store has it
+    const isPlain = this.#scope === 'log' && sources.log.length === 0 && transactions.isUnused
+    return isPlain ? into.read(this.queue, request, end) : this.#read(request, into, end ?? this.end)
+  }
+
+  #read(request: ReadRequest, into: MessageReader, end: number): ReadStatus {
     const { queue, start } = this
     const { queueOffset } = request
     const range = queueOffset >= start && queueOffset < end ? this.#rangeFrom(queueOffset) : undefined
@@ -178,14 +186,10 @@ export class QueueView {
     return askSource(this.queue, async () => range.source.afterDamage?.(this.queue, range) ?? offset)
   }
 
-  #firstOf(scope: RetentionScope): number {
+  #firstOf(sources: readonly QueueSource[]): number {
     let first = this.queue.localStart
-    for (const source of this.#parts.sources) first = Math.min(first, this.#startOf(source, scope) ?? first)
+    for (const source of sources) first = Math.min(first, source.startOf(this.queue) ?? first)
     return first
-  }
-
-  #startOf(source: QueueSource, scope: ViewScope): number | undefined {
-    return scope === 'log' && source.scope !== 'log' ? undefined : source.startOf(this.queue)
   }
 
   #fromTopicStart(offset: number): number {
@@ -196,8 +200,8 @@ export class QueueView {
   #rangeFrom(from: number): SourceRange | undefined {
     let end = this.queue.localStart
     if (from >= end) return undefined
-    for (const source of this.#parts.sources.toReversed()) {
-      const start = this.#startOf(source, this.#scope) ?? end
+    for (const source of this.#parts.sources[this.#scope === 'log' ? 'log' : 'topic'].toReversed()) {
+      const start = source.startOf(this.queue) ?? end
       if (start <= from) return { source, from, end }
       end = Math.min(end, start)
     }

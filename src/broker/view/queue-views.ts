@@ -5,7 +5,9 @@ import type { QueueSource, RetentionScope } from './queue-source.ts'
 import { type Isolation, QueueView, type ViewParts, type ViewScope } from './queue-view.ts'
 import { RangeReader } from './range-reader.ts'
 
-interface Parts extends Omit<ViewParts, 'blocks'> {
+interface Parts extends Omit<ViewParts, 'blocks' | 'sources'> {
+  /** Oldest records first. */
+  readonly sources: readonly QueueSource[]
   /** The scope of the protocol that uses a group. Undefined if that is open. */
   readonly scopeOf: (group: string) => RetentionScope | undefined
 }
@@ -15,19 +17,20 @@ export class QueueViews {
   readonly ranges: RangeReader
   readonly scopeOf: Parts['scopeOf']
   readonly #parts: ViewParts
-  readonly #sources: QueueSource[]
+  readonly #sources: Record<RetentionScope, QueueSource[]> = { log: [], topic: [] }
 
   constructor({ scopeOf, sources, store, topicStarts, transactions }: Parts) {
     this.ranges = new RangeReader(store)
     this.scopeOf = scopeOf
-    this.#sources = [...sources]
+    for (const source of sources) this.addSource(source)
     const blocks = new LoadedBlocks(store.clock)
     this.#parts = { store, transactions, topicStarts, sources: this.#sources, blocks }
   }
 
   /** Adds a source between the others and the local log. Call it before the broker serves clients. */
   addSource(source: QueueSource): void {
-    this.#sources.push(source)
+    this.#sources.topic.push(source)
+    if (source.scope === 'log') this.#sources.log.push(source)
   }
 
   of(queue: ConsumeQueue, scope: ViewScope = 'log', isolation: Isolation = 'committed'): QueueView {
