@@ -8,7 +8,7 @@ import {
   queueOf,
   readRecords,
   type TestRecord,
-} from '#ternmq/broker/retention/test-kept.ts'
+} from '#ternmq/broker/test-kit/test-kept.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'

@@ -1,4 +1,4 @@
-import type { Filter } from '../offsets/filter-history.ts'
+import type { Filter } from '../filter/filter-history.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** Memory for all groups, in characters. Above it, the oldest entries are removed. */

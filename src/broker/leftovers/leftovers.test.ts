@@ -5,7 +5,7 @@ import { runToEnd } from '../../base/steps.ts'
 import { sqlSubscription } from '../../protocol/model/subscription-data.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import { TestPops } from '../pop/test-pops.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 
 const RETRY = '%RETRY%billing'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
-import { TestPops } from '../pop/test-pops.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 
 /** With the properties that the broker adds, a record has no room for another one. */

@@ -32,7 +32,7 @@ import {
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { QueueTraffic } from '../counts/queue-traffic.ts'
-import type { MessageType } from '../message/message-type.ts'
+import type { MessageType } from '../counts/message-type.ts'
 import { type LargeMetadataTable, NEW_VERSION } from './metadata.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 

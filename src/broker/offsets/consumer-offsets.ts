@@ -21,7 +21,7 @@ import type { SubscriptionData } from '../../protocol/model/subscription-data.ts
 import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Traffic } from '../counts/traffic.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
-import { FilterHistory } from './filter-history.ts'
+import { FilterHistory } from '../filter/filter-history.ts'
 import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'

@@ -6,7 +6,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { TEST_START_MS, testHost } from '../../store/test-kit/test-store.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import { type TestHeld, TestPops } from './test-pops.ts'
+import { type TestHeld, TestPops } from '../test-kit/test-pops.ts'
 
 const INVISIBLE_MS = 1000
 

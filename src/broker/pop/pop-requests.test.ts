@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
 import type { PopWaiter } from './pop-requests.ts'
-import { TestPops } from './test-pops.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 function waiterOf(id: number, told: string[]): PopWaiter {
   return {

@@ -7,7 +7,7 @@ import { encodePopAck, encodePopCheckPoint } from '../../protocol/body/pop-check
 import { TEST_START_MS, testHost } from '../../store/test-kit/test-store.ts'
 import type { PopSettings } from '../pop-settings.ts'
 import { BrokerFixture, TEST_POP_SETTINGS } from '../test-kit/broker-fixture.ts'
-import { TestPops } from './test-pops.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 /** Opens a broker with messages m0, m1, ... in one queue, and a group that pops them. */
 async function setUp(count = 3, options: Parameters<typeof BrokerFixture.open>[0] = {}): Promise<TestPops> {

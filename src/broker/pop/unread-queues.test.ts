@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
 import type { PopRequest } from './pop-request.ts'
-import { TestPops } from './test-pops.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 function setUp(t: TestContext, request: Partial<PopRequest> = {}) {
   const test = BrokerFixture.open({ store: { commitLogFileBytes: 64 * 1024 } })

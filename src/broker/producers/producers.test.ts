@@ -6,12 +6,12 @@ import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
 import { ConsumeProgress } from '../admin/consume-progress.ts'
 import { lagIn } from '../offsets/unread.ts'
-import { TestPops } from '../pop/test-pops.ts'
 import { messagesOf } from '../pull/pulls.ts'
 import { BrokerFixture, type StoreSettings, TEST_START_MS, testHost } from '../test-kit/broker-fixture.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
+import { TEST_TOPIC, type TestBatch, TestProducers } from '../test-kit/test-producers.ts'
 import { QUEUE_PRODUCERS_MAX } from './producer-ledger.ts'
 import { PRODUCER_KEPT_MS } from './producer-queues.ts'
-import { TEST_TOPIC, type TestBatch, TestProducers } from './test-producers.ts'
 
 const QUEUE = { topic: TEST_TOPIC, queueId: 0 }
 const LARGE_FILES = { commitLogFileBytes: 1 << 20, consumeQueueFileBytes: 200_000, index: undefined }

@@ -1,18 +1,13 @@
 import { MqError } from '../../base/errors.ts'
 import type { RecordKind } from '../../protocol/body/kafka-transactions.ts'
-import {
-  markerProperties,
-  type ProducerBatch,
-  sequenceAfter,
-  type TransactionMarker,
-} from '../../protocol/message/producer-mark.ts'
+import { markerProperties, type ProducerBatch, sequenceAfter, type TransactionMarker } from '../../protocol/message/producer-mark.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReadRequest } from '../../store/read/message-reader.ts'
-import { appendOutcome } from '../send/append-promise.ts'
+import { appendOutcome } from '../message/append-promise.ts'
 import type { AbortedRange } from './aborted-ranges.ts'
 import { CommittedFilter } from './committed-filter.ts'
 import { MarkReader } from './mark-reader.ts'

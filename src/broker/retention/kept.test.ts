@@ -6,8 +6,8 @@ import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import { ConsumeProgress } from '../admin/consume-progress.ts'
-import { TestProducers } from '../producers/test-producers.ts'
-import { FILE_BYTES, lastOfKeys, queueOf, readRecords, TestKept, type TestRecord } from './test-kept.ts'
+import { TestProducers } from '../test-kit/test-producers.ts'
+import { FILE_BYTES, lastOfKeys, queueOf, readRecords, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
 const FOREVER = { 'retention.ms': '-1' }

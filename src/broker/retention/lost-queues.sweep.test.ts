@@ -9,7 +9,7 @@ import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import { NOTHING_OPEN } from '../producer-transactions/transaction-state.ts'
 import { encodeSeal, KeptQueue } from './kept-format.ts'
-import { lastOfKeys, queueOf, TestKept, type TestRecord } from './test-kept.ts'
+import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
 const QUEUES = '/store/consumequeue'

@@ -18,7 +18,7 @@ import { DIVERTED_PROPERTIES_BYTES_MAX, type StoredProperties } from '../message
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { appendOutcome } from '../send/append-promise.ts'
+import { appendOutcome } from '../message/append-promise.ts'
 import type { CopyChanges, MessageCopier } from '../send/message-copier.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import { isRedriven } from './redriven-letters.ts'

@@ -22,7 +22,7 @@ import { SPARE_IN_DEAD_LETTER, SPARE_IN_RETRY } from '../message/added-propertie
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
-import { type MessageType, messageTypeOf } from '../message/message-type.ts'
+import { type MessageType, messageTypeOf } from '../counts/message-type.ts'
 import { applyPriority } from '../message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,

@@ -4,7 +4,7 @@ import type { BrokerStats as BrokerStatsItems } from '../../protocol/body/broker
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import { Traffic, type TrafficUnit } from '../counts/traffic.ts'
-import type { MessageType } from '../message/message-type.ts'
+import type { MessageType } from '../counts/message-type.ts'
 import type { Topic, TopicEvent, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'

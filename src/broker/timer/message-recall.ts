@@ -7,7 +7,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { appendOutcome } from '../send/append-promise.ts'
+import { appendOutcome } from '../message/append-promise.ts'
 import type { MessageSender } from '../send/message-sender.ts'
 
 /** Tag and body that RocketMQ uses for messages that recall others. */

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SystemTopic } from '../../protocol/model/names.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
-import { TestTransactions, TX_GROUP } from './test-transactions.ts'
+import { TestTransactions, TX_GROUP } from '../test-kit/test-transactions.ts'
 
 const ROUND_MS = 30_000
 const CHECKS_MAX = 15

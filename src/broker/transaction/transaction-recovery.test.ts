@@ -8,7 +8,7 @@ import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import { readArchive, unpack } from '../../store/test-kit/test-archive.ts'
 import { TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
 import { BrokerFixture, silentChannel } from '../test-kit/broker-fixture.ts'
-import { type Half, TestTransactions, type TransactionCheck } from './test-transactions.ts'
+import { type Half, TestTransactions, type TransactionCheck } from '../test-kit/test-transactions.ts'
 
 const FIXTURES = new URL('../../../test/fixtures/store-5x/', import.meta.url)
 const ROUND_MS = 30_000

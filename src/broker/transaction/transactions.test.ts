@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { decodeMessage, encodeMessage } from '../../protocol/message/message-codec.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
-import { TestTransactions, TX_GROUP } from './test-transactions.ts'
+import { TestTransactions, TX_GROUP } from '../test-kit/test-transactions.ts'
 
 const ROUND_MS = 30_000
 

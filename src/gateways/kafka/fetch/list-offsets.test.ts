@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TestProducers } from '../../../broker/producers/test-producers.ts'
+import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
-import { TestPops } from '../../../broker/pop/test-pops.ts'
+import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { decodeConsumerConnection } from '../../../protocol/body/consumer-connection.ts'
 import { decodeGroupSubscription } from '../../../protocol/body/group-subscription.ts'

@@ -1,9 +1,9 @@
 import type { Clock, Logger, Timer } from '../../base/host.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
+import type { ClientRegistry } from '../clients/client-registry.ts'
+import { ContradictionWatch } from '../clients/contradiction-watch.ts'
 import type { PreviousLockHolders } from '../locks/previous-lock-holders.ts'
 import type { QueueLocks } from '../locks/queue-locks.ts'
-import type { ClientRegistry } from './client-registry.ts'
-import { ContradictionWatch } from './contradiction-watch.ts'
 
 const INTERVAL_MS = 10_000
 

@@ -10,9 +10,9 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
-import type { Metadata } from './metadata.ts'
-import type { SubscriptionGroupTable } from './subscription-group-table.ts'
-import type { TopicTable } from './topic-table.ts'
+import type { Metadata } from '../metadata/metadata.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
 
 /** Name under which slaves get the deleted topics. Their queues are no table of the broker. */
 const DELETED_TOPICS = 'deletedTopics'

@@ -2,7 +2,7 @@ import { allocateAveragely } from '../../protocol/model/allocate-queues.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { ConsumerGroup } from '../clients/consumer-group.ts'
-import type { MessageRequestModes } from '../pop/message-request-modes.ts'
+import type { MessageRequestModes } from './message-request-modes.ts'
 
 /** Returns a group if some of its members pull queues of this topic, which pops must then leave to them. */
 export function groupWithPullers(

@@ -9,8 +9,8 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { PLAIN_PULL, type PullRequest } from '../pull/message-puller.ts'
-import type { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import type { BatchVerdict } from './producer-state.ts'
+import type { BrokerFixture } from './broker-fixture.ts'
+import type { BatchVerdict } from '../producers/producer-state.ts'
 
 export const TEST_TOPIC = 'orders'
 

@@ -10,7 +10,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { RetentionSettings } from '../../store/store-settings.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import type { Broker } from '../broker.ts'
-import { BrokerFixture, TEST_START_MS, testHost, testSettings } from '../test-kit/broker-fixture.ts'
+import { BrokerFixture, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
 
 export const FILE_BYTES = 8192
 

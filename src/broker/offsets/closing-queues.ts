@@ -5,9 +5,9 @@ import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
-import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
-import type { Topic, TopicTable } from './topic-table.ts'
+import type { ConsumerOffsets } from './consumer-offsets.ts'
 
 const LOOK_INTERVAL_MS = 10_000
 

@@ -1,8 +1,8 @@
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../protocol/message/pop-handle.ts'
-import type { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import type { ChangedHandle, HeldMessage } from './pop-acks.ts'
-import type { PopRequest, PopResult } from './pop-request.ts'
+import type { BrokerFixture } from './broker-fixture.ts'
+import type { ChangedHandle, HeldMessage } from '../pop/pop-acks.ts'
+import type { PopRequest, PopResult } from '../pop/pop-request.ts'
 
 /** A popped message that a test holds. */
 export interface TestHeld extends HeldMessage {
