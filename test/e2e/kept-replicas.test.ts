@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { NOTHING_OPEN } from '#ternmq/broker/producer-transactions/transaction-state.ts'
+import { NOTHING_OPEN } from '#ternmq/gateways/kafka/state/transaction-state.ts'
 import {
   lastOfKeys,
   putRecord,

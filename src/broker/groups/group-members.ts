@@ -11,7 +11,7 @@ import type { SubscriptionGroupTable } from '../metadata/subscription-group-tabl
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
-import type { KafkaGroups } from './kafka-groups.ts'
+import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
 
 interface Parts {
   readonly clock: Clock

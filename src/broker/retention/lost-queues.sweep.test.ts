@@ -7,7 +7,7 @@ import { KEPT_TOPIC, PRODUCER_TRANSACTION_TOPIC } from '../../protocol/model/nam
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
-import { NOTHING_OPEN } from '../producer-transactions/transaction-state.ts'
+import { NOTHING_OPEN } from '../../gateways/kafka/state/transaction-state.ts'
 import { encodeSeal, KeptQueue } from './kept-format.ts'
 import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
 

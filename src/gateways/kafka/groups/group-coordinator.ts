@@ -1,6 +1,6 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
-import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../../../broker/groups/kafka-groups.ts'
+import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import type { ClassicGroup, SettledGroup } from './classic-group.ts'
 import {

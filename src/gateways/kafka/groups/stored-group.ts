@@ -1,4 +1,4 @@
-import type { StoredKafkaGroup } from '../../../broker/groups/kafka-groups.ts'
+import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { array, bytes, int32, nullable, string, struct } from '../codec/schema.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'

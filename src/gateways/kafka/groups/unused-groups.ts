@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Timer } from '../../../base/host.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
-import type { StoredKafkaGroup } from '../../../broker/groups/kafka-groups.ts'
+import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 

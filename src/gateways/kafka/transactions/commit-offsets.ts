@@ -1,4 +1,4 @@
-import { offsetKeyOf } from '../../../broker/producer-transactions/transaction-state.ts'
+import { offsetKeyOf } from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'

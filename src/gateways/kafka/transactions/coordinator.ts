@@ -6,7 +6,7 @@ import {
   EPOCH_MAX,
   type ProducerEpoch,
   type TransactionState,
-} from '../../../broker/producer-transactions/transaction-state.ts'
+} from '../state/transaction-state.ts'
 import type { Caller } from '../call.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'

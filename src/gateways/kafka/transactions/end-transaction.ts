@@ -1,7 +1,7 @@
 import {
   NOTHING_OPEN,
   type TransactionState,
-} from '../../../broker/producer-transactions/transaction-state.ts'
+} from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'

@@ -3,7 +3,7 @@ import {
   EPOCH_MAX,
   NOTHING_OPEN,
   type TransactionState,
-} from '../../../broker/producer-transactions/transaction-state.ts'
+} from '../state/transaction-state.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'

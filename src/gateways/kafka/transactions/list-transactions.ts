@@ -1,7 +1,7 @@
 import type {
   TransactionState,
   TransactionStatus,
-} from '../../../broker/producer-transactions/transaction-state.ts'
+} from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'

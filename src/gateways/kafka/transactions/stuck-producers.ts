@@ -1,5 +1,5 @@
 import type { Timer } from '../../../base/host.ts'
-import type { TransactionState } from '../../../broker/producer-transactions/transaction-state.ts'
+import type { TransactionState } from '../state/transaction-state.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'

@@ -5,7 +5,7 @@ import {
   kindOfRecord,
   listHoldingTransactions,
   listKafkaTransactions,
-} from '../../../broker/admin/kafka-transactions.ts'
+} from './kafka-transactions.ts'
 import { messageProgress } from '../../../broker/admin/message-progress.ts'
 import { countDelays, listDelays } from '../../../broker/admin/pending-delays.ts'
 import { listTransactions } from '../../../broker/admin/pending-transactions.ts'

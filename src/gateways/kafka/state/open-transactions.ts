@@ -1,5 +1,5 @@
-import type { Clock, Timer } from '../../base/host.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { Clock, Timer } from '../../../base/host.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
 import type { TransactionState } from './transaction-state.ts'
 

@@ -1,5 +1,5 @@
-import type { Clock, Random } from '../../base/host.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { Clock, Random } from '../../../base/host.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 
 /** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
 const IDS_PER_MS = 1024

@@ -1,9 +1,9 @@
-import { messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
-import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import type { KafkaCommit, KafkaOffsets } from '../offsets/kafka-offsets.ts'
-import type { StateLog } from './state-log.ts'
+import { messageOf } from '../../../base/errors.ts'
+import type { Logger } from '../../../base/host.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import type { ConsumerOffsets } from '../../../broker/offsets/consumer-offsets.ts'
+import type { KafkaCommit, KafkaOffsets } from './kafka-offsets.ts'
+import type { StateLog } from '../../../broker/metadata/state-log.ts'
 import { type LoggedState, offsetKeyOf, type PendingOffset } from './transaction-state.ts'
 
 /** Commits can be taken back for this long. A slave that is further behind keeps offsets that are ahead. */

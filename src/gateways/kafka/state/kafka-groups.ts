@@ -1,7 +1,7 @@
-import { MqError } from '../../base/errors.ts'
-import type { Clock } from '../../base/host.ts'
-import type { ClientRegistry } from '../clients/client-registry.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
+import { MqError } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/host.ts'
+import type { ClientRegistry } from '../../../broker/clients/client-registry.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 
 /** A group that Kafka clients have joined or committed for, as it was when it was last stable or empty. */
 export interface StoredKafkaGroup {

@@ -1,8 +1,8 @@
-import { KeyedTable } from '../metadata/keyed-table.ts'
-import type { StoredTable } from '../metadata/metadata.ts'
-import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
+import { KeyedTable } from './keyed-table.ts'
+import type { StoredTable } from './metadata.ts'
+import { CommittedOffsets, type CommittedOffsetsParts } from '../../gateways/kafka/state/committed-offsets.ts'
 import type { StateLog } from './state-log.ts'
-import { type LoggedState, NOTHING_OPEN, readState, stateJson } from './transaction-state.ts'
+import { type LoggedState, NOTHING_OPEN, readState, stateJson } from '../../gateways/kafka/state/transaction-state.ts'
 
 /**
  * Records that are searched for the last state of an id. One that is further back has no open transaction and

@@ -1,6 +1,6 @@
-import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
-import type { JsonFields } from '../../protocol/json/json-fields.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
+import type { JsonFields } from '../../../protocol/json/json-fields.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
 /** No producer gets this epoch. So the one before it can still be fenced. */
 export const EPOCH_MAX = 32_767

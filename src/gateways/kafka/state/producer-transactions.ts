@@ -1,15 +1,15 @@
-import { MqError, messageOf } from '../../base/errors.ts'
-import type { Timer } from '../../base/host.ts'
-import { highestOf } from '../../base/lists.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { StoredTable } from '../metadata/metadata.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
+import type { Timer } from '../../../base/host.ts'
+import { highestOf } from '../../../base/lists.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import type { StoredTable } from '../../../broker/metadata/metadata.ts'
+import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import type { ProducerIds } from './producer-ids.ts'
-import { StateLog, type StateLogParts } from './state-log.ts'
-import { StateTable, type StateTableParts } from './state-table.ts'
+import { StateLog, type StateLogParts } from '../../../broker/metadata/state-log.ts'
+import { StateTable, type StateTableParts } from '../../../broker/metadata/logged-table.ts'
 import {
   EPOCH_MAX,
   type LoggedState,

@@ -8,7 +8,7 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { type LoggedState, readState, stateJson, type TransactionState } from './transaction-state.ts'
+import { type LoggedState, readState, stateJson, type TransactionState } from '../../gateways/kafka/state/transaction-state.ts'
 
 /** Maximum size of a state with its queues and offsets. */
 const STATE_BYTES_MAX = 1024 * 1024

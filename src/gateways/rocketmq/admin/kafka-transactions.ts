@@ -2,13 +2,13 @@ import type {
   KafkaTransactionList,
   KindOfRecord,
   OpenKafkaTransaction,
-} from '../../protocol/body/kafka-transactions.ts'
-import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { groupAliasOf } from '../../protocol/model/kafka-aliases.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { Broker } from '../broker.ts'
-import type { TransactionState } from '../producer-transactions/transaction-state.ts'
-import type { OpenTransaction } from '../producers/producers.ts'
+} from '../../../protocol/body/kafka-transactions.ts'
+import { RecordScan } from '../../../protocol/message/record-scan.ts'
+import { groupAliasOf } from '../../../protocol/model/kafka-aliases.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import type { Broker } from '../../../broker/broker.ts'
+import type { TransactionState } from '../../kafka/state/transaction-state.ts'
+import type { OpenTransaction } from '../../../broker/producers/producers.ts'
 
 interface Wanted {
   /** A transactional id, or its alias. */

@@ -1,7 +1,7 @@
-import { messageOf } from '../../base/errors.ts'
-import type { Clock, Logger, Timer } from '../../base/host.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { Producers } from '../producers/producers.ts'
+import { messageOf } from '../../../base/errors.ts'
+import type { Clock, Logger, Timer } from '../../../base/host.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import type { Producers } from '../../../broker/producers/producers.ts'
 import type { ProducerEpoch } from './transaction-state.ts'
 
 const RETRY_MS = 1000

@@ -1,4 +1,4 @@
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import { offsetKeyOf, type PendingOffset } from './transaction-state.ts'
 
 /**

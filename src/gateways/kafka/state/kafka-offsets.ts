@@ -1,11 +1,11 @@
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { KafkaGroups } from '../groups/kafka-groups.ts'
-import { KeyedTable } from '../metadata/keyed-table.ts'
-import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
+import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
+import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
+import type { ConsumerOffsets } from '../../../broker/offsets/consumer-offsets.ts'
+import type { OffsetQueries } from '../../../broker/offsets/offset-queries.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { QueueViews } from '../view/queue-views.ts'
-import type { ConsumerOffsets } from './consumer-offsets.ts'
-import type { OffsetQueries } from './offset-queries.ts'
+import type { KafkaGroups } from './kafka-groups.ts'
 
 /** What a Kafka client has committed. */
 export interface KafkaCommit {
