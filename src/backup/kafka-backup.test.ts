@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TEST_TOPIC, TestProducers } from '../broker/producers/test-producers.ts'
+import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
 import { sendSome, TestMachine } from './test-kit/test-backups.ts'
 
 /**

@@ -5,8 +5,8 @@ import { FaultyDisk } from '../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../base/host/simulated/virtual-clock.ts'
 import { subscriptionGroupConfig } from '../protocol/model/subscription-group-config.ts'
 import { DEDUP_KEY } from './dedup/dedup-scope.ts'
-import { TestPops } from './test-kit/test-pops.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from './test-kit/broker-fixture.ts'
+import { TestPops } from './test-kit/test-pops.ts'
 import { TestTransactions } from './test-kit/test-transactions.ts'
 
 const HOUR_MS = 3_600_000

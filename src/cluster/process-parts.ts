@@ -2,7 +2,7 @@ import type { UserCopies } from '../auth/user-copies.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import type { LeaderHistory } from '../broker/audit/leader-history.ts'
-import type { Broker } from '../broker/broker.ts'
+import type { Broker, FeatureFactory } from '../broker/broker.ts'
 import type { BrokerSettings } from '../broker/broker-settings.ts'
 import type { RequestSigner } from '../protocol/frame/signature.ts'
 import type { DirectAddresses } from '../remoting/direct-addresses.ts'
@@ -34,6 +34,8 @@ export interface ProcessParts {
 
 /** Derives what a broker and its store need from the settings of the process. */
 export interface BrokerSetup {
+  /** Those of all protocols. */
+  readonly features: readonly FeatureFactory[]
   /**
    * @param port the one that the broker listens on
    * @throws MqError badSetting

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
-import { TestPops } from '../broker/pop/test-pops.ts'
+import { TestPops } from '../broker/test-kit/test-pops.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
 

@@ -1,7 +1,7 @@
 import { counter, distinct, gauge, type Metric, one, type Samples, SERIES_MAX } from '../base/metric.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { Client } from '../broker/clients/consumer-group.ts'
-import type { MessageType } from '../broker/message/message-type.ts'
+import type { MessageType } from '../broker/counts/message-type.ts'
 import type { Topic, TopicEvent } from '../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../broker/offsets/consumer-offsets.ts'
 import { storedMsAt } from '../broker/offsets/stored-time.ts'

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
+import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { metricsPage } from '#ternmq/monitoring/test-kit/whole-page.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from '../harness/eventually.ts'
@@ -195,7 +196,7 @@ describe('doctor', () => {
       system.broker?.policies.set('orders', new Map([[name, value]]))
     keep('retention.ms', '-1')
     assert.match(await texts(), /deleted in 22 h$/, "RocketMQ's consumers get no kept records")
-    system.broker?.kafkaGroups.noteCommit('g')
+    system.broker?.feature(kafkaState).kafkaGroups.adopt('g')
     assert.equal(await texts(), '')
     keep('cleanup.policy', 'compact')
     assert.equal(await texts(), '')

@@ -4,6 +4,7 @@ import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
 import { OffsetCommit } from '#ternmq/gateways/kafka/groups/offset-commit.ts'
 import { PRODUCE } from '#ternmq/gateways/kafka/produce/produce-api.ts'
+import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { batchOf, produceOf, type TestRecord } from '#ternmq/gateways/kafka/test-kit/test-batches.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import {
@@ -143,7 +144,8 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     }
     assert.equal((await target.side.import(source.side, ['--dry-run'])).messages, 0)
     assert.deepEqual(await target.values(), ['one', 'two', 'three'])
-    const { offset, metadata } = target.side.system.broker?.kafkaOffsets.committed('billing', QUEUE) ?? {}
+    const { offset, metadata } =
+      target.side.system.broker?.feature(kafkaState).kafkaOffsets.committed('billing', QUEUE) ?? {}
     assert.deepEqual([offset, metadata], [2, 'stream time'])
   })
 

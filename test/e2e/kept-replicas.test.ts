@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { NOTHING_OPEN } from '#ternmq/gateways/kafka/state/transaction-state.ts'
 import {
   lastOfKeys,
   putRecord,
@@ -9,6 +8,8 @@ import {
   readRecords,
   type TestRecord,
 } from '#ternmq/broker/test-kit/test-kept.ts'
+import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
+import { NOTHING_OPEN } from '#ternmq/gateways/kafka/state/transaction-state.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import type { System } from '#ternmq/server/system/system.ts'
 import { deleteBelow } from '#ternmq/store/files/delete-below.ts'
@@ -199,7 +200,7 @@ describe('a Kafka transaction whose records have expired', () => {
     const test = await TestSystem.start(t)
     const [master, late] = (await groupOf(t, test, 2)) as [GroupBroker, GroupBroker]
     await master.start(EXPIRING)
-    const { producerTransactions: transactions } = brokerOf(master)
+    const { producerTransactions: transactions } = brokerOf(master).feature(kafkaState)
     createTopics(brokerOf(master))
     const place = { group: 'g', topic: 'state', queueId: 0 }
     const state = {
@@ -223,11 +224,13 @@ describe('a Kafka transaction whose records have expired', () => {
     await until(() => brokerOf(late).store.confirmedEnd === brokerOf(master).store.log.end, {
       withinMs: WAIT_MS_MAX,
     })
-    await until(() => brokerOf(late).producerTransactions.all.has('tx'), { withinMs: WAIT_MS_MAX })
+    await until(() => brokerOf(late).feature(kafkaState).producerTransactions.all.has('tx'), {
+      withinMs: WAIT_MS_MAX,
+    })
     await master.stop()
     const { error, out } = await new TestCli(test).run('broker', 'promote', late.address)
     assert.match(out, /is the master now/, error)
-    assert.equal(brokerOf(late).producerTransactions.all.get('tx')?.status, 'committed')
-    assert.equal(brokerOf(late).kafkaOffsets.committed('g', place)?.offset, 3)
+    assert.equal(brokerOf(late).feature(kafkaState).producerTransactions.all.get('tx')?.status, 'committed')
+    assert.equal(brokerOf(late).feature(kafkaState).kafkaOffsets.committed('g', place)?.offset, 3)
   })
 })

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-kept.ts'
+import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { until } from '../harness/eventually.ts'
@@ -16,7 +17,7 @@ it('commands count kept records for the groups of Kafka clients', async (t) => {
   const cli = new TestCli(test)
   const broker = (): Broker => test.broker ?? assert.fail()
   const commit = (offset: number): void =>
-    broker().kafkaOffsets.commit('kafka', QUEUE, { offset, metadata: '' })
+    broker().feature(kafkaState).kafkaOffsets.commit('kafka', QUEUE, { offset, metadata: '' })
   const put = (value: string): void =>
     void putRecord(broker(), queueOf(broker(), 'events', 1), { key: 'k', value })
   await cli.json('topic', 'create', 'events', '--queues', '2')
@@ -147,7 +148,7 @@ it('a reset moves a Kafka group no further back than its partition begins', asyn
   for (let i = 0; i < 10; i++) putRecord(broker, queueOf(broker, 'events', 1), { key: 'k', value: 'v' })
   await until(() => broker.queries.max(QUEUE) === 10)
   for (const group of ['kafka', 'rocket']) await cli.json('group', 'create', group)
-  broker.kafkaOffsets.commit('kafka', QUEUE, { offset: 10, metadata: '' })
+  broker.feature(kafkaState).kafkaOffsets.commit('kafka', QUEUE, { offset: 10, metadata: '' })
   broker.kept.starts.raise('events', new Map([[1, 4]]))
 
   for (const [group, now, to] of [
@@ -161,7 +162,7 @@ it('a reset moves a Kafka group no further back than its partition begins', asyn
       assert.equal(rows.find(({ queue }) => queue === 1)?.now, now, words.join(' '))
     }
   // Kafka clients may take this group over
-  assert.equal(broker.kafkaOffsets.committed('rocket', QUEUE)?.offset, 4)
+  assert.equal(broker.feature(kafkaState).kafkaOffsets.committed('rocket', QUEUE)?.offset, 4)
   const { error } = await cli.run('offset', 'reset', 'kafka', 'events', '--queue', '1', '--offset', '3')
   assert.match(error, /offset must be from 4 to 10/)
 })

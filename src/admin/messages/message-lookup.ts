@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import { ClientError } from '../../client/client-error.ts'
-import type { RecordKind } from '../../protocol/body/kafka-transactions.ts'
+import type { RecordKind } from '../../protocol/body/record-kind.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { type OffsetMessageId, parseOffsetMessageId } from '../../protocol/message/message-id.ts'

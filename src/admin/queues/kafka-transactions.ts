@@ -1,10 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
-import {
-  decodeKafkaTransactions,
-  decodeKindOfRecord,
-  type KafkaTransactionList,
-  type KindOfRecord,
-} from '../../protocol/body/kafka-transactions.ts'
+import { decodeKafkaTransactions, type KafkaTransactionList } from '../../protocol/body/kafka-transactions.ts'
+import { decodeKindOfRecord, type KindOfRecord } from '../../protocol/body/record-kind.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isLogicalQueue } from '../../protocol/model/queue-mapping.ts'
 import type { Cluster, Fields } from '../cluster/cluster.ts'

@@ -217,10 +217,10 @@ export class ConsumeProgress {
    *   created
    */
   *cloning(source: string, target: string, topic: string | undefined, isOffline: boolean): Steps {
-    const { groups, kafkaGroups, offsetChanges, offsets, producerTransactions, topics } = this.#broker
-    kafkaGroups.refuseChange(target, 'copy offsets to')
+    const { groups, claims, offsetChanges, offsets, features, topics } = this.#broker
+    claims.refuseChange(target, 'copy offsets to')
     groups.forUse(target)
-    if (this.#broker.views.scopeOf(source) === 'topic') kafkaGroups.noteCommit(target)
+    if (claims.scopeOf(source) === 'topic') claims.noteScope(target, 'topic')
     for (const name of topic === undefined ? offsets.topicsOf(source) : [topic]) {
       yield
       const from = offsets.find(source, name)
@@ -230,7 +230,7 @@ export class ConsumeProgress {
       yield* forEachInSteps(from.offsets.keys(), (queueId) => {
         const [before, after] = [to.get(queueId), from.get(queueId)]
         if (after === undefined) return
-        producerTransactions.offsetReplaced(target, { topic: name, queueId })
+        for (const feature of features) feature.offsetReplaced?.(target, { topic: name, queueId })
         if (after !== before) moves.push({ queueId, before, after })
       })
       offsetChanges.note({ kind: 'clone', group: target, topic: name, moves })

@@ -1,38 +1,44 @@
 import { popRetryTopicOf, popRetryTopicV2Of } from '../../protocol/model/names.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import { type AbandonedParts, AbandonedTopics } from '../leftovers/abandoned-topics.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { AnnouncedDeletions } from '../metadata/announced-deletions.ts'
-import type { KafkaOffsets } from '../../gateways/kafka/state/kafka-offsets.ts'
-import type { MessageRequestModes } from '../pop/message-request-modes.ts'
-import type { ProducerTransactions } from '../../gateways/kafka/state/producer-transactions.ts'
+import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
 import type { Replication } from '../replication/replication.ts'
-import type { KeptRecords } from '../retention/kept-records.ts'
-import type { TopicPolicies } from '../retention/topic-policies.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 
 /** The parts of a broker that are used here. */
 interface Broker extends AbandonedParts {
   readonly mappings: QueueMappings
-  readonly policies: TopicPolicies
-  readonly kafkaGroups: KafkaGroups
-  readonly kafkaOffsets: KafkaOffsets
-  readonly producerTransactions: ProducerTransactions
-  readonly kept: KeptRecords
-  readonly requestModes: MessageRequestModes
+  readonly settings: BrokerSettings
+  readonly claims: GroupClaims
+  readonly features: readonly BrokerFeature[]
+  readonly tables: readonly StoredTable[]
   readonly announcedDeletions: AnnouncedDeletions
   readonly replication: Replication | undefined
 }
 
 /** Deletes topics and groups, with all that belongs to them. */
-export class Deletions {
+export class Deletions implements BrokerFeature {
+  readonly tables: readonly StoredTable[]
   readonly abandoned: AbandonedTopics
   readonly #broker: Broker
-  readonly #onGroupDeleted: () => void
 
-  constructor(broker: Broker, onGroupDeleted: () => void) {
+  constructor(broker: Broker) {
     this.abandoned = new AbandonedTopics(broker, (topic, isWanted) => this.deleteTopicSafely(topic, isWanted))
     this.#broker = broker
-    this.#onGroupDeleted = onGroupDeleted
+    this.tables = broker.settings.isRaftMember ? [broker.announcedDeletions] : []
+  }
+
+  start(): void {
+    this.abandoned.isActive = true
+    this.finishAnnounced()
+  }
+
+  /** A feature can be its own table. */
+  get #listeners(): ReadonlySet<DeletionListener> {
+    return new Set([...this.#broker.tables, ...this.#broker.features])
   }
 
   /**
@@ -41,18 +47,14 @@ export class Deletions {
    * @throws MqError noPermission
    */
   deleteTopic(topic: string): void {
-    const { announcedDeletions, mappings, offsets, policies, requestModes, store, topics } = this.#broker
+    const { announcedDeletions, mappings, store, topics } = this.#broker
     for (const name of this.#topicsDeletedWith(topic)) {
       const hadNoTopic = !topics.get(name)
       mappings.delete(name)
       topics.delete(name)
       if (hadNoTopic && store.queues.has(name)) topics.deleteWithQueues(name)
-      policies.delete(name)
-      this.#broker.kept.starts.table.delete(name)
-      requestModes.deleteTopic(name)
-      offsets.deleteTopic(name)
-      this.#broker.kafkaOffsets.topicDeleted(name)
-      announcedDeletions.done(name)
+      for (const listener of this.#listeners) listener.topicDeleted?.(name)
+      announcedDeletions.delete(name)
     }
   }
 
@@ -77,7 +79,7 @@ export class Deletions {
     return replication.committed().then(() => {
       try {
         if (isStillWanted?.() ?? true) this.deleteTopic(topic)
-        else for (const name of names) announcedDeletions.done(name)
+        else for (const name of names) announcedDeletions.delete(name)
       } catch (error) {
         // the other members delete the queues
         replication.failed?.(error)
@@ -89,10 +91,10 @@ export class Deletions {
   /** Deletes the topics that the former leader has announced. */
   finishAnnounced(): void {
     const { announcedDeletions, store } = this.#broker
-    for (const [topic, cancelledFrom] of [...announcedDeletions.topics]) {
+    for (const [topic, cancelledFrom] of [...announcedDeletions.all]) {
       const mayCancel = Number.isFinite(cancelledFrom)
       if (mayCancel && store.queues.allOf(topic).some(({ lastRecordAt }) => lastRecordAt >= cancelledFrom))
-        announcedDeletions.done(topic)
+        announcedDeletions.delete(topic)
       else this.deleteTopic(topic)
     }
   }
@@ -111,22 +113,13 @@ export class Deletions {
   /**
    * Deletes a group, the retry topics that it has read to their end, and optionally its offsets.
    * @returns undefined if it is done already
-   * @throws MqError invalidParameter if it has Kafka members
+   * @throws MqError invalidParameter if a protocol holds it (`GroupClaims`)
    */
   deleteGroup(group: string, isOffsetsToo: boolean): Promise<unknown> | undefined {
-    const { clients, groups, kafkaGroups, kafkaOffsets, offsets, requestModes } = this.#broker
-    kafkaGroups.refuseChange(group, 'delete')
-    kafkaGroups.table.delete(group)
-    groups.delete(group)
-    requestModes.deleteGroup(group)
+    this.#broker.claims.refuseChange(group, 'delete')
+    this.#broker.groups.delete(group)
     const retryTopics = this.abandoned.finishedBy(group)
-    if (isOffsetsToo) {
-      offsets.deleteGroup(group)
-      kafkaOffsets.groupDeleted(group)
-      this.#broker.producerTransactions.groupDeleted(group)
-      clients.lastSubscriptions.forget(group)
-    } else offsets.outdateGroup(group)
-    this.#onGroupDeleted()
+    for (const listener of this.#listeners) listener.groupDeleted?.(group, isOffsetsToo)
     const pending = retryTopics.flatMap((name) => this.abandoned.delete(name) ?? [])
     return pending.length > 0 ? Promise.all(pending) : undefined
   }

@@ -90,7 +90,7 @@ export class OffsetReset {
    * @throws MqError topicNotExist, groupNotExist if it is deleted meanwhile
    */
   *applying(request: ResetRequest, table: OffsetTable): Steps {
-    const { closingQueues, kafkaGroups, offsets, producerTransactions, queries, topics } = this.#broker
+    const { closingQueues, claims, offsets, features, queries, topics } = this.#broker
     const { group, isForced } = request
     const known = topics.require(request.topic)
     this.checkMovable(group)
@@ -101,17 +101,17 @@ export class OffsetReset {
       // the group may have committed since the plan
       if (!isForced && offset >= (this.#current(group, queue) ?? Number.POSITIVE_INFINITY)) return
       offsets.reset(group, queue.topic, queue.queueId, offset)
-      producerTransactions.offsetReplaced(group, queue)
+      for (const feature of features) feature.offsetReplaced?.(group, queue)
       // only the scope `topic` has this offset
       if (offset < queries.min(queue) && offset >= (this.#broker.views.at(queue, 'all')?.start ?? 0))
-        kafkaGroups.noteCommit(group)
+        claims.noteScope(group, 'topic')
     })
     closingQueues.reopen(this.#requireTopic(known))
   }
 
   /** @throws MqError invalidParameter if the group has members that would not follow a reset */
   checkMovable(group: string): void {
-    this.#broker.kafkaGroups.refuseChange(group, 'move')
+    this.#broker.claims.refuseChange(group, 'move')
   }
 
   /** Stores the previous offsets of a reset that the clients perform themselves. */
@@ -130,8 +130,8 @@ export class OffsetReset {
    * @throws MqError notFound, topicNotExist
    */
   *undoing(id: number): Steps<OffsetChange> {
-    const { closingQueues, offsetChanges, offsets, producerTransactions, queries, topics } = this.#broker
-    const change = offsetChanges.find(id)
+    const { closingQueues, offsetChanges, offsets, features, queries, topics } = this.#broker
+    const change = offsetChanges.get(id)
     if (!change) throw new MqError('notFound', `there is no offset change ${id}`)
     const { group, topic } = change
     const known = topics.require(topic)
@@ -146,7 +146,7 @@ export class OffsetReset {
       this.#requireTopic(known)
       if (after === undefined) offsets.forget(group, topic, queueId)
       else offsets.reset(group, topic, queueId, after)
-      producerTransactions.offsetReplaced(group, { topic, queueId })
+      for (const feature of features) feature.offsetReplaced?.(group, { topic, queueId })
     })
     closingQueues.reopen(this.#requireTopic(known))
     return noted

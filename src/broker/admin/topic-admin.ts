@@ -3,7 +3,6 @@ import { forEachInSteps, forPartsInSteps, type Steps } from '../../base/steps.ts
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { TopicOffset, TopicStats } from '../../protocol/body/topic-stats.ts'
 import { alterAttributes, topicAttributeRules } from '../../protocol/model/attributes.ts'
-import { checkedKafkaSetting } from '../../protocol/model/kafka-settings.ts'
 import type { MessageQueue } from '../../protocol/model/message-queue.ts'
 import { isDlqTopic, isRetryTopic, SystemTopic } from '../../protocol/model/names.ts'
 import { isValidPermission } from '../../protocol/model/permission.ts'
@@ -22,6 +21,11 @@ const END_QUEUES_PER_SLICE = 16_384
 
 const UNUSED_QUEUE: TopicOffset = { minOffset: 0, maxOffset: 0, lastUpdateTimestamp: 0 }
 
+export interface TopicChange extends TopicConfig {
+  /** Replaces all settings of its `TopicPolicy`. The caller has checked the values. */
+  readonly policy?: ReadonlyMap<string, string> | undefined
+}
+
 /** Operations of admins on topics (docs/protocol/requests.md#administration). */
 export class TopicAdmin {
   readonly #broker: Broker
@@ -36,7 +40,7 @@ export class TopicAdmin {
    * @param wanted its attributes are changes of the current ones, as `+name` and `-name`
    * @throws MqError invalidParameter
    */
-  *putting(wanted: readonly TopicConfig[]): Steps {
+  *putting(wanted: readonly TopicChange[]): Steps {
     const { policies, topics } = this.#broker
     let reserving: TopicConfig | undefined
     yield* forPartsInSteps(yield* this.checking(wanted), (part) => {
@@ -44,7 +48,7 @@ export class TopicAdmin {
       const changed = part.flatMap((each) => this.#changeOf(each) ?? [])
       // the policies first: a compacted topic must never exist without its own
       for (const each of part) {
-        const settings = this.#kafkaChangeOf(each)
+        const settings = this.#policyChangeOf(each)
         if (settings) policies.set(each.topicName, settings)
       }
       if (changed.length > 0) topics.putAll(changed)
@@ -62,10 +66,10 @@ export class TopicAdmin {
    * @returns the last entry of each name
    * @throws as `putting`
    */
-  *checking(wanted: readonly TopicConfig[]): Steps<TopicConfig[]> {
-    const byName = new Map<string, TopicConfig>()
+  *checking(wanted: readonly TopicChange[]): Steps<TopicChange[]> {
+    const byName = new Map<string, TopicChange>()
     yield* forEachInSteps(wanted, (each) => {
-      const changes = [this.#changeOf(each), this.#kafkaChangeOf(each)]
+      const changes = [this.#changeOf(each), this.#policyChangeOf(each)]
       if (changes.some(Boolean)) this.#broker.topics.checkName(each.topicName)
       byName.set(each.topicName, each)
     })
@@ -207,14 +211,12 @@ export class TopicAdmin {
     return known && !known.isSystem && isSameTopic(config, known.config) ? undefined : config
   }
 
-  /** Returns the new Kafka settings of a topic; undefined if they stay. */
-  #kafkaChangeOf({ kafka, topicName }: TopicConfig): ReadonlyMap<string, string> | undefined {
-    if (!kafka) return undefined
-    const settings = new Map([...kafka].map(([name, value]) => [name, checkedKafkaSetting(name, value)]))
-    return isSameTable(settings, this.#broker.policies.of(topicName).configs) ? undefined : settings
+  /** Returns the new policy of a topic; undefined if it stays. */
+  #policyChangeOf({ policy, topicName }: TopicChange): ReadonlyMap<string, string> | undefined {
+    return policy && !isSameTable(policy, this.#broker.policies.of(topicName).configs) ? policy : undefined
   }
 
-  #configOf({ kafka: _, ...wanted }: TopicConfig, mapping: QueueMapping | undefined): TopicConfig {
+  #configOf({ policy: _, ...wanted }: TopicChange, mapping: QueueMapping | undefined): TopicConfig {
     const { perm, readQueueNums, topicName, writeQueueNums } = wanted
     // a static topic needs the queues of its segments, and may have none on a broker
     const needed = mapping && physicalQueueCount(mapping)

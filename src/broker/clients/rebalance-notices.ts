@@ -1,5 +1,6 @@
-import type { Clock, Timer } from '../../base/host.ts'
+import type { Clock } from '../../base/host.ts'
 import { PacedWork } from '../../base/paced-work.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { ConsumerGroup } from './consumer-group.ts'
 
 /** Groups with at most this many members are notified of each change at once. */
@@ -10,7 +11,6 @@ const PAUSE_MS_PER_MEMBER = 2
 const PAUSE_MS_MAX = 2000
 
 interface Pause {
-  readonly timer: Timer
   hasChanged: boolean
 }
 
@@ -20,13 +20,12 @@ interface Pause {
  * changes during a pause therefore lead to one notice at its end.
  */
 export class RebalanceNotices {
-  readonly #clock: Clock
+  readonly #scope: Scope
   readonly #work: PacedWork
   readonly #pauses = new Map<ConsumerGroup, Pause>()
-  #isStopped = false
 
-  constructor(clock: Clock) {
-    this.#clock = clock
+  constructor(clock: Clock, scope: Scope) {
+    this.#scope = scope
     this.#work = new PacedWork(clock)
   }
 
@@ -40,18 +39,10 @@ export class RebalanceNotices {
     }
     const { connections, name } = group
     for (const { channel } of connections) this.#work.run(() => channel.groupChanged(name))
-    if (connections.length <= FEW_MEMBERS || this.#isStopped) return
+    if (connections.length <= FEW_MEMBERS || this.#scope.isClosed) return
     const pauseMs = Math.min(connections.length * PAUSE_MS_PER_MEMBER, PAUSE_MS_MAX)
-    this.#pauses.set(group, {
-      timer: this.#clock.after(pauseMs, () => this.#paused(group)),
-      hasChanged: false,
-    })
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    for (const { timer } of this.#pauses.values()) timer.cancel()
-    this.#pauses.clear()
+    this.#pauses.set(group, { hasChanged: false })
+    this.#scope.after(pauseMs, () => this.#paused(group))
   }
 
   #paused(group: ConsumerGroup): void {

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Clock, Disk, Logger, Timer } from '../../base/host.ts'
+import type { Clock, Disk, Logger } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
@@ -9,6 +10,7 @@ import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
 import { DedupFiles } from './dedup-files.ts'
@@ -34,12 +36,13 @@ const SWEEP_MS_MAX = 60_000
  * response again. Memory holds a hash and a log offset per key; both are restored at a start.
  * Because hashes can collide, the key is compared with that of the stored message.
  */
-export class Deduplication {
+export class Deduplication implements BrokerFeature {
   /** Messages that were not stored because they repeated an earlier one. */
   repeatedCount = 0
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #turn: Turn
   readonly #log: Logger
   readonly #files: DedupFiles
@@ -56,13 +59,12 @@ export class Deduplication {
   readonly #properties = new PropertyScan()
   /** Monotonic time at which the open segment began. */
   #openedMs = 0
-  #timer: Timer | undefined
-  #isStopped = false
 
   constructor(parts: {
     settings: BrokerSettings
     store: MessageStore
     clock: Clock
+    scope: Scope
     disk: Disk
     turn: Turn
     log: Logger
@@ -70,6 +72,7 @@ export class Deduplication {
     this.#settings = parts.settings
     this.#store = parts.store
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#turn = parts.turn
     this.#log = parts.log
     const dir = `${parts.store.settings.rootDir}/ternmq/dedup`
@@ -96,22 +99,23 @@ export class Deduplication {
     else this.#restore(segments, confirmedEnd)
     this.#openedMs = this.#clock.monoMs()
     this.#evict()
-    this.#arm()
+    this.#scope.every(
+      () => this.#sweepMs(),
+      () => this.#sweep(),
+    )
   }
 
   /**
    * Called instead of `start` at a slave, which copies messages with their keys. When it is the
    * master, its `start` reads their keys from the log.
    */
-  beginCopy(): void {
+  follow(): void {
     if (!this.isOn) return
     this.#files.open()
     this.#files.load(this.#store.confirmedEnd)
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
     if (!this.isOn) return
     try {
       this.#files.writeSync(this.#window.close(this.#store.confirmedEnd, this.#store.time.nowMs()))
@@ -254,15 +258,8 @@ export class Deduplication {
     return begin
   }
 
-  #arm(): void {
-    if (this.#isStopped) return
-    const sweepMs = Math.min(
-      Math.max(this.#settings.dedupWindowMs / (2 * SEGMENTS), SWEEP_MS_MIN),
-      SWEEP_MS_MAX,
-    )
-    this.#timer = this.#clock.after(sweepMs, () => {
-      this.#sweep().finally(() => this.#arm())
-    })
+  #sweepMs(): number {
+    return Math.min(Math.max(this.#settings.dedupWindowMs / (2 * SEGMENTS), SWEEP_MS_MIN), SWEEP_MS_MAX)
   }
 
   async #sweep(): Promise<void> {

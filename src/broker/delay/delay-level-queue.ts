@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -45,6 +46,7 @@ export class DelayLevelQueue implements AppendWaiter {
   readonly level: number
   readonly #store: MessageStore
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #log: Logger
   readonly #copier: MessageCopier
   readonly #counters: BrokerCounters
@@ -68,7 +70,6 @@ export class DelayLevelQueue implements AppendWaiter {
    */
   #waitMs: number | undefined
   #isLoading = false
-  #isStopped = false
   #isBlocked = false
   #willRunAgain = false
   /** Whether the limit of pending copies has been reached. */
@@ -81,6 +82,7 @@ export class DelayLevelQueue implements AppendWaiter {
   constructor(parts: {
     store: MessageStore
     clock: Clock
+    scope: Scope
     log: Logger
     copier: MessageCopier
     counters: BrokerCounters
@@ -93,6 +95,7 @@ export class DelayLevelQueue implements AppendWaiter {
     this.level = parts.level
     this.#store = parts.store
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#log = parts.log
     this.#copier = parts.copier
     this.#counters = parts.counters
@@ -125,7 +128,7 @@ export class DelayLevelQueue implements AppendWaiter {
 
   /** Copies due messages, then sets a timer for the next ones. */
   run(): void {
-    if (this.#isStopped || this.#isLoading || this.#isBlocked) return
+    if (this.#scope.isClosed || this.#isLoading || this.#isBlocked) return
     this.#timer?.cancel()
     this.#timer = undefined
     try {
@@ -133,11 +136,6 @@ export class DelayLevelQueue implements AppendWaiter {
     } catch (error) {
       this.#pause(error)
     }
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
   }
 
   /** Called when a copy is stored or was refused, in the order of the copies. */
@@ -327,18 +325,16 @@ export class DelayLevelQueue implements AppendWaiter {
     )
     this.#isBlocked = true
     this.#timer?.cancel()
-    if (this.#isStopped) return
-    this.#timer = this.#clock.after(RETRY_INTERVAL_MS, () => {
+    this.#timer = this.#scope.after(RETRY_INTERVAL_MS, () => {
       this.#isBlocked = false
       this.run()
     })
   }
 
   #sleep(ms: number): void {
-    if (this.#isStopped) return
     const monoMs = this.#clock.monoMs()
     this.#dueMs = Math.max(monoMs + ms, this.#copiedMs + ARRIVAL_TICK_MS)
     const tickMs = this.#copiedMs + DELIVERY_TICK_MS - monoMs
-    this.#timer = this.#clock.after(Math.min(Math.max(ms, tickMs), SLEEP_MS_MAX), () => this.run())
+    this.#timer = this.#scope.after(Math.min(Math.max(ms, tickMs), SLEEP_MS_MAX), () => this.run())
   }
 }

@@ -1,5 +1,6 @@
-import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
+import type { Scope } from '../../base/scope.ts'
 import {
   type DelayOffsets,
   decodeDelayOffsets,
@@ -12,6 +13,7 @@ import { DATA_VERSION_ZERO, type DataVersion, nextDataVersion } from '../../prot
 import { SystemTopic } from '../../protocol/model/names.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { MetadataTable } from '../metadata/metadata.ts'
 import { forEachCopied } from '../send/copied-records.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
@@ -35,7 +37,8 @@ const SNAPSHOT_BYTES = 16 * 1024 * 1024
  * that are newer than the last snapshot are counted, so nothing is delivered twice. Copies that
  * RocketMQ has made are recognised by their content.
  */
-export class DelaySchedule implements MetadataTable {
+export class DelaySchedule implements MetadataTable, BrokerFeature {
+  readonly tables = [this]
   readonly fileName = 'delayOffset.json'
   readonly journalKind = 'd'
   readonly isVital = false
@@ -43,6 +46,7 @@ export class DelaySchedule implements MetadataTable {
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #store: MessageStore
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #log: Logger
   readonly #arrivals: Arrivals
   readonly #copier: MessageCopier
@@ -56,11 +60,11 @@ export class DelaySchedule implements MetadataTable {
    * such offset.
    */
   #countedEnd: number | undefined = 0
-  #timer: Timer | undefined
 
   constructor(parts: {
     store: MessageStore
     clock: Clock
+    scope: Scope
     log: Logger
     arrivals: Arrivals
     copier: MessageCopier
@@ -69,6 +73,7 @@ export class DelaySchedule implements MetadataTable {
   }) {
     this.#store = parts.store
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#log = parts.log
     this.#arrivals = parts.arrivals
     this.#copier = parts.copier
@@ -90,6 +95,7 @@ export class DelaySchedule implements MetadataTable {
       const levelQueue = new DelayLevelQueue({
         store: this.#store,
         clock: this.#clock,
+        scope: this.#scope,
         log: this.#log,
         copier: this.#copier,
         counters: this.#counters,
@@ -109,11 +115,6 @@ export class DelaySchedule implements MetadataTable {
     this.#armSnapshot()
   }
 
-  stop(): void {
-    this.#timer?.cancel()
-    for (const level of this.#levels) level.stop()
-  }
-
   /** Returns the next entry and the end of each level's queue, by level. A slave knows those of its master. */
   progress(): Map<number, { next: number; end: number }> {
     if (this.#levels.length > 0)
@@ -124,7 +125,7 @@ export class DelaySchedule implements MetadataTable {
   }
 
   /** Returns the log offset of the first message that was not delivered; infinity if there is none. */
-  get waitingFrom(): number {
+  retainFrom(): number {
     const places = this.#levels.flatMap(({ firstRecordAt }) => firstRecordAt ?? [])
     return lowestOf(places)
   }
@@ -161,9 +162,8 @@ export class DelaySchedule implements MetadataTable {
    * start after a crash must read.
    */
   #armSnapshot(): void {
-    this.#timer = this.#clock.after(SNAPSHOT_INTERVAL_MS, () => {
+    this.#scope.every(SNAPSHOT_INTERVAL_MS, () => {
       if (this.#store.confirmedEnd - (this.#countedEnd ?? 0) > SNAPSHOT_BYTES) this.onChange('')
-      this.#armSnapshot()
     })
   }
 

@@ -8,7 +8,9 @@ import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { ExpressionType, type SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { compileSql, EXPRESSION_LENGTH_MAX } from '../../protocol/sql/compiled-sql.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { LargeMetadataTable } from '../metadata/metadata.ts'
+import type { Role } from '../role.ts'
 import { bloomFilterData } from './bloom-filter.ts'
 import {
   type ConsumerFilterData,
@@ -54,13 +56,13 @@ interface Entry {
  * and consumerFilter.json. Filters survive a restart, and are kept for a day after the last
  * consumer of the group has left.
  */
-export class ConsumerFilters implements LargeMetadataTable {
+export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
+  readonly tables = [this]
   readonly fileName = 'consumerFilter.json'
   readonly journalKind = 'f'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined
-  /** Whether the table follows that of a master, where clients are connected. */
-  isCopy = false
+  readonly #role: Role | undefined
   readonly #clock: Clock
   readonly #compiling: PacedWork
   readonly #marking: PacedWork
@@ -70,7 +72,9 @@ export class ConsumerFilters implements LargeMetadataTable {
   #groups = new Map<string, Map<string, Entry>>()
   #length = 0
 
-  constructor(clock: Clock) {
+  /** @param role a slave gets from its master which filters are in use */
+  constructor(clock: Clock, role?: Role) {
+    this.#role = role
     this.#clock = clock
     this.#compiling = new PacedWork(clock)
     this.#marking = new PacedWork(clock)
@@ -241,7 +245,7 @@ export class ConsumerFilters implements LargeMetadataTable {
 
   /** Marks a filter as unused, because no client is connected when the broker starts. */
   #asOfStart(data: ConsumerFilterData): ConsumerFilterData {
-    if (data.deadMs !== 0 || this.isCopy) return data
+    if (data.deadMs !== 0 || this.#role?.isSlave) return data
     return { ...data, deadMs: Math.max(this.#clock.nowMs() - DEAD_BEFORE_START_MS, data.bornMs) }
   }
 

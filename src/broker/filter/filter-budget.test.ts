@@ -4,10 +4,10 @@ import { runToEnd } from '../../base/steps.ts'
 import { tagSubscription } from '../../protocol/model/subscription-data.ts'
 import { parseTagExpression } from '../../protocol/model/tag-expression.ts'
 import { CompiledSql } from '../../protocol/sql/compiled-sql.ts'
-import { TestPops } from '../test-kit/test-pops.ts'
 import { PLAIN_PULL } from '../pull/message-puller.ts'
 import { messagesOf } from '../pull/pulls.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 /** Takes a quarter of the steps of a turn for each message. */
 const HEAVY = `${"b CONTAINS 'x' OR ".repeat(104)}hit = 'yes'`

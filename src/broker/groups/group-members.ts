@@ -1,24 +1,24 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import type { Steps } from '../../base/steps.ts'
+import { type Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { Client } from '../clients/consumer-group.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
 
 interface Parts {
   readonly clock: Clock
   readonly log: Logger
   readonly clients: ClientRegistry
   readonly groups: SubscriptionGroupTable
-  readonly kafkaGroups: KafkaGroups
+  readonly claims: GroupClaims
   readonly retry: MessageRetry
   readonly commitGuard: OffsetCommitGuard
   readonly queries: OffsetQueries
@@ -60,8 +60,8 @@ export class GroupMembers {
    *   groupNotExist, topicNotExist, invalidParameter
    */
   commit(connectionId: number, group: string, queue: TopicQueue, offset: number): void {
-    const { commitGuard, kafkaGroups, queries } = this.#parts
-    kafkaGroups.refuseConsumer(group)
+    const { claims, commitGuard, queries } = this.#parts
+    claims.admit(group)
     if (!commitGuard.allows(group, queue, connectionId, offset)) {
       throw new MqError(
         'noPermission',
@@ -82,11 +82,10 @@ export class GroupMembers {
 
   /** Whether a group may consume. Creates the group and its retry topic if that is allowed. */
   #mayConsume({ groupName, unitMode }: ConsumerData, refusals: MqError[]): boolean {
-    const { groups, kafkaGroups, retry } = this.#parts
+    const { groups, claims, retry } = this.#parts
     if (!groups.get(groupName) && !groups.mayCreate(groupName)) return false
     try {
-      kafkaGroups.refuseConsumer(groupName)
-      retry.retryTopic(groups.forUse(groupName), unitMode)
+      retry.retryTopic(claims.claim(groupName), unitMode)
     } catch (error) {
       // one group must not keep the other groups of the client from consuming
       if (!(error instanceof MqError)) throw error

@@ -40,7 +40,7 @@ export class CommittedRecords {
     const { host, offsets, topics } = this.#broker
     const { config, readQueueNums } = topics.require(topic)
     const slices = new WorkSlices(host.clock)
-    const groups = this.#broker.kafkaOffsets.table.all.size > 0 ? offsets.groupsOf(topic) : []
+    const groups = offsets.metadata?.isEmpty === false ? offsets.groupsOf(topic) : []
     const ranges: CommittedRange[] = []
     for (let queueId = 0; queueId < Math.max(readQueueNums, config.writeQueueNums); queueId++) {
       if (slices.isDue()) await slices.pause()
@@ -103,7 +103,7 @@ export class CommittedRecords {
 
   #metadataOf(queue: TopicQueue, groups: readonly string[]): ReadonlyMap<string, string> | undefined {
     const texts = groups.flatMap((group) => {
-      const text = this.#broker.kafkaOffsets.committed(group, queue)?.metadata
+      const text = this.#broker.offsets.metadata?.committed(group, queue)?.metadata
       return text ? [[group, text] as const] : []
     })
     return texts.length > 0 ? new Map(texts) : undefined

@@ -103,7 +103,7 @@ export class ImportSearch {
    * @throws MqError groupNotExist, topicNotExist, invalidParameter
    */
   async moveGroup(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { clients, kafkaOffsets, offsets, queries, store } = this.#broker
+    const { clients, offsets, queries, store } = this.#broker
     const { group, queueId, topic } = entry
     const queue = store.queues.existing(topic, queueId)
     const offset = queue ? await this.#translated(queue, entry) : 0
@@ -119,7 +119,7 @@ export class ImportSearch {
     }
     if (isBlocked) return 'blocked'
     const { metadata } = entry
-    if (metadata !== undefined && !isConsuming) kafkaOffsets.commit(group, entry, { offset, metadata })
+    if (metadata !== undefined && !isConsuming) offsets.metadata?.commit(group, entry, { offset, metadata })
     return now < offset ? 'moved' : 'same'
   }
 

@@ -1,5 +1,6 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import {
   groupOfTopic,
@@ -21,6 +22,7 @@ import type { QueueViews } from '../view/queue-views.ts'
 /** The parts of a broker that are used here. */
 export interface AbandonedParts {
   readonly host: Host
+  readonly scope: Scope
   readonly store: MessageStore
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
@@ -79,7 +81,7 @@ export class AbandonedTopics {
     const slices = new WorkSlices(host.clock)
     for (const name of await store.queues.folders.listNames(slices)) {
       if (slices.isDue()) await slices.pause()
-      if (!this.isActive) return
+      if (!this.isActive || this.#broker.scope.isClosed) return
       if (!this.#isAbandoned(name) || !store.queues.has(name)) continue
       const queues = this.#queuesOf(name)
       if (!queues?.every((queue) => views.of(queue).start === queue.nextOffset)) continue

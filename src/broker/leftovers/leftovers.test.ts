@@ -5,8 +5,8 @@ import { runToEnd } from '../../base/steps.ts'
 import { sqlSubscription } from '../../protocol/model/subscription-data.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import { TestPops } from '../test-kit/test-pops.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 const RETRY = '%RETRY%billing'
 const POP_RETRY = '%RETRY%billing_orders'
@@ -79,7 +79,7 @@ describe('a deleted group', () => {
     broker.replication = { committed } as typeof broker.replication
     await broker.deletions.deleteGroup('billing', true)
     assert.equal((await test.bodies(RETRY)).length, 1)
-    assert.equal(broker.announcedDeletions.topics.size, 0)
+    assert.equal(broker.announcedDeletions.all.size, 0)
   })
 
   for (const isUsed of [true, false])
@@ -97,7 +97,7 @@ describe('a deleted group', () => {
       for (const line of lines) announcedDeletions.replay(line)
       broker.deletions.finishAnnounced()
       assert.equal(broker.topics.get(RETRY) !== undefined, isUsed)
-      assert.equal(announcedDeletions.topics.size, 0)
+      assert.equal(announcedDeletions.all.size, 0)
     })
 })
 
@@ -112,7 +112,7 @@ describe('a broker', () => {
     const setting = { topic: 'orders', consumerGroup: 'billing', mode: 'POP', popShareQueueNum: 0 } as const
     requestModes.set(setting)
     const lines: string[] = []
-    requestModes.onChange = (line) => lines.push(line)
+    requestModes.table.onChange = (line) => lines.push(line)
     broker.deletions.deleteTopic('orders')
     offsets.of('billing', 'named by a message')
     await clock.advance(1000)
@@ -127,8 +127,8 @@ describe('a broker', () => {
     assert.deepEqual([consumerFilters.all(), pops.order.table.size, broker.stats.watchedCount], [[], 0, 0])
     assert.equal(requestModes.of('orders', 'billing').mode, 'PULL')
     // as a slave does
-    requestModes.replay(JSON.stringify(setting))
-    for (const line of lines) requestModes.replay(line)
+    requestModes.table.replay(JSON.stringify(setting))
+    for (const line of lines) requestModes.table.replay(line)
     assert.equal(requestModes.of('orders', 'billing').mode, 'PULL')
   })
 

@@ -1,10 +1,12 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { isSystemGroup } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { ConsumerFilters } from '../filter/consumer-filters.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
@@ -20,6 +22,7 @@ const ENTRIES_PER_SLICE = 4096
 
 interface Parts {
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly store: MessageStore
   readonly clients: ClientRegistry
@@ -35,38 +38,37 @@ interface Parts {
  * Frees what the broker still has in memory for topics and groups that do not exist
  * (docs/internals/owners.md). It deletes no message and no offset.
  */
-export class Leftovers {
+export class Leftovers implements BrokerFeature {
   readonly #parts: Parts
   #timer: Timer | undefined
   #isSoon = false
-  #isRunning = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    parts.topics.followRemovals(() => this.sweepSoon())
+    parts.topics.followRemovals(() => this.#sweepSoon())
+  }
+
+  follow(): void {
+    this.start()
   }
 
   start(): void {
-    this.#isRunning = true
     this.#arm(INTERVAL_MS)
   }
 
-  stop(): void {
-    this.#isRunning = false
-    this.#timer?.cancel()
+  groupDeleted(): void {
+    this.#sweepSoon()
   }
 
-  /** Called when a topic or group was deleted. */
-  sweepSoon(): void {
-    if (!this.#isSoon) this.#arm(AFTER_DELETION_MS)
+  #sweepSoon(): void {
+    if (this.#timer && !this.#isSoon) this.#arm(AFTER_DELETION_MS)
   }
 
   #arm(delayMs: number): void {
-    if (!this.#isRunning) return
-    const { clock, log } = this.#parts
+    const { log, scope } = this.#parts
     this.#isSoon = delayMs === AFTER_DELETION_MS
     this.#timer?.cancel()
-    this.#timer = clock.after(delayMs, () => {
+    this.#timer = scope.after(delayMs, () => {
       this.#arm(INTERVAL_MS)
       this.#sweep().catch((error) =>
         log.warn({ error: messageOf(error) }, 'could not free the memory of deleted topics; retrying'),
@@ -86,7 +88,7 @@ export class Leftovers {
       if (!topics.get(name) && !topics.isSystem(name)) store.queues.release(name)
       if (slices.isDue()) await slices.pause()
     }
-    if (!this.#isRunning) return
+    if (this.#parts.scope.isClosed) return
     stats.forgetDeleted()
     clients.lastSubscriptions.forgetDeleted((group) => groups.get(group) !== undefined)
     // a copy gets these changes from its master

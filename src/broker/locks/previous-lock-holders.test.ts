@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../base/steps.ts'
 import { prettyFastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { PreviousLockHolders } from './previous-lock-holders.ts'
 import { LOCK_MS_MAX } from './queue-locks.ts'
@@ -17,7 +18,7 @@ function noted(): { holders: PreviousLockHolders; lines: string[] } {
 /** Returns the table after a crash and a restart. */
 function restarted({ content, lines }: { content?: Buffer; lines: readonly string[] }): PreviousLockHolders {
   const holders = new PreviousLockHolders()
-  if (content) holders.load(content)
+  if (content) runToEnd(holders.prepare(content))()
   for (const line of lines) holders.replay(line)
   holders.start(START_MS)
   return holders

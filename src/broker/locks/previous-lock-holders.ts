@@ -1,8 +1,8 @@
-import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
-import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../protocol/json/lazy-json.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
-import type { MetadataTable } from '../metadata/metadata.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { TableCodec } from '../metadata/table-codec.ts'
 import { LOCK_MS_MAX } from './queue-locks.ts'
 
 /**
@@ -14,35 +14,42 @@ interface Holding extends TopicQueue {
   readonly clientId: string
 }
 
+const codec: TableCodec<Holding> = {
+  encodeLine: (_, holding, isDeleted) => JSON.stringify(isDeleted ? { ...holding, clientId: '' } : holding),
+  decodeLine: (text) => {
+    const [key, holding] = readEntry(JsonFields.ofBody(Buffer.from(text), 'queue holder'))
+    return [key, holding.clientId === '' ? undefined : holding]
+  },
+  encodeFile: (entries) => ({ holders: new LazyList(mapped(entries, ([, holding]) => ({ ...holding }))) }),
+  decodeFile: (fields) => fields.readingObjects('holders', readEntry),
+}
+
 /**
  * The clients that held the queues of ordered groups when the broker stopped. As in RocketMQ, locks
  * are lost at a stop, and the first client that requests a queue after the start gets it. But until
  * the former locks would have expired, only their holders may move the group's offset back
  * (`OffsetCommitGuard`). The journal contains changes of holders, not renewals.
  */
-export class PreviousLockHolders implements MetadataTable {
-  readonly fileName = 'queueHolders.json'
-  readonly journalKind = 'h'
-  readonly isVital = false
-  onChange: (text: string) => void = () => undefined
-  /** Current holders by group and queue. Before `start`, those of the previous run. */
-  readonly #holdings = new Map<string, Holding>()
-  /** Holders of the previous run, for queues that have not been locked since the start. */
+export class PreviousLockHolders extends KeyedTable<Holding> {
+  /** Holders of the previous run, for queues that have not been locked since the start. The table has them too. */
   readonly #previous = new Map<string, Holding>()
   #previousGroups: ReadonlySet<string> = new Set()
   #untilMs = 0
 
-  /** The clients that hold queues. */
+  constructor() {
+    super({ fileName: 'queueHolders.json', journalKind: 'h', isVital: false, isAlwaysStored: true, codec })
+  }
+
+  /** The clients that hold queues. Before `start`, those of the previous run. */
   get holdings(): readonly Holding[] {
-    return [...this.#holdings.values()]
+    return [...this.all].flatMap(([key, holding]) => (this.#previous.has(key) ? [] : holding))
   }
 
   /**
    * Called at the start of the broker. Turns the holders of the previous run into previous holders.
    */
   start(nowMs: number): void {
-    for (const [key, holding] of this.#holdings) this.#previous.set(key, holding)
-    this.#holdings.clear()
+    for (const [key, holding] of this.all) this.#previous.set(key, holding)
     this.#previousGroups = new Set([...this.#previous.values()].map(({ group }) => group))
     this.#untilMs = nowMs + LOCK_MS_MAX
   }
@@ -55,6 +62,7 @@ export class PreviousLockHolders implements MetadataTable {
   /** Deletes the previous holders once their locks would have expired. */
   expire(nowMs: number): void {
     if (nowMs <= this.#untilMs || this.#previousGroups.size === 0) return
+    for (const key of this.#previous.keys()) this.entries.delete(key)
     this.#previous.clear()
     this.#previousGroups = new Set()
     this.onChange('')
@@ -65,14 +73,13 @@ export class PreviousLockHolders implements MetadataTable {
     const holding = { group, topic, queueId, clientId }
     const key = keyOf(holding)
     this.#previous.delete(key)
-    this.#holdings.set(key, holding)
-    this.onChange(JSON.stringify(holding))
+    this.set(key, holding)
   }
 
   /** Called when a queue is no longer locked. */
   released(group: string, { queueId, topic }: TopicQueue): void {
-    const holding = { group, topic, queueId, clientId: '' }
-    if (this.#holdings.delete(keyOf(holding))) this.onChange(JSON.stringify(holding))
+    const key = keyOf({ group, topic, queueId })
+    if (!this.#previous.has(key)) this.delete(key)
   }
 
   /** Whether the group has previous holders. */
@@ -87,36 +94,16 @@ export class PreviousLockHolders implements MetadataTable {
   find(group: string, { queueId, topic }: TopicQueue, nowMs: number): string | undefined {
     return nowMs <= this.#untilMs ? this.#previous.get(keyOf({ group, topic, queueId }))?.clientId : undefined
   }
-
-  load(content: JsonBody): void {
-    this.#holdings.clear()
-    for (const holding of JsonFields.ofBody(content, 'queue holders').objects('holders', readHolding))
-      this.#note(holding)
-  }
-
-  replay(text: string): void {
-    this.#note(readHolding(JsonFields.ofBody(Buffer.from(text), 'queue holder')))
-  }
-
-  content(): FastJsonObject {
-    // includes previous holders, in case the broker restarts again soon
-    const holders = [...this.#previous.values(), ...this.#holdings.values()]
-    return { holders: new LazyList(mapped(holders, (holding) => ({ ...holding }))) }
-  }
-
-  #note(holding: Holding): void {
-    if (holding.clientId === '') this.#holdings.delete(keyOf(holding))
-    else this.#holdings.set(keyOf(holding), holding)
-  }
 }
 
-function readHolding(fields: JsonFields): Holding {
-  return {
+function readEntry(fields: JsonFields): [string, Holding] {
+  const holding = {
     group: fields.text('group'),
     topic: fields.text('topic'),
     queueId: fields.integer('queueId'),
     clientId: fields.text('clientId'),
   }
+  return [keyOf(holding), holding]
 }
 
 function keyOf({ group, queueId, topic }: Omit<Holding, 'clientId'>): string {

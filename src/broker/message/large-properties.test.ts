@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
-import { TestPops } from '../test-kit/test-pops.ts'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 
 /** With the properties that the broker adds, a record has no room for another one. */
 const properties = { UNIQ_KEY: 'id', large: 'x'.repeat(32_685) }

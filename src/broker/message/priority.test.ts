@@ -4,8 +4,8 @@ import { runToEnd } from '../../base/steps.ts'
 import { subscriptionGroupConfig } from '../../protocol/model/subscription-group-config.ts'
 import { topicConfig } from '../../protocol/model/topic-config.ts'
 import { GroupAdmin } from '../admin/group-admin.ts'
-import { TestPops } from '../test-kit/test-pops.ts'
 import { BrokerFixture, TEST_POP_SETTINGS } from '../test-kit/broker-fixture.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { IncomingMessage } from './incoming-message.ts'
 
 /** Opens a broker with a topic of four priorities, and sends ten messages of each. */

@@ -1,7 +1,7 @@
 import { javaInteger } from '../../protocol/bytes/java-integer.ts'
 import { PRIORITY_PROPERTY } from '../../protocol/message/message-properties.ts'
-import type { IncomingMessage } from './incoming-message.ts'
 import type { MessageType } from '../counts/message-type.ts'
+import type { IncomingMessage } from './incoming-message.ts'
 import type { StoredProperties } from './stored-properties.ts'
 
 /**

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../base/steps.ts'
 import { prettyFastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { AnnouncedDeletions } from './announced-deletions.ts'
 
@@ -10,18 +11,18 @@ describe('announced deletions', () => {
     table.onChange = (text) => lines.push(text)
     copy.onChange = () => assert.fail()
     table.add(['orders', '-odd', '%RETRY%g+orders'])
-    table.done('orders')
-    table.done('never announced')
+    table.delete('orders')
+    table.delete('never announced')
     assert.equal(lines.length, 4)
     for (const line of lines) copy.replay(line)
-    for (const { topics } of [table, copy]) assert.deepEqual([...topics.keys()], ['-odd', '%RETRY%g+orders'])
+    for (const { all } of [table, copy]) assert.deepEqual([...all.keys()], ['-odd', '%RETRY%g+orders'])
   })
 
   it('replace those of a copy by their content', () => {
     const [table, copy] = [new AnnouncedDeletions(), new AnnouncedDeletions()]
     table.add(['orders'])
     copy.add(['not committed'])
-    copy.load(prettyFastJsonBytes(table.content()))
-    assert.deepEqual([...copy.topics.keys()], ['orders'])
+    runToEnd(copy.prepare(prettyFastJsonBytes(table.content())))()
+    assert.deepEqual([...copy.all.keys()], ['orders'])
   })
 })

@@ -1,88 +1,122 @@
-import type { Steps } from '../../base/steps.ts'
+import type { Feature } from '../../base/release.ts'
+import { forEachInSteps, type Steps } from '../../base/steps.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
-import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { LazyList, mapped } from '../../protocol/json/lazy-json.ts'
 import type { LargeMetadataTable } from './metadata.ts'
+import type { TableCodec } from './table-codec.ts'
 
-/** How a table is stored. See `JournaledTable` for the first three. */
-export interface KeyedForm<Value> {
+/** Finds the topic or group to which an entry belongs. `key`: the key is its name. */
+type Owner<Value, Key> = ((key: Key, value: Value) => string) | (Key extends string ? 'key' : never)
+
+/** Declares a table. `JournaledTable` describes the fields without a comment. */
+export interface TableSpec<Value, Key = string> {
   readonly fileName: string
   readonly journalKind: string
   readonly isVital: boolean
-  /** @throws MqError badBody */
-  read(fields: JsonFields): Value
-  write(value: Value): FastJsonObject
+  readonly isOwn?: boolean
+  readonly logTopic?: string
+  readonly codec: TableCodec<Value, Key>
+  /** A replicated table that TernMQ 0.2.0 lacks needs a feature level: that release would drop the table. */
+  readonly requires?: Feature | undefined
+  /** Whether the table has a file and a copy before its first entry. Default: false. */
+  readonly isAlwaysStored?: boolean
+  /** The entries of a topic are deleted with it. */
+  readonly topicOf?: Owner<Value, Key>
+  /** The entries of a group are deleted with it. */
+  readonly groupOf?: Owner<Value, Key>
 }
 
 /**
- * A table of values by a text. Each change is one line of the journal. A value must not be changed after
- * `set`, because files are written in slices. It has no file before its first entry.
+ * A table of values by a key. Each change is one line of the journal. A value must not be changed after
+ * `set`, because files are written in slices.
  */
-export class KeyedTable<Value> implements LargeMetadataTable {
+export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   readonly fileName: string
   readonly journalKind: string
   readonly isVital: boolean
-  isUnused = true
+  readonly isOwn: boolean
+  readonly logTopic: string | undefined
+  readonly requires: Feature | undefined
+  isUnused: boolean
   onChange: (text: string) => void = () => undefined
+  beforeSet: () => void = () => undefined
   /**
    * Called for changes that come from a file, the journal or another broker.
    * @param key undefined if the whole content was replaced
    */
-  onLoaded: (key: string | undefined) => void = () => undefined
-  readonly #form: KeyedForm<Value>
-  #entries = new Map<string, Value>()
+  onLoaded: (key: Key | undefined) => void = () => undefined
+  /** A change of this map writes no line. */
+  protected entries = new Map<Key, Value>()
+  readonly #spec: TableSpec<Value, Key>
 
-  constructor(form: KeyedForm<Value>) {
-    this.fileName = form.fileName
-    this.journalKind = form.journalKind
-    this.isVital = form.isVital
-    this.#form = form
+  constructor(spec: TableSpec<Value, Key>) {
+    this.fileName = spec.fileName
+    this.journalKind = spec.journalKind
+    this.isVital = spec.isVital
+    this.isOwn = spec.isOwn ?? false
+    this.logTopic = spec.logTopic
+    this.requires = spec.requires
+    this.isUnused = !spec.isAlwaysStored
+    this.#spec = spec
   }
 
-  get all(): ReadonlyMap<string, Value> {
-    return this.#entries
+  get all(): ReadonlyMap<Key, Value> {
+    return this.entries
   }
 
-  get(key: string): Value | undefined {
-    return this.#entries.size === 0 ? undefined : this.#entries.get(key)
+  get(key: Key): Value | undefined {
+    return this.entries.size === 0 ? undefined : this.entries.get(key)
   }
 
-  set(key: string, value: Value): void {
+  /** @throws MqError notSupported below the feature level that the table requires */
+  set(key: Key, value: Value): void {
+    this.beforeSet()
     this.isUnused = false
-    this.#entries.set(key, value)
-    this.onChange(writeFastJson({ key, value: this.#form.write(value) }))
+    this.entries.set(key, value)
+    this.onChange(this.#spec.codec.encodeLine(key, value, false))
   }
 
-  delete(key: string): void {
-    if (this.#entries.delete(key)) this.onChange(writeFastJson({ key }))
+  delete(key: Key): void {
+    const value = this.entries.get(key)
+    if (value === undefined) return
+    this.entries.delete(key)
+    this.onChange(this.#spec.codec.encodeLine(key, value, true))
+  }
+
+  topicDeleted(topic: string): void {
+    this.#deleteOwned(this.#spec.topicOf, topic)
+  }
+
+  groupDeleted(group: string): void {
+    this.#deleteOwned(this.#spec.groupOf, group)
   }
 
   *prepare(content: Buffer): Steps<() => void> {
-    const fields = yield* JsonFields.readingFile(content, this.fileName)
-    const entries = new Map<string, Value>()
-    yield* fields.readingObjects('entries', (entry) =>
-      entries.set(entry.text('key'), this.#form.read(entry.object('value'))),
-    )
+    const decoded = this.#spec.codec.decodeFile(yield* JsonFields.readingFile(content, this.fileName))
+    const entries = new Map<Key, Value>()
+    yield* forEachInSteps('next' in decoded ? yield* decoded : decoded, (entry) => entries.set(...entry))
     return () => {
       this.isUnused = false
-      this.#entries = entries
+      this.entries = entries
       this.onLoaded(undefined)
     }
   }
 
   replay(text: string): void {
-    const fields = JsonFields.ofFile(Buffer.from(text), this.fileName)
-    const key = fields.text('key')
-    const value = fields.optionalObject('value')
+    const [key, value] = this.#spec.codec.decodeLine(text)
     this.isUnused = false
-    if (value) this.#entries.set(key, this.#form.read(value))
-    else this.#entries.delete(key)
+    if (value === undefined) this.entries.delete(key)
+    else this.entries.set(key, value)
     this.onLoaded(key)
   }
 
   content(): FastJsonObject {
-    const entries = mapped([...this.#entries], ([key, value]) => ({ key, value: this.#form.write(value) }))
-    return { entries: new LazyList(entries) }
+    return this.#spec.codec.encodeFile([...this.entries])
+  }
+
+  #deleteOwned(owner: Owner<Value, Key> | undefined, name: string): void {
+    if (typeof owner === 'function') {
+      for (const [key, value] of this.entries) if (owner(key, value) === name) this.delete(key)
+    } else if (owner) this.delete(name as Key)
   }
 }

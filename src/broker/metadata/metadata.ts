@@ -1,6 +1,7 @@
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Host, Timer } from '../../base/host.ts'
 import { copiedString } from '../../base/own-memory.ts'
+import type { Feature } from '../../base/release.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
@@ -11,8 +12,14 @@ import { encodeLine, MetadataJournal } from './metadata-journal.ts'
 import { type FiledTable, TableFiles } from './table-files.ts'
 import { type LargeTable, prepareLoad, type SmallTable } from './table-load.ts'
 
+/** Is called at a master or leader. Replicas get the resulting changes of its tables. */
+export interface DeletionListener {
+  topicDeleted?(topic: string): void
+  groupDeleted?(group: string, isOffsetsToo: boolean): void
+}
+
 /** A table of the broker that is stored in one of RocketMQ's JSON files and in the journal. */
-interface JournaledTable extends FiledTable {
+interface JournaledTable extends FiledTable, DeletionListener {
   /** First letter of its lines in the journal. */
   readonly journalKind: string
   /**
@@ -24,6 +31,12 @@ interface JournaledTable extends FiledTable {
   readonly isOwn?: boolean
   /** Whether the table has never had content, and needs neither a file nor a copy. */
   readonly isUnused?: boolean
+  /** The topic whose records the table summarizes. The store looks for lost files of its queues. */
+  readonly logTopic?: string | undefined
+  /** The feature level that replicas need for it. */
+  readonly requires?: Feature | undefined
+  /** Called before the table gets an entry. It throws below that level. Set by `Metadata.add`. */
+  beforeSet?: () => void
   /** Version of the table, if it has one. A slave takes over that of its master. */
   dataVersion?: DataVersion
   /** Applies a line of the journal, without its first letter. */
@@ -62,6 +75,11 @@ const LOG_WAIT_MS_MAX = 5000
  */
 const LineKind = { VERSION: '#', CONTENT: '=' } as const
 
+/** `TableCopies` uses z. */
+const JOURNAL_KIND = /^[0-9A-Za-y]$/
+
+const FILE_NAME = /^[\w-]+\.json$/
+
 /** Folder of RocketMQ's tables, below the root of the store. */
 const CONFIG_DIR = 'config'
 
@@ -75,8 +93,9 @@ export class Metadata {
   readonly #host: Host
   readonly #rootDir: string
   readonly #dir: string
-  readonly #tables: readonly StoredTable[]
-  readonly #copied: readonly StoredTable[]
+  readonly #tables: StoredTable[] = []
+  readonly #copied: StoredTable[] = []
+  readonly #useFeature: ((feature: Feature) => void) | undefined
   readonly #journal: MetadataJournal
   readonly #files: TableFiles
   readonly #syncLog: () => Promise<unknown>
@@ -102,17 +121,18 @@ export class Metadata {
     host: Host
     turn: Turn
     store: { readonly rootDir: string; readonly flushDiskType: FlushDiskType }
-    tables: readonly StoredTable[]
+    tables?: readonly StoredTable[]
+    useFeature?: (feature: Feature) => void
     syncLog?: () => Promise<unknown>
   }) {
-    const { host, turn, store, tables } = parts
+    const { host, turn, store, tables = [] } = parts
     this.#syncLog = parts.syncLog ?? (() => Promise.resolve())
     this.#host = host
     this.#rootDir = store.rootDir
     this.#dir = `${store.rootDir}/${CONFIG_DIR}`
     this.#files = new TableFiles(host, this.#dir)
-    this.#tables = tables
-    this.#copied = tables.filter(({ isOwn }) => !isOwn)
+    this.#useFeature = parts.useFeature
+    for (const table of tables) this.add(table)
     this.#journal = new MetadataJournal({
       disk: host.disk,
       dir: `${store.rootDir}/ternmq/journal`,
@@ -127,6 +147,32 @@ export class Metadata {
         if (isInDoubt) void this.fold()
       },
     })
+  }
+
+  get tables(): readonly StoredTable[] {
+    return this.#tables
+  }
+
+  /**
+   * Adds a table before `opening`.
+   * @throws MqError internal if its file name or journal key is invalid or taken
+   */
+  add(table: StoredTable): void {
+    const { fileName, journalKind, requires } = table
+    const refuse = (reason: string): never => {
+      throw new MqError('internal', `cannot register table ${fileName}: ${reason}`)
+    }
+    if (!FILE_NAME.test(fileName)) refuse('its name must have the form NAME.json')
+    if (!JOURNAL_KIND.test(journalKind))
+      refuse(`its journal key must be a digit or a letter other than z, got "${journalKind}"`)
+    // some file systems ignore the case
+    if (this.#tables.some((each) => each.fileName.toLowerCase() === fileName.toLowerCase()))
+      refuse('another table has this name')
+    const other = this.#tableOf(journalKind)
+    if (other) refuse(`its journal key "${journalKind}" belongs to ${other.fileName}`)
+    if (requires) table.beforeSet = () => this.#useFeature?.(requires)
+    this.#tables.push(table)
+    if (!table.isOwn) this.#copied.push(table)
   }
 
   /**
@@ -146,6 +192,11 @@ export class Metadata {
       yield
     }
     if (lines > 0) this.#host.log.info({ lines }, 'metadata journal replayed')
+    if (replayed.has(undefined))
+      this.#host.log.warn(
+        {},
+        'the metadata journal has changes of a table that this broker does not have; dropping them',
+      )
     const outdated = lines > 0 ? yield* this.#encodeOutdated(replayed) : []
     // no more steps: if they were given up, the new journal would stay open
     const number = this.#journal.begin()

@@ -1,47 +1,58 @@
-import { MqError, messageOf } from '../../base/errors.ts'
-import type { Clock, Logger, Timer } from '../../base/host.ts'
+import { messageOf } from '../../base/errors.ts'
+import type { Host, Timer } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { writeFastJson } from '../../protocol/json/fastjson-writer.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
-import { PRODUCER_TRANSACTION_TOPIC } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { type LoggedState, readState, stateJson, type TransactionState } from '../../gateways/kafka/state/transaction-state.ts'
-
-/** Maximum size of a state with its queues and offsets. */
-const STATE_BYTES_MAX = 1024 * 1024
+import type { ValueCodec } from './table-codec.ts'
 
 /** Interval at which a record is looked for whose sync is late. */
 const POLL_MS = 100
 
+/** A value with the queue offset of its record. */
+export type Logged<Value> = Value & { readonly at: number }
+
+/** The parts of a broker that are used here. */
 export interface StateLogParts {
+  readonly host: Host
+  readonly scope: Scope
   readonly store: MessageStore
-  readonly clock: Clock
-  readonly log: Logger
-  readonly storeHost: Buffer
+  readonly sender: { readonly storeHost: Buffer }
   readonly addWork: (callback: () => void) => void
 }
 
-interface Appended {
-  readonly state: TransactionState
+export interface StateLogSpec<Value> extends ValueCodec<Value> {
+  /** A system topic (`rmq_sys_...`) that has no other records. */
+  readonly topic: string
+  /** Throws to refuse a record of this size. */
+  checkSize?(value: Value, bytes: number): void
+  /** Whether the record lets log files expire. A full disk accepts such a record. */
+  isEnding?(value: Value): boolean
+}
+
+interface Appended<Value> {
+  readonly state: Value
   readonly resolve: (outcome: AppendOutcome) => void
   at: number
   outcome: AppendOutcome | undefined
 }
 
-/** The queue that has a record for each change of a transactional id. Its body is the whole state, as JSON. */
-export class StateLog {
+/** The queue that has a record for each change of a `LoggedTable`. Its body is the whole value, as JSON. */
+export class StateLog<Value> {
+  readonly #spec: StateLogSpec<Value>
   readonly #parts: StateLogParts
-  readonly #onStored: (state: LoggedState) => void
-  #appended: Appended[] = []
+  readonly #onStored: (state: Logged<Value>) => void
+  #appended: Appended<Value>[] = []
   #timer: Timer | undefined
-  #isStopped = false
 
   /** @param onStored called for each new record, in their order, when it is as durable as a message that may be read */
-  constructor(parts: StateLogParts, onStored: (state: LoggedState) => void) {
+  constructor(parts: StateLogParts, spec: StateLogSpec<Value>, onStored: (state: Logged<Value>) => void) {
     this.#parts = parts
+    this.#spec = spec
     this.#onStored = onStored
   }
 
@@ -64,23 +75,25 @@ export class StateLog {
    * @param logOffset none of them is after it in the log
    */
   skipExpired(next: number, logOffset: number): void {
-    const { log, store } = this.#parts
+    const { host, store } = this.#parts
+    const { topic } = this.#spec
     if (next === 0 || this.end > 0 || logOffset >= store.log.minOffset) return
-    const ends = [{ topic: PRODUCER_TRANSACTION_TOPIC, queueId: 0, end: next }]
+    const ends = [{ topic, queueId: 0, end: next }]
     store.expiredQueues
       .continueAt(ends)
       .catch((error) =>
-        log.warn({ error: messageOf(error) }, 'could not save the end of the queue of Kafka transactions'),
+        host.log.warn({ topic, error: messageOf(error) }, 'could not save the end of an expired queue'),
       )
   }
 
   /** Undefined if the record is damaged or has expired. */
-  read(at: number): LoggedState | undefined {
+  read(at: number): Logged<Value> | undefined {
     const queue = this.#queue
     const bytes = queue && this.#parts.store.recordOf(queue, at)
     const record = new RecordScan()
     if (!bytes || record.read(bytes, 0, bytes.length, ownOffsetOf(bytes)) !== 'message') return undefined
-    return readState(JsonFields.ofFile(bytes.subarray(record.bodyAt, record.bodyEnd), 'transaction'), at)
+    const fields = JsonFields.ofFile(bytes.subarray(record.bodyAt, record.bodyEnd), this.#spec.topic)
+    return { ...this.#spec.read(fields), at }
   }
 
   /**
@@ -88,48 +101,37 @@ export class StateLog {
    * @returns resolves after `onStored`, or with `notWritable` if the record was removed
    * @throws MqError messageIllegal, notWritable, notMaster, busy
    */
-  append(state: TransactionState): Promise<AppendOutcome> {
-    const { addWork, clock, store, storeHost } = this.#parts
-    const topic = store.topic(PRODUCER_TRANSACTION_TOPIC)
+  append(state: Value): Promise<AppendOutcome> {
+    const { addWork, host, sender, store } = this.#parts
+    const topic = store.topic(this.#spec.topic)
     const draft = new MessageDraft()
     draft.queue = store.queues.queue(topic, 0)
     draft.topic = topic.topicBytes
-    draft.bornTimestampMs = clock.nowMs()
-    draft.bornHost = storeHost
-    draft.storeHost = storeHost
-    draft.body = Buffer.from(writeFastJson(stateJson(state)))
+    draft.bornTimestampMs = host.clock.nowMs()
+    draft.bornHost = sender.storeHost
+    draft.storeHost = sender.storeHost
+    draft.body = Buffer.from(writeFastJson(this.#spec.write(state)))
     draft.bodyEnd = draft.body.length
-    if (state.status === 'open' && draft.bodyEnd > STATE_BYTES_MAX)
-      throw new MqError(
-        'messageIllegal',
-        'the transaction has too many partitions and offsets: commit it earlier',
-      )
-    let resolve: Appended['resolve'] = () => undefined
+    this.#spec.checkSize?.(state, draft.bodyEnd)
+    let resolve: Appended<Value>['resolve'] = () => undefined
     const promise = new Promise<AppendOutcome>((given) => {
       resolve = given
     })
-    const appended: Appended = { state, resolve, at: 0, outcome: undefined }
+    const appended: Appended<Value> = { state, resolve, at: 0, outcome: undefined }
     const noteOutcome = (outcome: AppendOutcome): void => {
       appended.outcome = outcome
       addWork(this.#passOn)
     }
     const waiter = { appended: noteOutcome }
-    // an open transaction holds up consumers, and the records that would free a full disk
-    if (state.status === 'committed' || state.status === 'aborted') store.appendEnding(draft, waiter)
+    if (this.#spec.isEnding?.(state)) store.appendEnding(draft, waiter)
     else store.append(draft, waiter, 0)
     appended.at = draft.queueOffset
     this.#appended.push(appended)
     return promise
   }
 
-  /** The next start reads the records that are still on their way. */
-  stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
-  }
-
   get #queue(): ConsumeQueue | undefined {
-    return this.#parts.store.queues.existing(PRODUCER_TRANSACTION_TOPIC, 0)
+    return this.#parts.store.queues.existing(this.#spec.topic, 0)
   }
 
   readonly #passOn = (): void => {
@@ -139,7 +141,8 @@ export class StateLog {
     for (const appended of all) {
       const { at, outcome, resolve, state } = appended
       if (outcome === 'notWritable') resolve(outcome)
-      else if (this.#isStopped) resolve('flushTimeout')
+      // the next start reads the records that are still on their way
+      else if (this.#parts.scope.isClosed) resolve('flushTimeout')
       else if (outcome === undefined || at >= end) this.#appended.push(appended)
       else {
         this.#onStored({ ...state, at })
@@ -149,6 +152,6 @@ export class StateLog {
     // the store does not report the end of a sync that it has reported as late
     if (this.#appended[0]?.outcome === undefined) return
     this.#timer?.cancel()
-    this.#timer = this.#parts.clock.after(POLL_MS, this.#passOn)
+    this.#timer = this.#parts.scope.after(POLL_MS, this.#passOn)
   }
 }

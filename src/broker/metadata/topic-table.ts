@@ -31,8 +31,9 @@ import {
 } from '../../protocol/model/topic-config.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { MessageType } from '../counts/message-type.ts'
+import { QueueTraffic } from '../counts/queue-traffic.ts'
+import type { Role } from '../role.ts'
 import { type LargeMetadataTable, NEW_VERSION } from './metadata.ts'
 import { planReplacement, type TopicReplacement } from './topic-replacement.ts'
 
@@ -83,8 +84,7 @@ export class TopicTable implements LargeMetadataTable {
    */
   onQueuesReduced: (topic: Topic, before: number) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
-  /** Whether the table follows that of a master while the broker runs. */
-  isCopy = false
+  readonly #role: Role
   readonly #settings: BrokerSettings
   readonly #store: TopicStore
   readonly #clock: Clock
@@ -97,10 +97,16 @@ export class TopicTable implements LargeMetadataTable {
   readonly #autoCreated = new Set<string>()
   #isFound = false
 
-  constructor(settings: BrokerSettings, store: TopicStore, clock: Clock) {
+  constructor(settings: BrokerSettings, role: Role, store: TopicStore, clock: Clock) {
+    this.#role = role
     this.#settings = settings
     this.#store = store
     this.#clock = clock
+  }
+
+  /** Whether the table follows that of a master. */
+  get isCopy(): boolean {
+    return this.#role.isSlave
   }
 
   /** Calls `callback` after each change with the created or changed topics. */

@@ -1,10 +1,12 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { ConsumerOffsets } from './consumer-offsets.ts'
@@ -17,6 +19,7 @@ const TOPICS_PER_SLICE = 64
 interface ClosingQueuesParts {
   readonly clients: ClientRegistry
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly offsets: ConsumerOffsets
   readonly views: QueueViews
@@ -31,16 +34,14 @@ interface ClosingQueuesParts {
  * closed when at least one group has read it and all groups with offsets in it are at its end, or
  * when its messages have expired and none is kept.
  */
-export class ClosingQueues {
+export class ClosingQueues implements BrokerFeature {
   readonly #parts: ClosingQueuesParts
   /**
    * Topics with more open queues than configured, and topics with more write queues than read
    * queues.
    */
   readonly #watched = new Set<Topic>()
-  #timer: Timer | undefined
   #hasFailed = false
-  #isStopped = false
 
   constructor(parts: ClosingQueuesParts) {
     this.#parts = parts
@@ -50,12 +51,7 @@ export class ClosingQueues {
   start(): void {
     this.#parts.topics.onQueuesReduced = (topic, before) => this.#update(topic, before, before)
     this.#search()
-    this.#arm()
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#parts.scope.every(LOOK_INTERVAL_MS, () => this.#look())
   }
 
   /**
@@ -102,27 +98,20 @@ export class ClosingQueues {
       if (topic.isSystem || topic.isDeleted || !there.has(topic.name)) continue
       unlessUnreadable(() => this.reopen(topic))
       if (slices.isDue()) await slices.pause()
-      if (this.#isStopped) return
+      if (this.#parts.scope.isClosed) return
     }
   }
 
-  #arm(): void {
-    this.#timer = this.#parts.clock.after(LOOK_INTERVAL_MS, () => {
-      if (this.#hasFailed) this.#search()
-      void this.#look()
-    })
-  }
-
   async #look(): Promise<void> {
+    if (this.#hasFailed) this.#search()
     const slices = new WorkSlices(this.#parts.clock, TOPICS_PER_SLICE)
     for (const topic of this.#watched) {
       const before = topic.readQueueNums
       unlessUnreadable(() => this.#update(topic, before, before))
       if (topic.readQueueNums !== before && !topic.isDeleted) this.#parts.topics.notifyQueuesChanged(topic)
       if (slices.isDue()) await slices.pause()
-      if (this.#isStopped) return
+      if (this.#parts.scope.isClosed) return
     }
-    this.#arm()
   }
 
   /**

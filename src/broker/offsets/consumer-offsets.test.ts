@@ -114,11 +114,11 @@ class OffsetsRun {
         return
       }
       case 'deleteGroup':
-        this.#offsets.deleteGroup(each.group)
+        this.#offsets.groupDeleted(each.group, true)
         this.#expected.forgetWhere((key) => key.startsWith(`${each.group} `))
         return
       case 'deleteTopic':
-        this.#offsets.deleteTopic(each.topic)
+        this.#offsets.topicDeleted(each.topic)
         this.#expected.forgetWhere((key) => key.split(' ')[1] === each.topic)
         return
       case 'turn':
@@ -201,7 +201,7 @@ describe('the content of ConsumerOffsets', () => {
     offsets.reset('audit', 'orders', 2, 8)
     offsets.of('new', 'orders').commit(0, 1)
     assert.match(prettyFastJsonBytes(offsets.content()).toString(), /"orders@billing":\{0:6/)
-    offsets.deleteTopic('orders')
+    offsets.topicDeleted('orders')
     assert.equal(prettyFastJsonBytes(content).toString(), before)
     assert.deepEqual([offsets.groupsOf('orders'), offsets.topicsOf('billing')], [[], []])
   })

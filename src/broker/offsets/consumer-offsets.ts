@@ -20,8 +20,9 @@ import {
 import type { SubscriptionData } from '../../protocol/model/subscription-data.ts'
 import { QueueTraffic } from '../counts/queue-traffic.ts'
 import type { Traffic } from '../counts/traffic.ts'
-import type { LargeMetadataTable } from '../metadata/metadata.ts'
 import { FilterHistory } from '../filter/filter-history.ts'
+import type { LargeMetadataTable } from '../metadata/metadata.ts'
+import type { OffsetMetadata } from './offset-metadata.ts'
 import { QueueActivity } from './queue-activity.ts'
 import { ResetCounts } from './reset-counts.ts'
 import { StateIndex } from './state-index.ts'
@@ -191,6 +192,8 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly fileName = 'consumerOffset.json'
   readonly journalKind = 'o'
   readonly isVital = false
+  /** Set by a protocol whose commits have a text. */
+  metadata: OffsetMetadata | undefined
   onChange: (text: string) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #clock: Clock
@@ -267,17 +270,13 @@ export class ConsumerOffsets implements LargeMetadataTable {
     this.#changed(`-${key}`)
   }
 
-  deleteGroup(group: string): void {
-    for (const offsets of [...this.#byGroup.of(group)]) this.delete(offsets)
-    this.outdateGroup(group)
-  }
-
-  /** Drops what a group has committed at slaves until now, which would create it again. */
-  outdateGroup(group: string): void {
+  groupDeleted(group: string, isOffsetsToo: boolean): void {
+    if (isOffsetsToo) for (const offsets of [...this.#byGroup.of(group)]) this.delete(offsets)
+    // drops what the group has committed at slaves until now, which would create it again
     this.#countDeletion(keyOf('', group))
   }
 
-  deleteTopic(topic: string): void {
+  topicDeleted(topic: string): void {
     for (const offsets of [...this.#byTopic.of(topic)]) this.delete(offsets)
     this.#countDeletion(keyOf(topic, ''))
   }

@@ -1,69 +1,63 @@
 import type { Clock } from '../../base/host.ts'
+import { highestOf } from '../../base/lists.ts'
 import {
   decodeOffsetChange,
   decodeOffsetChanges,
   type OffsetChange,
   offsetChangesJson,
 } from '../../protocol/body/offset-moves.ts'
-import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
-import type { JsonBody } from '../../protocol/json/json-fields.ts'
-import type { MetadataTable } from '../metadata/metadata.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { TableCodec } from '../metadata/table-codec.ts'
 
 /** Maximum number of changes. The oldest are deleted first. */
 const CHANGES_MAX = 200
+
+const codec: TableCodec<OffsetChange, number> = {
+  encodeLine: (_, change) => JSON.stringify(change),
+  decodeLine: (text) => {
+    const change = decodeOffsetChange(Buffer.from(text))
+    return [change.id, change]
+  },
+  encodeFile: (entries) => offsetChangesJson(entries.map(([, change]) => change)),
+  decodeFile: (fields) => decodeOffsetChanges(fields).map((change) => [change.id, change] as const),
+}
 
 /**
  * Offset changes made by admins, with the previous offsets, so that each change can be undone. A
  * change is written to the journal in the same turn, before the response is sent, so that no
  * confirmed change is lost if the broker is killed.
  */
-export class OffsetChanges implements MetadataTable {
-  readonly fileName = 'offsetChanges.json'
-  readonly journalKind = 'u'
-  readonly isVital = false
-  onChange: (text: string) => void = () => undefined
+export class OffsetChanges extends KeyedTable<OffsetChange, number> {
   readonly #clock: Clock
-  /** Oldest first. */
-  #changes: OffsetChange[] = []
 
   constructor(clock: Clock) {
+    super({ fileName: 'offsetChanges.json', journalKind: 'u', isVital: false, isAlwaysStored: true, codec })
     this.#clock = clock
+    this.onLoaded = () => this.#trim()
   }
 
   /** Returns the changes, newest first. */
   list(): OffsetChange[] {
-    return this.#changes.toReversed()
-  }
-
-  find(id: number): OffsetChange | undefined {
-    return this.#changes.find((change) => change.id === id)
+    return [...this.all.values()].reverse()
   }
 
   /** Adds a change. Changes that move no offset are not stored. */
   note(made: Omit<OffsetChange, 'id' | 'timestampMs'>): OffsetChange {
-    const id = (this.#changes.at(-1)?.id ?? 0) + 1
+    const id = this.#lastId + 1
     const change = { id, timestampMs: this.#clock.nowMs(), ...made }
     if (made.moves.length === 0) return change
-    this.#add(change)
-    this.onChange(JSON.stringify(change))
+    this.set(id, change)
+    this.#trim()
     return change
   }
 
-  load(content: JsonBody): void {
-    this.#changes = decodeOffsetChanges(content)
+  get #lastId(): number {
+    return highestOf([...this.all.keys()], 0)
   }
 
-  replay(text: string): void {
-    const change = decodeOffsetChange(Buffer.from(text))
-    if (change.id > (this.#changes.at(-1)?.id ?? 0)) this.#add(change)
-  }
-
-  content(): FastJsonObject {
-    return offsetChangesJson([...this.#changes])
-  }
-
-  #add(change: OffsetChange): void {
-    this.#changes.push(change)
-    if (this.#changes.length > CHANGES_MAX) this.#changes.shift()
+  /** Each replica does this itself: the journal has no line for a deletion. */
+  #trim(): void {
+    const lastId = this.#lastId
+    for (const id of this.all.keys()) if (id <= lastId - CHANGES_MAX) this.entries.delete(id)
   }
 }

@@ -1,11 +1,21 @@
+import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
-import type { Steps } from '../../base/steps.ts'
+import type { Scope } from '../../base/scope.ts'
+import { runToEnd, type Steps } from '../../base/steps.ts'
 import { isSystemTopic } from '../../protocol/model/names.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { ConsumerOffsets, GroupTopicState } from './consumer-offsets.ts'
 
 /** Maximum number of groups listed in the log. */
 const NAMED_MAX = 10
+
+interface Parts {
+  readonly store: MessageStore
+  readonly scope: Scope
+  readonly offsets: ConsumerOffsets
+  readonly log: Logger
+}
 
 /**
  * Corrects offsets that are beyond the end of their queue after a start. Otherwise the group would
@@ -15,11 +25,24 @@ const NAMED_MAX = 10
  * other cases offsets and messages do not belong together, for example because the log was replaced
  * by an older copy: the group then continues at the end of the queue.
  */
-export function* settleOffsetsAhead(parts: {
-  readonly store: MessageStore
-  readonly offsets: ConsumerOffsets
-  readonly log: Logger
-}): Steps {
+export function offsetsAhead(parts: Parts): BrokerFeature {
+  const { log, scope, store } = parts
+  return {
+    start: ({ isElected }) => {
+      const steps = settleAll(parts)
+      // this can open each queue, and a new leader must not be silent for long
+      if (isElected && !store.recovery?.lostCountMax)
+        scope
+          .runner()
+          .begin(steps, (error) =>
+            log.warn({ error: messageOf(error) }, 'could not compare the offsets with their queues'),
+          )
+      else runToEnd(steps)
+    },
+  }
+}
+
+function* settleAll(parts: Parts): Steps {
   const { log, store } = parts
   const groups = new Set<string>()
   for (const offsets of parts.offsets.all()) {

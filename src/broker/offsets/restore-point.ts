@@ -1,11 +1,31 @@
 import type { Disk } from '../../base/host.ts'
-import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
-import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
-import type { MetadataTable } from '../metadata/metadata.ts'
+import { KeyedTable } from '../metadata/keyed-table.ts'
+import type { TableCodec } from '../metadata/table-codec.ts'
 
 /** The empty file that a restore leaves for the first broker that accepts messages in the store. */
 export function restoredSignOf(rootDir: string): string {
   return `${rootDir}/ternmq/restored`
+}
+
+interface Point {
+  readonly logEnd: number
+  /** Wall clock time. It is stored as 0 if there is no point. */
+  readonly beganMs: number
+}
+
+const KEY = 'point'
+
+const codec: TableCodec<Point> = {
+  encodeLine: (_, { beganMs, logEnd }, isDeleted) => (isDeleted ? '0 0' : `${logEnd} ${beganMs}`),
+  decodeLine: (text) => {
+    const [logEnd = 0, beganMs = 0] = text.split(' ').map(Number)
+    return [KEY, beganMs === 0 ? undefined : { logEnd, beganMs }]
+  },
+  encodeFile: ([entry]) => ({ logEnd: 0, beganMs: 0, ...entry?.[1] }),
+  decodeFile: (fields) => {
+    const point = { logEnd: fields.integer('logEnd'), beganMs: fields.integer('beganMs') }
+    return point.beganMs === 0 ? [] : [[KEY, point]]
+  },
 }
 
 /**
@@ -13,25 +33,14 @@ export function restoredSignOf(rootDir: string): string {
  * further before the loss (`ReadersAhead`). Replicas copy this, as a new Raft group often changes its leader
  * at once.
  */
-export class RestorePoint implements MetadataTable {
-  readonly fileName = 'restorePoint.json'
-  readonly journalKind = 'r'
-  readonly isVital = false
-  onChange: (text: string) => void = () => undefined
-  #logEnd = 0
-  #beganMs = 0
-
-  get logEnd(): number {
-    return this.#logEnd
+export class RestorePoint extends KeyedTable<Point> {
+  constructor() {
+    super({ fileName: 'restorePoint.json', journalKind: 'r', isVital: false, codec })
   }
 
-  /** Wall clock time. */
-  get beganMs(): number {
-    return this.#beganMs
-  }
-
-  get isUnused(): boolean {
-    return this.#beganMs === 0
+  /** Undefined if the store was never restored. */
+  get point(): Point | undefined {
+    return this.get(KEY)
   }
 
   /**
@@ -42,27 +51,9 @@ export class RestorePoint implements MetadataTable {
   begin(disk: Disk, rootDir: string, { logEnd, nowMs }: { logEnd: number; nowMs: number }): boolean {
     const sign = restoredSignOf(rootDir)
     const isFirst = disk.statSync(sign) !== undefined
-    if (!isFirst && (this.isUnused || logEnd !== this.#logEnd)) return false
-    const text = `${logEnd} ${nowMs}`
-    this.replay(text)
-    this.onChange(text)
+    if (!isFirst && logEnd !== this.point?.logEnd) return false
+    this.set(KEY, { logEnd, beganMs: nowMs })
     if (isFirst) disk.unlinkSync(sign)
     return true
-  }
-
-  load(content: JsonBody): void {
-    const fields = JsonFields.ofBody(content, 'restore point')
-    this.#logEnd = fields.integer('logEnd')
-    this.#beganMs = fields.integer('beganMs')
-  }
-
-  replay(text: string): void {
-    const [logEnd = 0, beganMs = 0] = text.split(' ').map(Number)
-    this.#logEnd = logEnd
-    this.#beganMs = beganMs
-  }
-
-  content(): FastJsonObject {
-    return { logEnd: this.#logEnd, beganMs: this.#beganMs }
   }
 }

@@ -1,3 +1,4 @@
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
@@ -11,10 +12,9 @@ import type { ArrivalSource } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReadStatus } from '../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
-import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
@@ -45,7 +45,7 @@ interface Parts {
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
-  readonly kafkaGroups: KafkaGroups
+  readonly claims: GroupClaims
   readonly offsets: ConsumerOffsets
   readonly filters: FilterSelection
   readonly filterBudget: FilterBudget
@@ -87,7 +87,7 @@ export class MessagePopper {
    * @throws as `begin`
    */
   check(request: Pick<PopRequest, 'group' | 'topic' | 'queueId'> & { readonly countMax?: number }): Topic {
-    const { groups, settings, topics } = this.#parts
+    const { claims, settings, topics } = this.#parts
     if (!isReadable(settings.brokerPermission))
       throw new MqError('noPermission', 'the broker is not readable (brokerPermission)')
     if ((request.countMax ?? 0) > COUNT_MAX) {
@@ -106,8 +106,7 @@ export class MessagePopper {
         `topic ${topic.name} has no queue ${request.queueId} (readQueueNums: ${topic.readQueueNums})`,
       )
     }
-    this.#parts.kafkaGroups.refuseConsumer(request.group)
-    if (groups.forUse(request.group).consumeEnable) return topic
+    if (claims.claim(request.group).consumeEnable) return topic
     throw new MqError('noPermission', `consuming is disabled for group ${request.group} (consumeEnable)`)
   }
 

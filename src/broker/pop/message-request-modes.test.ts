@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { runToEnd } from '../../base/steps.ts'
 import { prettyFastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { BrokerFixture, TEST_POP_SETTINGS } from '../test-kit/broker-fixture.ts'
 import { MessageRequestModes } from './message-request-modes.ts'
@@ -34,13 +35,13 @@ describe('MessageRequestModes', () => {
     test.topic('orders')
     test.broker.groups.forUse('billing')
     const lines: string[] = []
-    test.broker.requestModes.onChange = (line) => lines.push(line)
+    test.broker.requestModes.table.onChange = (line) => lines.push(line)
     test.broker.requestModes.set(setting)
     const { groups, settings, topics } = test.broker
     const replayed = new MessageRequestModes({ settings, topics, groups })
-    for (const line of lines) replayed.replay(line)
+    for (const line of lines) replayed.table.replay(line)
     const read = new MessageRequestModes({ settings, topics, groups })
-    read.load(prettyFastJsonBytes(test.broker.requestModes.content()))
+    runToEnd(read.table.prepare(prettyFastJsonBytes(test.broker.requestModes.table.content())))()
     for (const each of [replayed, read]) assert.deepEqual(each.of('orders', 'billing'), setting)
     await test.close()
   })

@@ -1,5 +1,5 @@
-import type { ArrivalSource, ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { DueTicks } from '../../base/due-ticks.ts'
+import type { ArrivalSource, ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 
 /** A waiting pop or notification request. `Waiting` is what the gateway needs to continue it. */
 export interface HeldPop<Waiting> {

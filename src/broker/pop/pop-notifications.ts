@@ -3,6 +3,7 @@ import type { Clock } from '../../base/host.ts'
 import type { WaitingPeer } from '../../base/peer.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Topic } from '../metadata/topic-table.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import { HeldPops, type PopLine, type WaitingPop } from './held-pops.ts'
@@ -39,7 +40,7 @@ interface Parts {
  * Notifies clients when there are messages to pop, at once or as soon as some arrive (RocketMQ's
  * NotificationProcessor).
  */
-export class PopNotifications {
+export class PopNotifications implements BrokerFeature {
   readonly #pops: PopService
   readonly #held: HeldPops<Waiting>
   #isStopped = false
@@ -67,7 +68,7 @@ export class PopNotifications {
     this.#held.connectionClosed(connectionId)
   }
 
-  stop(): void {
+  drain(): void {
     this.#isStopped = true
     for (const { waiter } of this.#held.stop()) waiter.notified(false, false)
   }

@@ -1,17 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { BrokerFixture, testHost } from '../test-kit/broker-fixture.ts'
-import type { PopWaiter } from './pop-requests.ts'
-import { TestPops } from '../test-kit/test-pops.ts'
-
-function waiterOf(id: number, told: string[]): PopWaiter {
-  return {
-    peer: { id, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
-    popped: ({ count }) => told.push(`${count} messages`),
-    missed: () => told.push('none'),
-    failed: ({ kind }) => told.push(kind),
-  }
-}
+import { TestPops, waiterOf } from '../test-kit/test-pops.ts'
 
 describe('PopRequests', () => {
   it('rejects a pop that still reads from the disk while the broker stops, instead of holding it', async (t) => {
@@ -47,14 +37,20 @@ describe('PopRequests', () => {
     assert.deepEqual([ofLeft, ofOther], [['none'], ['1 messages']])
   })
 
-  it('gives a waiting pop no message after Kafka members have taken its group', async (t) => {
+  it('gives a waiting pop no message after another protocol has taken its group', async (t) => {
     const test = BrokerFixture.open()
     t.after(() => test.close())
     test.topic('orders', 1)
     const told: string[] = []
     test.broker.popRequests.pop(new TestPops(test).request, 10_000, waiterOf(1, told))
-    const stored = { protocolType: 'consumer', generation: 1, isAutoCreated: false, members: '' }
-    test.broker.kafkaGroups.table.set('billing', { ...stored, sessionMs: 45_000 })
+    const has = (group: string): boolean => group === 'billing'
+    test.broker.claims.add({
+      protocol: 'Other',
+      scope: 'log',
+      hasMembers: has,
+      knows: has,
+      adopt: assert.fail,
+    })
     await test.send({ topic: 'orders' })
     await test.clock.settle()
     assert.deepEqual(told, ['none'])

@@ -6,8 +6,9 @@ import type { ArrivalSource } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import { HeldPops, type HoldOutcome, type WaitingPop } from './held-pops.ts'
@@ -56,7 +57,7 @@ interface Parts {
   readonly store: MessageStore
   readonly arrivals: Arrivals
   readonly clients: ClientRegistry
-  readonly kafkaGroups: KafkaGroups
+  readonly claims: GroupClaims
   readonly counters: BrokerCounters
   readonly filterBudget: FilterBudget
   readonly pops: PopService
@@ -66,7 +67,7 @@ interface Parts {
  * Handles the pops of all gateways: takes messages, waits if there are none, and delivers them once
  * the revive log has recorded the client that holds them.
  */
-export class PopRequests {
+export class PopRequests implements BrokerFeature {
   readonly #parts: Parts
   readonly #held: HeldPops<Waiting>
   #isStopped = false
@@ -106,8 +107,8 @@ export class PopRequests {
     this.#held.connectionClosed(connectionId)
   }
 
-  /** Rejects all waiting and all later pops, for the reasons given at `Pulls.stop`. */
-  stop(): void {
+  /** Rejects all waiting and all later pops, for the reasons given at `Pulls.drain`. */
+  drain(): void {
     this.#isStopped = true
     for (const { waiter } of this.#held.stop()) waiter.failed(shuttingDown())
   }
@@ -132,7 +133,7 @@ export class PopRequests {
    */
   #isOutdated({ peer, pop, wasMember }: Waiting): boolean {
     const { group } = pop.request
-    return (wasMember && !this.#isMember(group, peer)) || this.#parts.kafkaGroups.hasMembers(group)
+    return (wasMember && !this.#isMember(group, peer)) || this.#parts.claims.holderOf(group) !== undefined
   }
 
   #isMember(group: string, { id }: WaitingPeer): boolean {

@@ -1,14 +1,17 @@
+import { DueTicks } from '../../base/due-ticks.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
-import { StepRunner } from '../../base/steps.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { StepRunner } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { SystemGroup } from '../../protocol/model/names.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
@@ -19,7 +22,6 @@ import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import type { PopCheckPoint } from './check-points/check-point.ts'
-import { DueTicks } from '../../base/due-ticks.ts'
 import { ForeignCheckPoints } from './check-points/foreign-check-points.ts'
 import { DUE_TICK_MS, InFlight } from './check-points/in-flight.ts'
 import { PopRecovery } from './check-points/pop-recovery.ts'
@@ -47,6 +49,7 @@ const MOVED_AT_ONCE = 64
 interface Parts {
   readonly settings: BrokerSettings
   readonly clock: Clock
+  readonly scope: Scope
   readonly random: Random
   readonly log: Logger
   readonly arrivals: Arrivals
@@ -56,7 +59,7 @@ interface Parts {
   readonly stats: BrokerStats
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
-  readonly kafkaGroups: KafkaGroups
+  readonly claims: GroupClaims
   readonly offsets: ConsumerOffsets
   readonly filters: FilterSelection
   readonly filterBudget: FilterBudget
@@ -74,9 +77,10 @@ interface Parts {
  * are delivered again (docs/messaging/pop.md). This class runs the timer and writes the revive log; the rules
  * are in the classes it uses.
  */
-export class PopService {
+export class PopService implements BrokerFeature {
   /** Ordered queues with messages in flight; a table of the broker's metadata. */
   readonly order = new PopOrder()
+  readonly tables = [this.order]
   readonly popper: MessagePopper
   readonly acks: PopAcks
   readonly deadLetters: PopDeadLetters
@@ -93,11 +97,10 @@ export class PopService {
   #tick = 0
   readonly #cleaning: StepRunner
   #timer: Timer | undefined
-  #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#cleaning = new StepRunner(parts.clock)
+    this.#cleaning = parts.scope.runner()
     const { addWork, settings, store, storeHost } = parts
     const { brokerClusterName, brokerName } = settings
     this.#reviveLog = new ReviveLog({ store, storeHost, brokerName, brokerClusterName, addWork })
@@ -145,10 +148,6 @@ export class PopService {
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#cleaning.stop()
-    this.#timer?.cancel()
-    this.#redelivery.stop()
     this.#trim()
   }
 
@@ -246,8 +245,8 @@ export class PopService {
   }
 
   #arm(): void {
-    if (this.#isStopped || this.#timer || (this.#inFlight.isEmpty && this.#frees.count === 0)) return
-    this.#timer = this.#parts.clock.after(DUE_TICK_MS, this.#run)
+    if (this.#timer || (this.#inFlight.isEmpty && this.#frees.count === 0)) return
+    this.#timer = this.#parts.scope.after(DUE_TICK_MS, this.#run)
   }
 
   readonly #run = (): void => {
@@ -277,7 +276,7 @@ export class PopService {
     this.#inFlight.trimmed(needed, queue.maxOffset)
     // RocketMQ's reviver continues after the offset of its group
     if (needed > 0) offsets.of(SystemGroup.REVIVE, this.#reviveLog.topic).commit(0, needed - 1)
-    if (this.#isStopped) return
+    if (this.#parts.scope.isClosed) return
     for (const point of this.#inFlight.olderThan(queue.maxOffset - REVIVE_RECORDS_MAX, MOVED_AT_ONCE)) {
       if (!this.#moving.has(point)) this.#move(point)
     }

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { BrokerFixture } from '../test-kit/broker-fixture.ts'
-import type { PopRequest } from './pop-request.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
+import type { PopRequest } from './pop-request.ts'
 
 function setUp(t: TestContext, request: Partial<PopRequest> = {}) {
   const test = BrokerFixture.open({ store: { commitLogFileBytes: 64 * 1024 } })
@@ -56,7 +56,7 @@ describe('pops from a topic with many queues', () => {
     assert.deepEqual(await drain(), ['in 150'])
     test.broker.offsets.reset('billing', 'orders', 150, 0)
     assert.deepEqual(await drain(), ['in 150'])
-    test.broker.offsets.deleteGroup('billing')
+    test.broker.offsets.groupDeleted('billing', true)
     assert.deepEqual(await drain(), ['in 150'])
     test.topic('orders', 300)
     await send(250)

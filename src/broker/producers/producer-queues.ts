@@ -1,6 +1,7 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
-import { runToEnd, StepRunner, type Steps } from '../../base/steps.ts'
+import type { Scope } from '../../base/scope.ts'
+import { runToEnd, type StepRunner, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
@@ -27,6 +28,7 @@ const PART_STEPS = 64
 
 export interface ProducerQueuesParts {
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly store: MessageStore
   readonly arrivals: Arrivals
@@ -48,13 +50,12 @@ export class ProducerQueues {
   #restoring: Promise<void> | undefined
   #timer: Timer | undefined
   #roundCount = 0
-  #isClosed = false
 
   constructor(parts: ProducerQueuesParts) {
-    const { arrivals, clock, store } = parts
+    const { arrivals, store } = parts
     this.#parts = parts
     this.#snapshots = new ProducerSnapshots(store, this.table)
-    this.#rounds = new StepRunner(clock)
+    this.#rounds = parts.scope.runner()
     store.onMark = (queue, queueOffset) => this.#marked(queue, queueOffset)
     store.onRolledBack = () => {
       for (const state of this.#states.values()) state.rolledBack()
@@ -114,13 +115,13 @@ export class ProducerQueues {
   }
 
   close(): void {
-    this.#isClosed = true
-    this.#timer?.cancel()
-    this.#rounds.stop()
     try {
       runToEnd(this.#snapshots.savingAll(this.#states.values()))
     } catch (error) {
-      this.#warn(error, 'could not save the state of Kafka producers; the next start reads it from the log')
+      this.#warn(
+        error,
+        'could not save the state of idempotent producers; the next start reads it from the log',
+      )
     }
     for (const state of this.#states.values()) state.close()
   }
@@ -162,7 +163,7 @@ export class ProducerQueues {
     let isComplete = true
     await slices.pause()
     for (const name of this.table.queues()) {
-      if (this.#isClosed) return
+      if (this.#parts.scope.isClosed) return
       try {
         const queue = store.queues.existing(name.topic, name.queueId)
         if (queue) await this.whenReplayed(queue)
@@ -195,9 +196,9 @@ export class ProducerQueues {
         await loading
         if (slices.isDue(PART_STEPS)) await slices.pause()
       } catch (error) {
-        if (this.#isClosed) break
+        if (this.#parts.scope.isClosed) break
         this.#warnOfReplay(error, state.queue)
-        await new Promise<void>((resolve) => clock.after(ROUND_MS, resolve))
+        await this.#parts.scope.sleep(ROUND_MS)
       }
     }
     this.#replays.delete(state)
@@ -212,10 +213,12 @@ export class ProducerQueues {
   }
 
   #arm(): void {
-    if (this.#timer || this.#isClosed || this.#states.size === 0) return
-    this.#timer = this.#parts.clock.after(ROUND_MS, () => {
+    if (this.#timer || this.#states.size === 0) return
+    this.#timer = this.#parts.scope.after(ROUND_MS, () => {
       this.#timer = undefined
-      this.#rounds.begin(this.#round(), (error) => this.#warn(error, 'could not check the Kafka producers'))
+      this.#rounds.begin(this.#round(), (error) =>
+        this.#warn(error, 'could not check the idempotent producers'),
+      )
       this.#arm()
     })
   }
@@ -227,7 +230,7 @@ export class ProducerQueues {
       try {
         if (this.#states.get(state.queue) === state) this.#tend(state, isThorough)
       } catch (error) {
-        if (isThorough) this.#warn(error, 'could not save the state of Kafka producers', state.queue)
+        if (isThorough) this.#warn(error, 'could not save the state of idempotent producers', state.queue)
       }
       count += state.ledger.producers.size
       yield
@@ -271,7 +274,11 @@ export class ProducerQueues {
   }
 
   #warnOfReplay(error: unknown, queue: TopicQueue): void {
-    this.#warn(error, 'could not read the state of Kafka producers from the log; its consumers wait', queue)
+    this.#warn(
+      error,
+      'could not read the state of idempotent producers from the log; its consumers wait',
+      queue,
+    )
   }
 
   #warn(error: unknown, text: string, queue?: TopicQueue): void {

@@ -10,8 +10,8 @@ import { PRODUCER_MARK } from '../../protocol/message/producer-mark.ts'
 import type { LogCopier } from '../../store/copy/log-copier.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../test-kit/broker-fixture.ts'
-import type { AbortedRange } from './aborted-ranges.ts'
 import { TEST_TOPIC, type TestBatch, TestProducers } from '../test-kit/test-producers.ts'
+import type { AbortedRange } from './aborted-ranges.ts'
 
 /** `PRODUCER_SEEDS=500 npm test -- producers-model` runs more. */
 const SEEDS = Number(process.env.PRODUCER_SEEDS ?? 5)

@@ -1,5 +1,6 @@
 import { MqError } from '../../base/errors.ts'
-import type { RecordKind } from '../../protocol/body/kafka-transactions.ts'
+import type { Disk } from '../../base/host.ts'
+import type { RecordKind } from '../../protocol/body/record-kind.ts'
 import { markerProperties, type ProducerBatch, sequenceAfter, type TransactionMarker } from '../../protocol/message/producer-mark.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
@@ -7,6 +8,7 @@ import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ReadRequest } from '../../store/read/message-reader.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import { appendOutcome } from '../message/append-promise.ts'
 import type { AbortedRange } from './aborted-ranges.ts'
 import { CommittedFilter } from './committed-filter.ts'
@@ -14,6 +16,7 @@ import { MarkReader } from './mark-reader.ts'
 import { ProducerQueues, type ProducerQueuesParts } from './producer-queues.ts'
 import type { BatchVerdict, OpenRecords, ProducerState } from './producer-state.ts'
 import type { ProducerTable } from './producer-table.ts'
+import { replayRestoredMarks } from './restored-marks.ts'
 
 /** A transaction that has records in a queue, and no marker there yet. */
 export interface OpenTransaction extends TopicQueue, OpenRecords {
@@ -21,28 +24,41 @@ export interface OpenTransaction extends TopicQueue, OpenRecords {
   readonly epoch: number
 }
 
+export interface TransactionOwner {
+  readonly producerId: number
+  /** The name that the producer keeps when it restarts. */
+  readonly id: string
+  readonly timeoutMs: number
+}
+
 /**
  * Idempotent and transactional Kafka producers, for each queue (docs/kafka/idempotence.md). All of it follows
  * from the marks of the records. A queue without marks has no state.
  */
-export class Producers {
+export class Producers implements BrokerFeature {
+  readonly tables: readonly ProducerTable[]
+  /** Lists the producers that have an open transaction. Set by the protocol that coordinates them. */
+  transactionOwners: () => readonly TransactionOwner[] = () => []
+  readonly #disk: Disk
   readonly #store: MessageStore
   readonly #queues: ProducerQueues
   readonly #storeHost: () => Buffer
   #markReader: MarkReader | undefined
 
-  constructor(parts: ProducerQueuesParts & { readonly storeHost: () => Buffer }) {
+  constructor(parts: ProducerQueuesParts & { readonly disk: Disk; readonly storeHost: () => Buffer }) {
     this.#store = parts.store
     this.#storeHost = parts.storeHost
     this.#queues = new ProducerQueues(parts)
+    this.#disk = parts.disk
+    this.tables = [this.table]
   }
 
   get table(): ProducerTable {
     return this.#queues.table
   }
 
-  /** Called in each role, when the store and the tables are open. */
-  open(): void {
+  opened(): void {
+    replayRestoredMarks(this.#disk, this.#store)
     this.#queues.open()
   }
 
@@ -198,7 +214,7 @@ export class Producers {
   }
 
   /** Log offset of the first record of an open transaction, or of one that must be replayed; else infinite. */
-  get waitingFrom(): number {
+  retainFrom(): number {
     if (this.#queues.isRestoring) return 0
     let from = Number.POSITIVE_INFINITY
     for (const { queue, stableEnd } of this.#queues.all)

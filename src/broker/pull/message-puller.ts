@@ -9,9 +9,9 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageFilter, ReadStatus } from '../../store/read/message-reader.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
-import type { KafkaGroups } from '../../gateways/kafka/state/kafka-groups.ts'
 import type { OffsetCommitGuard } from '../locks/offset-commit-guard.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
@@ -96,7 +96,7 @@ export class MessagePuller {
   readonly #stats: BrokerStats
   readonly #topics: TopicTable
   readonly #groups: SubscriptionGroupTable
-  readonly #kafkaGroups: KafkaGroups
+  readonly #claims: GroupClaims
   readonly #clients: ClientRegistry
   readonly #offsets: ConsumerOffsets
   readonly #filters: FilterSelection
@@ -115,7 +115,7 @@ export class MessagePuller {
     stats: BrokerStats
     topics: TopicTable
     groups: SubscriptionGroupTable
-    kafkaGroups: KafkaGroups
+    claims: GroupClaims
     clients: ClientRegistry
     offsets: ConsumerOffsets
     filters: FilterSelection
@@ -134,7 +134,7 @@ export class MessagePuller {
     this.#stats = parts.stats
     this.#topics = parts.topics
     this.#groups = parts.groups
-    this.#kafkaGroups = parts.kafkaGroups
+    this.#claims = parts.claims
     this.#clients = parts.clients
     this.#offsets = parts.offsets
     this.#filters = parts.filters
@@ -158,10 +158,9 @@ export class MessagePuller {
     if (request.isLitePull && !this.#settings.litePullMessageEnable) {
       throw forbidden(Forbidden.BROKER, 'lite pull is disabled (litePullMessageEnable)')
     }
-    const config = this.#groups.forUse(group)
+    const config = this.#claims.claim(group)
     if (!config.consumeEnable)
       throw forbidden(Forbidden.GROUP, `consuming is disabled for group ${group} (consumeEnable)`)
-    this.#kafkaGroups.refuseConsumer(group)
     const topic = this.#topics.require(request.topic)
     if (!isReadable(topic.config.perm))
       throw forbidden(Forbidden.TOPIC, `topic ${request.topic} is not readable`)

@@ -10,6 +10,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { ColdReads } from '../quotas/cold-reads.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
@@ -97,7 +98,7 @@ interface Parts {
  * Handles the pulls of all gateways: reads messages, waits for new ones if the client allows it,
  * and delivers them.
  */
-export class Pulls {
+export class Pulls implements BrokerFeature {
   readonly #parts: Parts
   readonly #hold: PullHold<Waiting>
   readonly #timer: DeadlineTimer
@@ -218,6 +219,10 @@ export class Pulls {
     this.#cold.forget(connectionId)
   }
 
+  connectionClosed(connectionId: number): void {
+    this.forget(connectionId)
+  }
+
   /** Ends the waiting pulls of a queue that will get no more messages. */
   release({ queueId, topic }: TopicQueue): void {
     const queue = this.#parts.store.queues.existing(topic, queueId)
@@ -229,7 +234,7 @@ export class Pulls {
    * response, clients would pull again on a connection that is about to close, and RocketMQ's 4.9
    * clients then wait 31 seconds for a response. After "busy" they retry in three seconds.
    */
-  stop(): void {
+  drain(): void {
     this.#isStopped = true
     this.#timer.cancel()
     this.#early.stop()

@@ -1,10 +1,10 @@
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
+import { DueTicks } from '../../base/due-ticks.ts'
 import type { Clock } from '../../base/host.ts'
 import { SetTable } from '../../base/set-table.ts'
 import type { Arrivals } from '../../store/consume-queue/arrivals.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { DueTicks } from '../../base/due-ticks.ts'
 
 /** Precision of deadlines. Clients that collect small responses wait for only some milliseconds. */
 const TICK_MS = 10

@@ -6,13 +6,14 @@ import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { LazyList, mapped } from '../../protocol/json/lazy-json.ts'
 import type { OwnCommit } from '../../protocol/model/own-commit.ts'
-import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Metadata } from '../metadata/metadata.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
+import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
+import type { OffsetQueries } from '../offsets/offset-queries.ts'
+import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
 
 /** Name under which slaves get the deleted topics. Their queues are no table of the broker. */
 const DELETED_TOPICS = 'deletedTopics'
@@ -35,8 +36,7 @@ interface Parts {
   readonly metadata: Metadata
   readonly offsets: ConsumerOffsets
   readonly ownCommits: OwnCommits
-  /** Returns the end of a queue. */
-  readonly endOf: (queue: TopicQueue) => number
+  readonly queries: OffsetQueries
   readonly store: MessageStore
   readonly groups: SubscriptionGroupTable
   readonly topics: TopicTable
@@ -111,18 +111,22 @@ export class TableCopies {
     this.#onLines?.([...lines, ...this.#parts.metadata.versionsAfter(lines)].join('\n'), isBorder)
   }
 
+  /** The class has another `follow`, so its hooks are in this field. */
+  readonly feature: BrokerFeature = {
+    follow: (kind) => {
+      if (kind === 'slave') this.#noteOwnCommits()
+    },
+    // a master has the commits of its time as a slave in its own table
+    start: () => this.ownCommitsSent(this.ownCommits()),
+  }
+
   /** Begins to remember offsets that clients commit at this slave. */
-  noteOwnCommits(): void {
+  #noteOwnCommits(): void {
     const { metadata, ownCommits } = this.#parts
     metadata.onLine = (line) => {
       const commit = line.startsWith('o+') ? commitOf(line.slice(2)) : undefined
       if (commit && commit.offset >= 0) ownCommits.add({ ...commit, resetCount: this.#resetCountOf(commit) })
     }
-  }
-
-  /** Forgets the commits of the time as a slave: as a master, this broker has them in its table. */
-  forgetOwnCommits(): void {
-    this.ownCommitsSent(this.ownCommits())
   }
 
   /**
@@ -195,7 +199,7 @@ export class TableCopies {
    * would miss messages.
    */
   takeCommits(commits: readonly OwnCommit[]): void {
-    const { endOf, groups, log, offsets } = this.#parts
+    const { groups, log, offsets, queries } = this.#parts
     const current = commits.filter((commit) => !this.#isBeforeReset(commit))
     for (const group of new Set(current.map((commit) => commit.group)))
       try {
@@ -208,7 +212,7 @@ export class TableCopies {
         )
       }
     for (const { group, offset, queueId, topic } of current) {
-      if (offset > endOf({ topic, queueId })) continue
+      if (offset > queries.consumableEnd({ topic, queueId })) continue
       // the slave has moved the group already
       offsets.takeReset(group, topic, queueId)
       const known = offsets.of(group, topic)

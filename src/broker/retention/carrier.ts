@@ -1,9 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
-import type { Clock, Logger, Random, Timer } from '../../base/host.ts'
-import { StepRunner, type Steps } from '../../base/steps.ts'
+import type { Clock, Logger, Random } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
+import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
+import type { StoredTable } from '../metadata/metadata.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { Producers } from '../producers/producers.ts'
 import { shuttingDown } from '../shutting-down.ts'
@@ -41,6 +45,7 @@ const KEY_BYTES_MAX = 64 * 1024 * 1024
 interface Parts {
   readonly store: MessageStore
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly random: Random
   readonly memoryBytes: number
@@ -67,12 +72,11 @@ interface Survey {
  * Carries the records that must be kept to the end of the log, before their files are deleted. Until then it
  * holds these files, also on a full disk. Slaves and followers only hold them: they copy the new parts.
  */
-export class Carrier {
+export class Carrier implements BrokerFeature {
   readonly #parts: Parts
   readonly #steps: StepRunner
   #job: JobParts | undefined
   #isActive = false
-  #isStopped = false
   #running: Promise<void> | undefined
   #wake: () => void = () => undefined
   #retryMs = 0
@@ -80,7 +84,7 @@ export class Carrier {
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#steps = new StepRunner(parts.clock)
+    this.#steps = parts.scope.runner()
   }
 
   get #jobParts(): JobParts {
@@ -102,10 +106,10 @@ export class Carrier {
     this.#isActive = true
   }
 
-  stop(): void {
-    this.#isStopped = true
-    this.#steps.stop()
-    this.#wake()
+  *watchedTopics(load: (table: StoredTable) => Steps): Steps<string[]> {
+    const { table } = this.#parts.policies
+    yield* load(table)
+    return [...table.all.keys(), KEPT_TOPIC]
   }
 
   /** See `MessageStore.waitingFrom`. */
@@ -117,11 +121,11 @@ export class Carrier {
       this.#running ??= this.#run(survey, minOffset, isForced).finally(() => {
         this.#running = undefined
       })
-      await this.#within(WAIT_MS_MAX, this.#running)
+      await this.#parts.scope.sleep(WAIT_MS_MAX, this.#running)
       survey = await this.#survey(minOffset)
     }
     const { at, keptBytes, topic } = survey
-    if (this.#isStopped) return 0
+    if (this.#parts.scope.isClosed) return 0
     if (isForced && !this.#running && at < store.log.minOffset + store.log.files.fileBytes)
       log.error({ topic, keptBytes }, this.#isActive ? FULL_TEXT : FULL_COPY_TEXT)
     // a power loss must not take the new parts after the old ones are deleted
@@ -134,7 +138,7 @@ export class Carrier {
     try {
       return await this.#steps.run(this.#surveying(minOffset))
     } catch (error) {
-      if (!this.#isStopped) throw error
+      if (!this.#parts.scope.isClosed) throw error
       return { due: new Map(), at: 0, topic: '', keptBytes: 0 }
     }
   }
@@ -192,7 +196,7 @@ export class Carrier {
       }
       this.#retryMs = 0
     } catch (error) {
-      if (this.#isStopped) return
+      if (this.#parts.scope.isClosed) return
       this.#retryMs = Math.min(Math.max(2 * this.#retryMs, RETRY_MS_MIN), RETRY_MS_MAX)
       this.#restsUntilMs = clock.monoMs() + this.#retryMs
       log.warn(
@@ -249,24 +253,15 @@ export class Carrier {
   /** See `WriterParts`. A leader that steps down never learns the outcome of its messages. */
   async #until(isDone: () => boolean): Promise<void> {
     for (;;) {
-      if (this.#isStopped) throw shuttingDown()
+      if (this.#parts.scope.isClosed) throw shuttingDown()
       if (isDone()) return
-      await this.#within(
+      await this.#parts.scope.sleep(
         POLL_MS,
-        new Promise((resolve) => {
+        new Promise<void>((resolve) => {
           this.#wake = resolve
         }),
       )
     }
-  }
-
-  async #within(limitMs: number, work: Promise<void>): Promise<void> {
-    let timer: Timer | undefined
-    const late = new Promise<void>((resolve) => {
-      timer = this.#parts.clock.after(limitMs, resolve)
-    })
-    await Promise.race([work, late])
-    timer?.cancel()
   }
 }
 

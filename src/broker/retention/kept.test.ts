@@ -1,29 +1,21 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { KEPT_TOPIC } from '../../protocol/model/names.ts'
-import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
-import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
-import { ConsumeProgress } from '../admin/consume-progress.ts'
+import {
+  FILE_BYTES,
+  lastOfKeys,
+  putMany,
+  queueOf,
+  readRecords,
+  restart,
+  TestKept,
+  type TestRecord,
+} from '../test-kit/test-kept.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
-import { FILE_BYTES, lastOfKeys, queueOf, readRecords, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
 const FOREVER = { 'retention.ms': '-1' }
-
-function putMany(kept: TestKept, queue: ConsumeQueue, count: number, keys: number): TestRecord[] {
-  return Array.from({ length: count }, (_, i) => kept.put(queue, `k${i % keys}`, `v${queue.nextOffset}`))
-}
-
-/** Starts again on the disk as a crash leaves it. */
-function restart(kept: TestKept, outcome: Outcome): TestKept {
-  kept.disk.crash()
-  return new TestKept({
-    disk: imageOf(kept.disk, outcome),
-    clock: new VirtualClock(kept.clock.nowMs() + 1000),
-  })
-}
 
 describe('records that outlive their log files', () => {
   it('are the last one of each key of a compacted topic, with its offset', async () => {
@@ -221,40 +213,6 @@ describe('records that outlive their log files', () => {
     assert.equal(kept.broker.views.of(queue, 'topic').start, 4)
   })
 
-  it('are not reported as missed if a group has left only markers and aborted records', async () => {
-    const kept = new TestKept()
-    const queue = kept.topic('orders', {})
-    const producers = new TestProducers(kept.test)
-    for (const end of ['commit', 'abort'] as const) {
-      await producers.sendOpen(1, end)
-      await producers.end(1, end)
-    }
-    for (const [offset, group] of ['behind', 'done'].entries()) {
-      kept.broker.groups.forUse(group)
-      kept.broker.kafkaOffsets.commit(group, queue, { offset, metadata: '' })
-    }
-    for (let round = 0; round < 2; round++) {
-      await kept.expire()
-      await kept.clock.advance(600_000)
-    }
-    assert.deepEqual(kept.problems.join().match(/group \w+ has missed/g), ['group behind has missed'])
-  })
-
-  it('give the backlog of a Kafka group its age', async () => {
-    const kept = new TestKept()
-    const queue = kept.topic('T', FOREVER)
-    const firstMs = kept.clock.nowMs()
-    for (const value of ['read', 'unread']) {
-      kept.put(queue, undefined, value)
-      await kept.clock.advance(1000)
-    }
-    await kept.expire()
-    kept.broker.kafkaGroups.noteCommit('g')
-    kept.broker.kafkaOffsets.commit('g', queue, { offset: 1, metadata: '' })
-    const [span] = await new ConsumeProgress(kept.broker).timeSpans('g', 'T')
-    assert.deepEqual([span?.minTimeStamp, span?.delayTime], [firstMs, kept.clock.nowMs() - firstMs - 1000])
-  })
-
   it('go when the topic no longer asks for them', async () => {
     const kept = new TestKept()
     const queue = kept.topic('T', COMPACT)
@@ -280,27 +238,6 @@ describe('records that outlive their log files', () => {
     assert.ok(found.length >= 30 && found.length < 40, `${found.length} records`)
     assert.deepEqual(found, sent.slice(-found.length))
     assert.match(next.problems.join(), /skipped kept records that are damaged/)
-  })
-
-  it('count as unread for a group of Kafka, and as missed for one of RocketMQ', async () => {
-    const kept = new TestKept()
-    const { groups, kafkaGroups, kafkaOffsets, offsets } = kept.broker
-    putMany(kept, kept.topic('T', COMPACT), 9, 9)
-    const empty = { protocolType: 'consumer', generation: 1, isAutoCreated: true, sessionMs: 0, members: '' }
-    kafkaGroups.table.set('kafka', empty)
-    for (const group of ['kafka', 'rocket']) {
-      groups.forUse(group)
-      offsets.of(group, 'T').commit(0, 2)
-    }
-    groups.forUse('kafka-assign')
-    kafkaOffsets.commit('kafka-assign', { topic: 'T', queueId: 0 }, { offset: 2, metadata: '' })
-    await kept.expire()
-    assert.match(kept.problems.join(), /group rocket has missed 7/)
-    assert.doesNotMatch(kept.problems.join(), /group kafka/)
-    assert.equal(
-      restart(kept, 'kill').broker.kafkaOffsets.committed('kafka', { topic: 'T', queueId: 0 })?.offset,
-      2,
-    )
   })
 
   it('cannot be forged, and are no topic for users', async () => {

@@ -2,53 +2,22 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile } from '../../base/atomic-file.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import type { Disk } from '../../base/host.ts'
-import { KEPT_TOPIC, PRODUCER_TRANSACTION_TOPIC } from '../../protocol/model/names.ts'
-import { deleteBelow } from '../../store/files/delete-below.ts'
+import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
-import { NOTHING_OPEN } from '../../gateways/kafka/state/transaction-state.ts'
-import { encodeSeal, KeptQueue } from './kept-format.ts'
+import {
+  ALL,
+  COMPACT,
+  type Damage,
+  lossesOf,
+  putSome,
+  QUEUES,
+  removal,
+  restart,
+  STOPS,
+} from '../test-kit/queue-losses.ts'
 import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
-
-const COMPACT = { 'cleanup.policy': 'compact' }
-const QUEUES = '/store/consumequeue'
-const STOPS = ['stop', 'kill'] as const
-
-type Damage = (disk: Disk) => void
-
-function removal(path: string): Damage {
-  return (disk) => {
-    deleteBelow(disk, QUEUES + path)
-    disk.rmdirSync(QUEUES + path)
-  }
-}
-
-function lossesOf(topic: string, queueId = 0): Record<string, Damage> {
-  return {
-    [`the folder of ${topic}`]: removal(`/${topic}`),
-    [`the folders in that of ${topic}`]: (disk) => deleteBelow(disk, `${QUEUES}/${topic}`),
-    [`the folder of ${topic}/${queueId}`]: removal(`/${topic}/${queueId}`),
-    [`the files of ${topic}/${queueId}`]: (disk) => deleteBelow(disk, `${QUEUES}/${topic}/${queueId}`),
-  }
-}
-
-const ALL = { 'the folder of all queues': removal('') }
-
-async function restart(kept: TestKept, stop: (typeof STOPS)[number], damage?: Damage): Promise<TestKept> {
-  if (stop === 'stop') await kept.test.close()
-  else await kept.clock.advance(11_000)
-  kept.disk.crash()
-  const disk = imageOf(kept.disk, 'kill')
-  damage?.(disk)
-  return new TestKept({ disk, clock: new VirtualClock(kept.clock.nowMs() + 1000) })
-}
-
-/** Each record has a key of its own. */
-function putSome(kept: TestKept, count: number): TestRecord[] {
-  const queue = queueOf(kept.broker, 'T')
-  return Array.from({ length: count }, () => kept.put(queue, `k${queue.nextOffset}`, 'v'))
-}
+import { encodeSeal, KeptQueue } from './kept-format.ts'
 
 /** A broker whose last clean stop has saved the end of T, before all records of T expired. */
 async function expired(): Promise<{ kept: TestKept; sent: TestRecord[] }> {
@@ -168,35 +137,4 @@ describe('the seals of kept records', () => {
       await kept.clock.settle()
       assert.equal(parts.of({ topic: 'T', queueId: 1 }).length, 1)
     })
-})
-
-describe('Kafka transactions keep their state', () => {
-  const state = { ...NOTHING_OPEN, id: 'tx', producerId: 1, heir: undefined, timeoutMs: 1000, beganMs: 0 }
-  const place = { group: 'g', topic: 'T', queueId: 0 }
-
-  async function commit({ broker, clock }: TestKept, offset: number): Promise<void> {
-    const { producerTransactions: transactions } = broker
-    const next = { ...state, epoch: offset, offsets: [{ ...place, offset, metadata: '', sentAt: 0 }] }
-    const change = transactions.exclusive('tx', () => transactions.change({ ...next, status: 'committed' }))
-    await clock.advanceUntilSettled(change, 5000)
-  }
-
-  for (const [what, damage] of Object.entries({ ...ALL, ...lossesOf(PRODUCER_TRANSACTION_TOPIC) }))
-    for (const stop of STOPS)
-      for (const isExpired of [false, true])
-        it(`without ${what} after a ${stop}${isExpired ? ', if its log files have expired' : ''}`, async () => {
-          const first = new TestKept()
-          first.topic('T', COMPACT)
-          putSome(first, 5)
-          await first.clock.settle()
-          await commit(first, 2)
-          const kept = await restart(first, 'stop')
-          if (isExpired) await kept.expire()
-          const next = await restart(kept, stop, damage)
-          await next.clock.settle()
-          assert.equal(next.broker.producerTransactions.all.get('tx')?.epoch, 2)
-          assert.equal(next.broker.kafkaOffsets.committed('g', place)?.offset, 2)
-          await commit(next, 3)
-          assert.equal(queueOf(next.broker, PRODUCER_TRANSACTION_TOPIC).maxOffset, 2)
-        })
 })

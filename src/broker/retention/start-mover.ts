@@ -1,10 +1,12 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
-import { StepRunner } from '../../base/steps.ts'
+import type { Scope } from '../../base/scope.ts'
+import type { StepRunner } from '../../base/steps.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../base/work-slices.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-feature.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import { usedQueuesOf } from './kept-queues.ts'
@@ -17,6 +19,7 @@ const INTERVAL_MS = 30_000
 interface Parts {
   readonly store: MessageStore
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly topics: TopicTable
   readonly policies: TopicPolicies
@@ -28,28 +31,26 @@ interface Parts {
  * Moves the start offsets of a master past the records that are older than `retention.ms`. It also notes
  * starts that deleted files have moved, so that slaves hold no file for records that are gone here.
  */
-export class StartMover {
+export class StartMover implements BrokerFeature {
   readonly #parts: Parts
   readonly #steps: StepRunner
   /** Store time of the first record of each queue, when it was last looked up. */
   readonly #firstMs = new WeakMap<ConsumeQueue, number>()
   #timer: Timer | undefined
-  #isRunning = false
-  #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#steps = new StepRunner(parts.clock)
+    this.#steps = parts.scope.runner()
   }
 
   /** A member of a Raft group reads the seals ahead, because a new leader must not be silent for long. */
-  follow(): void {
-    if (this.#isUsed) this.#steps.begin(this.#parts.kept.parts.updating(), (error) => this.#failed(error))
+  follow(kind: ReplicaKind): void {
+    if (kind === 'follower' && this.#isUsed)
+      this.#steps.begin(this.#parts.kept.parts.updating(), (error) => this.#failed(error))
   }
 
-  /** @param isWhole whether log and tables are known to belong together, as in a Raft group */
-  start(isWhole: boolean): void {
-    this.#isRunning = true
+  /** Only in a Raft group are log and tables known to belong together. */
+  start({ isElected: isWhole }: Takeover): void {
     this.#parts.policies.onSet = () => this.#arm()
     if (!this.#isUsed) return
     try {
@@ -63,21 +64,14 @@ export class StartMover {
     this.#arm()
   }
 
-  stop(): void {
-    this.#isRunning = false
-    this.#isStopped = true
-    this.#timer?.cancel()
-    this.#steps.stop()
-  }
-
   get #isUsed(): boolean {
     const { kept, policies } = this.#parts
     return policies.table.all.size > 0 || kept.starts.table.all.size > 0
   }
 
   #arm(): void {
-    if (!this.#isRunning || this.#timer) return
-    this.#timer = this.#parts.clock.after(INTERVAL_MS, () => {
+    if (this.#timer) return
+    this.#timer = this.#parts.scope.after(INTERVAL_MS, () => {
       void this.#moveAll().finally(() => {
         this.#timer = undefined
         if (this.#parts.policies.table.all.size > 0) this.#arm()
@@ -91,7 +85,7 @@ export class StartMover {
     const own = [...policies.table.all].filter(([, policy]) => hasOwnRetention(policy))
     for (const topic of new Set([...own.map(([name]) => name), ...kept.parts.topics])) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-      if (!this.#isRunning) return
+      if (this.#parts.scope.isClosed) return
       await this.#move(topic, slices).catch((error) => this.#failed(error))
     }
   }
@@ -104,7 +98,7 @@ export class StartMover {
     for (const queue of usedQueuesOf(this.#parts, name)) {
       starts.set(queue.queueId, await this.#startOf(queue, retentionMs))
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
-      if (!this.#isRunning) return
+      if (this.#parts.scope.isClosed) return
     }
     if (!topic?.isDeleted && policies.of(name) === policy) kept.starts.raise(name, starts)
   }
@@ -128,7 +122,7 @@ export class StartMover {
   }
 
   #failed(error: unknown): void {
-    if (!this.#isStopped)
+    if (!this.#parts.scope.isClosed)
       this.#parts.log.warn({ error: messageOf(error) }, 'could not update the start offsets of a topic')
   }
 }

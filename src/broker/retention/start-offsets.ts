@@ -1,16 +1,20 @@
 import { readInteger } from '../../protocol/json/json-fields.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
+import { jsonEntries } from '../metadata/table-codec.ts'
 
 /** The offsets before which Kafka clients get no records, although the log may still have them. */
 export class StartOffsets {
   /** By topic and queue id. */
-  readonly table: KeyedTable<ReadonlyMap<number, number>> = new KeyedTable({
+  readonly table = new KeyedTable<ReadonlyMap<number, number>>({
     fileName: 'startOffsets.json',
     journalKind: 'S',
     isVital: false,
-    read: (fields) => fields.numberedTable('offsets', readInteger),
-    write: (offsets) => ({ offsets: new Map([...offsets].map(([id, offset]) => [String(id), offset])) }),
+    topicOf: 'key',
+    codec: jsonEntries({
+      read: (fields) => fields.numberedTable('offsets', readInteger),
+      write: (offsets) => ({ offsets: new Map([...offsets].map(([id, offset]) => [String(id), offset])) }),
+    }),
   })
 
   of({ queueId, topic }: TopicQueue): number {

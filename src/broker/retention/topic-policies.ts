@@ -1,5 +1,6 @@
 import { readText } from '../../protocol/json/json-fields.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
+import { jsonEntries } from '../metadata/table-codec.ts'
 
 const DAY_MS = 86_400_000
 
@@ -46,12 +47,15 @@ const DEFAULT_POLICY = policyOf(new Map())
 /** The policies of topics, by their stored names. */
 export class TopicPolicies {
   /** Has only the topics with settings of their own. */
-  readonly table: KeyedTable<TopicPolicy> = new KeyedTable({
+  readonly table = new KeyedTable<TopicPolicy>({
     fileName: 'topicPolicies.json',
     journalKind: 'C',
     isVital: true,
-    read: (fields) => policyOf(fields.table('configs', readText)),
-    write: ({ configs }) => ({ configs }),
+    topicOf: 'key',
+    codec: jsonEntries({
+      read: (fields) => policyOf(fields.table('configs', readText)),
+      write: ({ configs }) => ({ configs }),
+    }),
   })
 
   /** Called when a client has given settings to a topic. */

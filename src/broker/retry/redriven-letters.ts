@@ -1,23 +1,7 @@
 import { COPIED_FROM } from '../../protocol/message/message-copy.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
-import { groupOfTopic } from '../../protocol/model/names.ts'
-import type { BrokerSettings } from '../broker-settings.ts'
-import type { ClientRegistry } from '../clients/client-registry.ts'
-import type { Divert } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
-import type { TopicTable } from '../metadata/topic-table.ts'
-import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
-import { ONE_QUEUE, popRetryTopicsOf } from '../pop/check-points/redelivery-copy.ts'
-
-interface Parts {
-  readonly settings: BrokerSettings
-  readonly clients: ClientRegistry
-  readonly offsets: ConsumerOffsets
-  readonly topics: TopicTable
-  /** See `PopService.hasPopped`. */
-  readonly hasPopped: (group: string, topic: string) => boolean
-}
 
 /**
  * Whether `dlq redrive` sends this message to a retry topic. If such a copy fails again, a client may send it
@@ -26,21 +10,4 @@ interface Parts {
 export function isRedriven({ reconsumeTimes, topic }: IncomingMessage, { scan }: StoredProperties): boolean {
   if (!topic?.isRetry || reconsumeTimes !== 0) return false
   return scan.find(COPIED_FROM) >= 0 && scan.find(PropertyName.DELAY) < 0
-}
-
-/** Stores a redriven dead letter where its group reads it: pops do not read `%RETRY%<group>`. */
-export function redriveDiversion({ clients, hasPopped, offsets, settings, topics }: Parts): Divert {
-  return (message, properties) => {
-    if (!isRedriven(message, properties)) return undefined
-    const { scan } = properties
-    const group = groupOfTopic(message.topicName) ?? ''
-    const origin = scan.optionalText(PropertyName.RETRY_TOPIC)
-    if (origin === undefined || !topics.get(origin) || clients.consumerGroup(group)?.hasPullers)
-      return undefined
-    // the sender needs only the right to the group, and the new name may be the retry topic of another one
-    if (!offsets.find(group, origin)) return undefined
-    if (!hasPopped(group, origin) && scan.find(PropertyName.FIRST_POP_TIME) < 0) return undefined
-    const [name] = popRetryTopicsOf(group, origin, settings.pop) as [string]
-    return { topic: topics.ensure(name, ONE_QUEUE).queues, queueId: 0 }
-  }
 }

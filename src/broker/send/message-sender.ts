@@ -15,6 +15,7 @@ import type { StagedRecords } from '../../store/append/staged-records.ts'
 import type { TopicQueues } from '../../store/consume-queue/consume-queue-table.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import { type MessageType, messageTypeOf } from '../counts/message-type.ts'
 import { DEDUP_KEY } from '../dedup/dedup-scope.ts'
 import type { Deduplication } from '../dedup/deduplication.ts'
 import type { FirstMessage } from '../dedup/first-message.ts'
@@ -22,7 +23,6 @@ import { SPARE_IN_DEAD_LETTER, SPARE_IN_RETRY } from '../message/added-propertie
 import { type Diversion, type Divert, DivertedWaiter } from '../message/diversion.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import { checkMarks } from '../message/message-marks.ts'
-import { type MessageType, messageTypeOf } from '../counts/message-type.ts'
 import { applyPriority } from '../message/priority.ts'
 import {
   DIVERTED_PROPERTIES_BYTES_MAX,

@@ -10,7 +10,6 @@ import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
-import type { MessageRetry } from '../retry/message-retry.ts'
 import type { QueueMappings } from '../static-topics/queue-mappings.ts'
 import type { BatchSender } from './batch-sender.ts'
 import type { BatchWaiter } from './batch-waiters.ts'
@@ -49,7 +48,8 @@ interface Parts {
   readonly clock: Clock
   readonly topics: TopicTable
   readonly mappings: QueueMappings
-  readonly retry: MessageRetry
+  /** See `MessageRetry`. */
+  readonly retry: { topicForSend(name: string): Topic }
   readonly sender: MessageSender
   readonly batches: BatchSender
 }

@@ -33,7 +33,6 @@ describe('BrokerStats', () => {
     const all = Array.from({ length: 1500 }, (_, index) => topics.ensure(`t${index}`, {}))
     for (const topic of all) stats.put(topic, 0, 100)
     const sampledCount = () => all.filter(({ puts }) => puts.tps(test.clock.monoMs()) > 0).length
-    stats.stop()
     stats.start()
     assert(sampledCount() < all.length)
     await test.clock.settle()

@@ -1,10 +1,12 @@
 import type { Clock, Timer } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { BrokerStats as BrokerStatsItems } from '../../protocol/body/broker-stats-data.ts'
 import { SystemGroup, SystemTopic } from '../../protocol/model/names.ts'
 import type { AppendWaiter } from '../../store/append/pending-appends.ts'
-import { Traffic, type TrafficUnit } from '../counts/traffic.ts'
 import type { MessageType } from '../counts/message-type.ts'
+import { Traffic, type TrafficUnit } from '../counts/traffic.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { Topic, TopicEvent, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { type BrokerCounters, SAMPLE_INTERVAL_MS } from './broker-counters.ts'
@@ -27,9 +29,10 @@ const MINUTE_TICKS = 60_000 / SAMPLE_INTERVAL_MS
  * BrokerStatsManager. The counters are fields of the topic and of the group's offsets, so that
  * counting needs an addition but no lookup.
  */
-export class BrokerStats {
+export class BrokerStats implements BrokerFeature {
   readonly putLatency: PutLatency
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #counters: BrokerCounters
   readonly #topics: TopicTable
   readonly #offsets: ConsumerOffsets
@@ -48,6 +51,7 @@ export class BrokerStats {
 
   constructor(parts: {
     clock: Clock
+    scope: Scope
     counters: BrokerCounters
     topics: TopicTable
     offsets: ConsumerOffsets
@@ -56,6 +60,7 @@ export class BrokerStats {
     copiedCount: () => number
   }) {
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#copiedCount = parts.copiedCount
     this.#counters = parts.counters
     this.#topics = parts.topics
@@ -65,12 +70,13 @@ export class BrokerStats {
   }
 
   start(): void {
+    this.#timer?.cancel()
     this.#sample()
-    this.#timer = this.#clock.after(SAMPLE_INTERVAL_MS, () => this.start())
+    this.#timer = this.#scope.after(SAMPLE_INTERVAL_MS, () => this.start())
   }
 
-  stop(): void {
-    this.#timer?.cancel()
+  follow(): void {
+    this.start()
   }
 
   /** Stops sampling the counters of deleted topics and groups. */

@@ -13,7 +13,7 @@ import type { AppendWaiter } from '../../store/append/pending-appends.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import type { StoreSettings } from '../../store/store-settings.ts'
 import { TEST_START_MS, testHost, testSettings } from '../../store/test-kit/test-store.ts'
-import { Broker } from '../broker.ts'
+import { Broker, type FeatureFactory } from '../broker.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientChannel } from '../clients/client-channel.ts'
 import type { Client } from '../clients/consumer-group.ts'
@@ -119,6 +119,13 @@ interface TestSend {
   readonly properties?: Readonly<Record<string, string>>
 }
 
+interface Options {
+  settings?: Partial<BrokerSettings>
+  store?: Partial<StoreSettings>
+  host?: Host & { clock: VirtualClock }
+  features?: readonly FeatureFactory[]
+}
+
 /** A broker for tests, with an in-memory disk and virtual time. */
 export class BrokerFixture {
   readonly broker: Broker
@@ -128,41 +135,29 @@ export class BrokerFixture {
   /** Returns the channel of each client that `consume` and `produce` connect from now on. */
   channelOf: (connectionId: number) => ClientChannel = () => silentChannel
 
-  private constructor(host: Host & { clock: VirtualClock }, settings: BrokerSettings, store: StoreSettings) {
+  private constructor({ features = [], host = testHost(), settings, store }: Options) {
     this.host = host
     const turn = new Turn(host.clock)
     this.turn = turn
     this.broker = new Broker({
-      settings,
+      settings: testBrokerSettings(settings),
       host,
       turn,
-      store: new MessageStore(host, turn, store),
+      store: new MessageStore(host, turn, testSettings(store)),
+      features,
       processId: 1,
     })
   }
 
-  static open(
-    options: {
-      settings?: Partial<BrokerSettings>
-      store?: Partial<StoreSettings>
-      host?: Host & { clock: VirtualClock }
-    } = {},
-  ): BrokerFixture {
+  static open(options: Options = {}): BrokerFixture {
     const test = BrokerFixture.make(options)
     test.broker.open()
     return test
   }
 
   /** Like `open`, but the test opens the broker itself. */
-  static make(
-    options: {
-      settings?: Partial<BrokerSettings>
-      store?: Partial<StoreSettings>
-      host?: Host & { clock: VirtualClock }
-    } = {},
-  ): BrokerFixture {
-    const { settings, store, host = testHost() } = options
-    return new BrokerFixture(host, testBrokerSettings(settings), testSettings(store))
+  static make(options: Options = {}): BrokerFixture {
+    return new BrokerFixture(options)
   }
 
   get clock(): VirtualClock {

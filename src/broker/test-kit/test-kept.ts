@@ -8,8 +8,9 @@ import { recordsIn } from '../../protocol/message/record-scan.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { RetentionSettings } from '../../store/store-settings.ts'
+import { imageOf, type Outcome } from '../../store/test-kit/test-crash.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
-import type { Broker } from '../broker.ts'
+import type { Broker, FeatureFactory } from '../broker.ts'
 import { BrokerFixture, TEST_START_MS, testHost, testSettings } from './broker-fixture.ts'
 
 export const FILE_BYTES = 8192
@@ -90,6 +91,7 @@ interface Options {
   readonly retention?: Partial<RetentionSettings>
   readonly memoryBytes?: number
   readonly isSlave?: boolean
+  readonly features?: readonly FeatureFactory[]
   readonly appendsCrc?: boolean
 }
 
@@ -97,12 +99,14 @@ interface Options {
 export class TestKept {
   readonly test: BrokerFixture
   readonly broker: Broker
+  readonly features: readonly FeatureFactory[]
   readonly disk: FaultyDisk
   readonly clock: VirtualClock
   /** Its warnings and errors. */
   readonly problems: string[] = []
 
   constructor(options: Options = {}) {
+    this.features = options.features ?? []
     this.clock = options.clock ?? new VirtualClock(TEST_START_MS)
     this.disk = options.disk ?? new FaultyDisk({ clock: this.clock })
     const note = (fields: object, text: string): void =>
@@ -117,6 +121,7 @@ export class TestKept {
     this.test = BrokerFixture.open({
       host: { ...host, memoryBytes: options.memoryBytes ?? host.memoryBytes },
       settings: { isSlave: options.isSlave ?? false },
+      features: this.features,
       store: {
         commitLogFileBytes: FILE_BYTES,
         consumeQueueFileBytes: 4000,
@@ -171,4 +176,18 @@ export class TestKept {
     await this.clean()
     assert.ok(log.minOffset >= end, `the log begins at ${log.minOffset}, before ${end}: ${this.problems}`)
   }
+}
+
+export function putMany(kept: TestKept, queue: ConsumeQueue, count: number, keys: number): TestRecord[] {
+  return Array.from({ length: count }, (_, i) => kept.put(queue, `k${i % keys}`, `v${queue.nextOffset}`))
+}
+
+/** Starts again on the disk as a crash leaves it. */
+export function restart(kept: TestKept, outcome: Outcome): TestKept {
+  kept.disk.crash()
+  return new TestKept({
+    features: kept.features,
+    disk: imageOf(kept.disk, outcome),
+    clock: new VirtualClock(kept.clock.nowMs() + 1000),
+  })
 }

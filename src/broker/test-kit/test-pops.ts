@@ -1,8 +1,9 @@
 import { decodeMessages, type MessageExt } from '../../protocol/message/message-codec.ts'
 import { ORDER_REVIVE_QUEUE_ID } from '../../protocol/message/pop-handle.ts'
-import type { BrokerFixture } from './broker-fixture.ts'
 import type { ChangedHandle, HeldMessage } from '../pop/pop-acks.ts'
 import type { PopRequest, PopResult } from '../pop/pop-request.ts'
+import type { PopWaiter } from '../pop/pop-requests.ts'
+import type { BrokerFixture } from './broker-fixture.ts'
 
 /** A popped message that a test holds. */
 export interface TestHeld extends HeldMessage {
@@ -99,5 +100,15 @@ export class TestPops {
       body: message.body.toString(),
       message,
     }))
+  }
+}
+
+/** A client that adds the outcome of its pop to `told`. */
+export function waiterOf(id: number, told: string[]): PopWaiter {
+  return {
+    peer: { id, address: '10.0.0.1:1', isClosed: false, began() {}, ended() {} },
+    popped: ({ count }) => told.push(`${count} messages`),
+    missed: () => told.push('none'),
+    failed: ({ kind }) => told.push(kind),
   }
 }

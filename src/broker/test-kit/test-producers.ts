@@ -8,9 +8,9 @@ import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
+import type { BatchVerdict } from '../producers/producer-state.ts'
 import { PLAIN_PULL, type PullRequest } from '../pull/message-puller.ts'
 import type { BrokerFixture } from './broker-fixture.ts'
-import type { BatchVerdict } from '../producers/producer-state.ts'
 
 export const TEST_TOPIC = 'orders'
 

@@ -7,8 +7,8 @@ import { SystemTopic } from '../../protocol/model/names.ts'
 import type { StoreSettings } from '../../store/store-settings.ts'
 import { TEST_START_MS, testHost } from '../../store/test-kit/test-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
-import { BrokerFixture, silentChannel } from './broker-fixture.ts'
 import type { EndRequest } from '../transaction/half-messages.ts'
+import { BrokerFixture, silentChannel } from './broker-fixture.ts'
 
 /** Identifies a half message, as in the response to its producer. */
 export interface Half {

@@ -5,9 +5,9 @@ import { parseRecallHandle } from '../../protocol/message/recall-handle.ts'
 import { isWritable } from '../../protocol/model/permission.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
+import { appendOutcome } from '../message/append-promise.ts'
 import { IncomingMessage } from '../message/incoming-message.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { appendOutcome } from '../message/append-promise.ts'
 import type { MessageSender } from '../send/message-sender.ts'
 
 /** Tag and body that RocketMQ uses for messages that recall others. */

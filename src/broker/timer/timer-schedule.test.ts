@@ -101,7 +101,7 @@ class ScheduleRun {
   /** The log files with all messages so far are about to expire. */
   async expire(ms: number): Promise<void> {
     const { store, timers } = this.test.broker
-    const asked = timers.waitingFrom(store.confirmedEnd)
+    const asked = timers.retainFrom(store.confirmedEnd)
     await this.test.clock.advance(ms)
     await asked
   }

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
@@ -67,6 +68,7 @@ export function listedOffsets(body: string): number[] {
 export class OpQueue implements AppendWaiter {
   readonly #store: MessageStore
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #turn: Turn
   readonly #log: Logger
   readonly #storeHost: Buffer
@@ -84,11 +86,18 @@ export class OpQueue implements AppendWaiter {
   /** Kinds that are written at the end of this turn. */
   readonly #due = new Set<OpKind>()
   #timer: Timer | undefined
-  #isStopped = false
 
-  constructor(parts: { store: MessageStore; clock: Clock; turn: Turn; log: Logger; storeHost: Buffer }) {
+  constructor(parts: {
+    store: MessageStore
+    clock: Clock
+    scope: Scope
+    turn: Turn
+    log: Logger
+    storeHost: Buffer
+  }) {
     this.#store = parts.store
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#turn = parts.turn
     this.#log = parts.log
     this.#storeHost = parts.storeHost
@@ -134,12 +143,6 @@ export class OpQueue implements AppendWaiter {
     for (const kind of [...this.#waiting.keys()]) this.#flush(kind)
   }
 
-  /** Stops. Ops that are not written by now are restored from the log at the next start. */
-  stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
-  }
-
   appended(outcome: AppendOutcome, token: number, _queueId: number, offset: number): void {
     const message = this.#inFlight.get(token)
     if (!message) return
@@ -175,7 +178,7 @@ export class OpQueue implements AppendWaiter {
   }
 
   #putLater(kind: OpKind, op: Op): number {
-    if (!this.#isStopped) this.#timer ??= this.#clock.after(BATCH_INTERVAL_MS, this.flush)
+    this.#timer ??= this.#scope.after(BATCH_INTERVAL_MS, this.flush)
     return this.#put(kind, op)
   }
 

@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
@@ -34,6 +35,7 @@ export class TransactionChecks {
   readonly #settings: BrokerSettings
   readonly #store: MessageStore
   readonly #clock: Clock
+  readonly #scope: Scope
   readonly #log: Logger
   readonly #topics: TopicTable
   readonly #clients: ClientRegistry
@@ -47,12 +49,12 @@ export class TransactionChecks {
   /** Number of checks, used to distribute them among the clients of a group. */
   #checkCount = 0
   #isRunning = false
-  #isStopped = false
 
   constructor(parts: {
     settings: BrokerSettings
     store: MessageStore
     clock: Clock
+    scope: Scope
     log: Logger
     topics: TopicTable
     clients: ClientRegistry
@@ -65,6 +67,7 @@ export class TransactionChecks {
     this.#settings = parts.settings
     this.#store = parts.store
     this.#clock = parts.clock
+    this.#scope = parts.scope
     this.#log = parts.log
     this.#topics = parts.topics
     this.#clients = parts.clients
@@ -85,9 +88,10 @@ export class TransactionChecks {
     try {
       let checkCount = 0
       for (const half of this.#table.halves()) {
-        if (this.#check(half.origin) === 'ask' && ++checkCount % CHECKS_PER_PAUSE === 0) await this.#pause()
+        if (this.#check(half.origin) === 'ask' && ++checkCount % CHECKS_PER_PAUSE === 0)
+          await this.#scope.sleep(PAUSE_MS)
         else if (slices.isDue()) await slices.pause()
-        if (this.#isStopped) return
+        if (this.#scope.isClosed) return
       }
     } finally {
       this.#isRunning = false
@@ -100,11 +104,6 @@ export class TransactionChecks {
    */
   keep(): void {
     for (const { origin } of this.#table.halves()) this.#check(origin, 'keep')
-  }
-
-  /** Stops the current round. */
-  stop(): void {
-    this.#isStopped = true
   }
 
   /**
@@ -153,12 +152,6 @@ export class TransactionChecks {
       if (origin === physicalOffset || this.#resumed.has(origin)) continue
       if (this.#halves.recordAt(origin)?.topic === SystemTopic.TRANS_CHECK_MAX_TIME) this.#resumed.add(origin)
     }
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#clock.after(PAUSE_MS, resolve)
-    })
   }
 
   #decide(origin: number): CheckDecision {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import type { EndRequest } from './half-messages.ts'
 import { type Half, TestTransactions } from '../test-kit/test-transactions.ts'
+import type { EndRequest } from './half-messages.ts'
 
 /** Decision of the application about a transaction. It never changes. */
 type Decision = EndRequest['ending'] | 'UNKNOWN'

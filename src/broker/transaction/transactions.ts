@@ -1,5 +1,6 @@
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Clock, Logger, Timer } from '../../base/host.ts'
+import type { Clock, Logger } from '../../base/host.ts'
+import type { Scope } from '../../base/scope.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { type JsonBody, JsonFields } from '../../protocol/json/json-fields.ts'
@@ -10,6 +11,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { ClientRegistry } from '../clients/client-registry.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { MetadataTable } from '../metadata/metadata.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
@@ -36,6 +38,7 @@ export interface TransactionParts {
   readonly settings: BrokerSettings
   readonly store: MessageStore
   readonly clock: Clock
+  readonly scope: Scope
   readonly turn: Turn
   readonly log: Logger
   readonly arrivals: Arrivals
@@ -57,7 +60,8 @@ export interface TransactionParts {
  * As in RocketMQ, the offsets of the group CID_RMQ_SYS_TRANS in the half topic and the op topic
  * show which messages are finished.
  */
-export class Transactions implements MetadataTable {
+export class Transactions implements MetadataTable, BrokerFeature {
+  readonly tables = [this]
   readonly fileName = 'transactionOffset.json'
   readonly journalKind = 'x'
   readonly isVital = false
@@ -78,14 +82,12 @@ export class Transactions implements MetadataTable {
    * unknown.
    */
   #opsEnd: number | undefined
-  #timer: Timer | undefined
-  #isStopped = false
 
   constructor(parts: TransactionParts) {
     this.#parts = parts
-    const { clock, log, sender, store, topics, turn } = parts
+    const { clock, sender, store, topics } = parts
     this.#halves = new HalfMessages({ store, sender, topics })
-    this.#ops = new OpQueue({ store, clock, turn, log, storeHost: sender.storeHost })
+    this.#ops = new OpQueue({ ...parts, storeHost: sender.storeHost })
     this.resumed = new ResumedMessages({ store, clock, halves: this.#halves, storeHost: sender.storeHost })
     this.#checks = new TransactionChecks({
       ...parts,
@@ -107,7 +109,7 @@ export class Transactions implements MetadataTable {
   }
 
   /** Log offset of the oldest message of an open transaction; infinity if there is none. */
-  get waitingFrom(): number {
+  retainFrom(): number {
     return this.#table.oldest?.physicalOffset ?? Number.POSITIVE_INFINITY
   }
 
@@ -116,7 +118,7 @@ export class Transactions implements MetadataTable {
    * and offsets and snapshot loaded.
    */
   start(): void {
-    const { arrivals, log, offsets, store } = this.#parts
+    const { arrivals, log, offsets, scope, settings, store } = this.#parts
     const queue = store.queues.queue(store.topic(SystemTopic.TRANS_HALF), 0)
     this.#queue = queue
     const [halfOffset, opOffset] = [SystemTopic.TRANS_HALF, SystemTopic.TRANS_OP_HALF].map(
@@ -141,16 +143,15 @@ export class Transactions implements MetadataTable {
     this.#storeProgress()
     arrivals.follow(queue, this.#follow)
     this.#checks.keep()
-    this.#arm()
+    scope.every(
+      () => settings.transactionCheckInterval,
+      () => this.#round(),
+    )
   }
 
-  /** Stops the checks and writes pending op messages. The store must still be writable. */
+  /** Writes pending op messages. The store must still be writable. */
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
-    this.#checks.stop()
     this.#ops.flush()
-    this.#ops.stop()
     this.#storeProgress()
   }
 
@@ -281,26 +282,14 @@ export class Transactions implements MetadataTable {
     }
   }
 
-  #arm(): void {
-    if (this.#isStopped) return
-    this.#timer = this.#parts.clock.after(this.#parts.settings.transactionCheckInterval, () => {
-      this.#checks.round().then(
-        () => this.#roundEnded(),
-        (error) => {
-          this.#parts.log.error(
-            { error: messageOf(error) },
-            'a round of transaction checks failed; the next round follows',
-          )
-          this.#roundEnded()
-        },
-      )
-    })
-  }
-
-  #roundEnded(): void {
-    if (this.#isStopped) return
-    this.#storeProgress()
-    this.#arm()
+  async #round(): Promise<void> {
+    const { log, scope } = this.#parts
+    try {
+      await this.#checks.round()
+    } catch (error) {
+      log.error({ error: messageOf(error) }, 'a round of transaction checks failed; the next round follows')
+    }
+    if (!scope.isClosed) this.#storeProgress()
   }
 
   #storeProgress(): void {

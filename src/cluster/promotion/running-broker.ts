@@ -2,8 +2,8 @@ import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
-import { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
+import { Broker } from '../../broker/broker.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
@@ -103,7 +103,7 @@ export class RunningBroker {
     const cut = new LogCut(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery)
     const store = new MessageStore(host, turn, storeSettings)
-    const broker = new Broker({ settings, host, turn, store, processId })
+    const broker = new Broker({ settings, host, turn, store, processId, features: setup.features })
     const replication = makeReplication(
       { host, config: values, store, broker, processId, note, users },
       { rival, isEmpty, isDecided: known?.isDecided === true, onRival: this.#parts.onRival },

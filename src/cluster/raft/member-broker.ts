@@ -1,4 +1,4 @@
-import { MqError, messageOf } from '../../base/errors.ts'
+import { messageOf, MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -98,6 +98,7 @@ export class MemberBroker {
       turn,
       store,
       processId,
+      features: setup.features,
       bootMonoMs: parts.bootMonoMs,
     })
     this.broker = broker

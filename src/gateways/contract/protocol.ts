@@ -1,3 +1,4 @@
+import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Setting, ValuesOf } from '../../base/setting.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Service, ServiceContext } from './service.ts'
@@ -30,6 +31,8 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
    * Default: at a Raft leader, its connections hold all output.
    */
   readonly awaitsCommits?: boolean
+  /** Its tables and rules in the broker. They are active also if the port is off. */
+  readonly features?: readonly FeatureFactory[]
   /** Called once in each process with a broker, also if the port is off. */
   start(context: ServiceContext<ValuesOf<Table>>): Service
 }

@@ -10,6 +10,7 @@ import { featuresOf } from './features.ts'
 import { handleForwarded } from './forwarding/from-follower.ts'
 import { KafkaConnection } from './kafka-connection.ts'
 import type { KafkaParts } from './kafka-parts.ts'
+import { kafkaState } from './state/kafka-state.ts'
 
 /** Kafka's connections.max.idle.ms. Its clients close their own idle connections a minute earlier. */
 const IDLE_MS_MAX = 600_000
@@ -24,7 +25,12 @@ export class KafkaGateway implements Gateway {
 
   constructor(broker: Broker, given: KafkaParts) {
     const { host } = broker
-    const parts = { ...given, broker, log: new SparseLog(host.log, host.clock) }
+    const parts = {
+      ...given,
+      broker,
+      state: broker.feature(kafkaState),
+      log: new SparseLog(host.log, host.clock),
+    }
     const features = featuresOf(parts)
     const handlers = features.flatMap((feature) => feature.handlers)
     const dispatcher = new Dispatcher(parts, handlers)

@@ -6,6 +6,7 @@ import type { ForwardedKafkaCall } from '../../protocol/model/forwarded-kafka-ca
 import type { KafkaNodes } from '../../protocol/model/kafka-nodes.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { AnyApi } from './codec/api.ts'
+import type { KafkaState } from './state/kafka-state.ts'
 
 /** Settings of the gateway. They are read at each use. */
 export interface KafkaSettings {
@@ -61,6 +62,7 @@ export interface KafkaParts {
 /** What the parts of the gateway get. */
 export interface GatewayParts extends KafkaParts {
   readonly broker: Broker
+  readonly state: KafkaState
   /** Repeated lines are left out, so each refusal may be logged. */
   readonly log: Logger
 }

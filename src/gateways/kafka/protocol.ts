@@ -1,3 +1,4 @@
+import { kafkaState } from './state/kafka-state.ts'
 import { dialedAddress, dynamic, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { kafkaDialect } from './dialect.ts'
@@ -49,5 +50,6 @@ export const kafka: Protocol<typeof settings> = {
   dialect: kafkaDialect,
   atFollower: 'serve',
   awaitsCommits: true,
+  features: [kafkaState],
   start: (context) => new KafkaService(context),
 }

@@ -24,17 +24,6 @@ export interface KafkaTransactionList {
   readonly isLoading: boolean
 }
 
-const recordKinds = ['message', 'commitMarker', 'abortMarker', 'aborted', 'open'] as const
-
-/** What Kafka's transactions make of a stored record. A `message` is committed, or of no transaction. */
-export type RecordKind = (typeof recordKinds)[number]
-
-/** The response to TERN_GET_RECORD_KIND. It is empty if the queue has no record at the offset. */
-export interface KindOfRecord {
-  readonly kind?: RecordKind | undefined
-  readonly physicalOffset?: number | undefined
-}
-
 export function encodeKafkaTransactions({ entries, isLoading }: KafkaTransactionList): Buffer {
   return fastJsonBytes({ entries: entries.map((entry) => ({ ...entry })), isLoading })
 }
@@ -53,15 +42,4 @@ export function decodeKafkaTransactions(body: Buffer): KafkaTransactionList {
     timeoutMs: each.optionalInteger('timeoutMs'),
   }))
   return { entries, isLoading: fields.flag('isLoading') }
-}
-
-export function encodeKindOfRecord(record: KindOfRecord): Buffer {
-  return fastJsonBytes({ ...record })
-}
-
-/** @throws MqError badBody */
-export function decodeKindOfRecord(body: Buffer): KindOfRecord {
-  const fields = JsonFields.ofBody(body, 'kind of a record')
-  if (!fields.has('kind')) return {}
-  return { kind: fields.word('kind', recordKinds), physicalOffset: fields.integer('physicalOffset') }
 }

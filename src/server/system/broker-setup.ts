@@ -21,6 +21,7 @@ export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }
   const { values } = config
   const history = { wasAccepted: false }
   return {
+    features: config.protocols.flatMap(({ features = [] }) => features),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
     brokerSettings: (advertised, isSlave) => brokerSettingsOf(values, advertised, isSlave),

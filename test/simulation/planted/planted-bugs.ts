@@ -236,8 +236,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'waiting pulls of a closed client remain',
     part: 'cluster',
     seed: 1,
-    file: 'broker/broker.js',
-    find: 'this.pulls.forget(connectionId);',
+    file: 'broker/pull/pulls.js',
+    find: 'this.forget(connectionId);',
     replace: '',
   },
   {
@@ -300,8 +300,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'a new leader forgets queue locks',
     part: 'raft',
     seed: 0,
-    file: 'broker/broker.js',
-    find: 'this.locks.lock(group, clientId, [queue], this.#roleBeganMs);',
+    file: 'broker/groups/client-upkeep.js',
+    find: 'locks.lock(group, clientId, [queue], beganMs);',
     replace: ';',
   },
   {
@@ -325,7 +325,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'kafka',
     seed: 22,
     file: 'broker/metadata/logged-table.js',
-    find: 'this.committed.takeBack(runs, log);',
+    find: 'lost?.takeBack(log);',
     replace: '',
   },
   {
@@ -333,8 +333,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'kafka',
     seed: 14,
     file: 'gateways/kafka/state/producer-transactions.js',
-    find: 'if (hasLost) {',
-    replace: 'if (false) {',
+    find: '() => this.#retireProducers()',
+    replace: 'undefined',
   },
   {
     name: 'a late EndTxn ends the next transaction',

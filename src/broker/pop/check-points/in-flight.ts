@@ -1,6 +1,6 @@
+import { DueTicks } from '../../../base/due-ticks.ts'
 import type { GroupTopicState } from '../../offsets/consumer-offsets.ts'
 import { PopCheckPoint } from './check-point.ts'
-import { DueTicks } from '../../../base/due-ticks.ts'
 import { PopQueue, type Taken } from './pop-queue.ts'
 
 /** Precision of deadlines. */

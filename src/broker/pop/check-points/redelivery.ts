@@ -1,6 +1,7 @@
-import { MqError, messageOf } from '../../../base/errors.ts'
+import { messageOf, MqError } from '../../../base/errors.ts'
 import type { Clock, Logger } from '../../../base/host.ts'
 import { PacedWork } from '../../../base/paced-work.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { RecordScan } from '../../../protocol/message/record-scan.ts'
 import { isDlqTopic, poppedTopicOf } from '../../../protocol/model/names.ts'
 import type { AppendOutcome, AppendWaiter } from '../../../store/append/pending-appends.ts'
@@ -35,6 +36,7 @@ interface Parts {
   readonly store: MessageStore
   readonly views: QueueViews
   readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly topics: TopicTable
   readonly groups: SubscriptionGroupTable
@@ -61,7 +63,6 @@ export class Redelivery {
   #isPaused = false
   #copyingCount = 0
   #isLoading = false
-  #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -75,15 +76,10 @@ export class Redelivery {
     this.#run()
   }
 
-  stop(): void {
-    this.#isStopped = true
-    this.#points.clear()
-  }
-
   #run(): void {
-    if (this.#isPaused || this.#copyingCount >= COPYING_MAX) return
+    if (this.#parts.scope.isClosed || this.#isPaused || this.#copyingCount >= COPYING_MAX) return
     for (const point of this.#points) {
-      if (this.#isLoading || this.#isStopped || !this.#deliver(point)) break
+      if (this.#isLoading || !this.#deliver(point)) break
       this.#points.delete(point)
     }
     if (!this.#work.isSpent || this.#points.size === 0) return
@@ -214,9 +210,7 @@ export class Redelivery {
   }
 
   #recordLater(record: () => void): void {
-    this.#parts.clock.after(RETRY_INTERVAL_MS, () => {
-      if (!this.#isStopped) record()
-    })
+    this.#parts.scope.after(RETRY_INTERVAL_MS, record)
   }
 
   #postpone(point: PopCheckPoint, error: unknown): void {

@@ -239,7 +239,7 @@ class GroupAdmin {
     if (this.#coordinator.hasRocketMqMembers(name)) return { state: 'Stable', protocolType: CONSUMER }
     return {
       state: 'Empty',
-      protocolType: this.#parts.broker.kafkaGroups.table.get(name)?.protocolType ?? '',
+      protocolType: this.#parts.state.kafkaGroups.table.get(name)?.protocolType ?? '',
     }
   }
 

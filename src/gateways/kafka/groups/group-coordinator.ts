@@ -1,7 +1,7 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
-import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import { NEW_KAFKA_GROUP, type StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { ClassicGroup, SettledGroup } from './classic-group.ts'
 import {
   type Claim,
@@ -56,7 +56,7 @@ export class GroupCoordinator {
     this.#parts = parts
     this.#restoring = new StepRunner(broker.host.clock)
     this.#unused = new UnusedGroups(parts, (name) => this.#live.has(name))
-    broker.kafkaGroups.whenStarted(() =>
+    parts.state.kafkaGroups.whenStarted(() =>
       this.#restoring.begin(this.#restoreAll(), (error) =>
         log.error({ err: error }, 'could not restore the groups of Kafka clients'),
       ),
@@ -124,7 +124,7 @@ export class GroupCoordinator {
 
   /**
    * Whether a client may commit offsets for a group, also within a transaction (KIP-447). Creates the group if
-   * it is new. The offsets themselves go to `Broker.kafkaOffsets`.
+   * it is new. The offsets themselves go to `KafkaOffsets`.
    */
   checkCommit(name: string, claim: Claim, isTransactional: boolean): GroupError {
     const live = this.#find(name)
@@ -152,7 +152,7 @@ export class GroupCoordinator {
   }
 
   *#restoreAll(): Steps {
-    for (const name of this.#parts.broker.kafkaGroups.table.all.keys()) {
+    for (const name of this.#parts.state.kafkaGroups.table.all.keys()) {
       if (!this.#find(name)) this.#unused.watch()
       yield
     }
@@ -165,7 +165,7 @@ export class GroupCoordinator {
   #find(name: string): LiveGroup | undefined {
     if (this.#isStopped) throw new MqError('shuttingDown', 'the broker is shutting down')
     const known = this.#live.get(name)
-    const { kafkaGroups } = this.#parts.broker
+    const { kafkaGroups } = this.#parts.state
     const stored = kafkaGroups.table.get(name)
     if (known || !stored?.members) return known
     // the gateway is loaded for its first client, which may come when their sessions have ended
@@ -177,7 +177,7 @@ export class GroupCoordinator {
   }
 
   #open(name: string): LiveGroup {
-    const stored = this.#parts.broker.kafkaGroups.table.get(name) ?? NEW_KAFKA_GROUP
+    const stored = this.#parts.state.kafkaGroups.table.get(name) ?? NEW_KAFKA_GROUP
     const live = new LiveGroup(this.#parts, name, this.#read(name, stored), this.#changed)
     this.#live.set(name, live)
     return live
@@ -229,7 +229,8 @@ export class GroupCoordinator {
 
   /** @param protocolType undefined if the client only commits */
   #create(name: string, protocolType: string | undefined): Denial | undefined {
-    const { groups, kafkaGroups, retry } = this.#parts.broker
+    const { groups, retry } = this.#parts.broker
+    const { kafkaGroups } = this.#parts.state
     const isAutoCreated = !groups.get(name)
     try {
       // mqadmin finds a group and its broker by this topic

@@ -14,7 +14,7 @@ export function groupFeature(parts: GatewayParts, coordinator: GroupCoordinator)
       offsetCommitHandler(parts, coordinator),
       offsetDeleteHandler(parts, coordinator),
       offsetFetchHandler(parts, (group, topic, queueId) =>
-        parts.broker.producerTransactions.pendingOffsets.has(group, { topic, queueId }),
+        parts.state.producerTransactions.pendingOffsets.has(group, { topic, queueId }),
       ),
       ...groupAdminHandlers(parts, coordinator),
     ],

@@ -6,9 +6,9 @@ import { runToEnd } from '../../../base/steps.ts'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
 import { OffsetReset } from '../../../broker/admin/offset-reset.ts'
 import { restoredSignOf } from '../../../broker/offsets/restore-point.ts'
-import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
+import { TestPops } from '../../../broker/test-kit/test-pops.ts'
 import type { GroupReport } from '../../../protocol/body/reports.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import { ApiVersions } from '../api-versions.ts'
@@ -17,6 +17,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { kafkaState } from '../state/kafka-state.ts'
 import { TestKafka } from '../test-kit/test-kafka.ts'
 import { assignedPartitions, encodeAssignment, encodeSubscription } from './consumer-protocol.ts'
 import { DeleteGroups, DescribeGroups, ListGroups } from './group-admin.ts'
@@ -214,7 +215,8 @@ describe('groups of Kafka clients', () => {
 
   it('are deleted when they were left without offsets, unless an admin has made or changed them', async (t) => {
     const kafka = await open(t)
-    const { groups, kafkaGroups, topics } = kafka.test.broker
+    const { groups, topics } = kafka.test.broker
+    const { kafkaGroups } = kafka.test.broker.feature(kafkaState)
     groups.put(subscriptionGroupConfig('made'))
     for (const name of ['console', 'made', 'changed']) await join(kafka, 9, { ...JOIN, groupId: name })
     await commit(kafka, await join(kafka), 1)
@@ -275,7 +277,8 @@ describe('offsets of Kafka clients', () => {
 
   it('are deleted one by one unless a member subscribes, and with their group or topic', async (t) => {
     const kafka = await open(t)
-    const { deletions, kafkaOffsets, offsets } = kafka.test.broker
+    const { deletions, offsets } = kafka.test.broker
+    const { kafkaOffsets } = kafka.test.broker.feature(kafkaState)
     const request = { groupId, topics: [{ name: TOPIC, partitions: [{ partition: 0 }] }] }
     const deleteOffset = async (): Promise<unknown> =>
       (await kafka.ask(OffsetDelete, request)).topics[0]?.partitions[0]?.errorCode
@@ -360,7 +363,7 @@ describe('a group of both protocols', () => {
     const kafka = await open(t)
     await join(kafka)
     await kafka.close()
-    const test = BrokerFixture.open({ host: kafka.test.host })
+    const test = BrokerFixture.open({ features: [kafkaState], host: kafka.test.host })
     assert.throws(() => test.pull(GROUP, STORED, 0, 0), /has Kafka members/)
     await test.clock.advance(10_000)
     assert.doesNotThrow(() => test.pull(GROUP, STORED, 0, 0))
@@ -373,7 +376,7 @@ describe('a group of both protocols', () => {
       access: testAccess(test.broker),
     })
     await test.clock.settle()
-    assert.equal(test.broker.kafkaGroups.hasMembers(GROUP), false)
+    assert.equal(test.broker.feature(kafkaState).kafkaGroups.hasMembers(GROUP), false)
     await kafka.settled(late.drain())
     await kafka.settled(test.close())
   })

@@ -89,7 +89,7 @@ interface Outcome {
 }
 
 export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
-  const { kafkaOffsets, producerTransactions } = parts.broker
+  const { kafkaOffsets, producerTransactions } = parts.state
   return defineHandler({
     api: OffsetCommit,
     role: 'coordinator',
@@ -129,7 +129,8 @@ export function offsetCommitHandler(parts: GatewayParts, coordinator: GroupCoord
 }
 
 export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoordinator): AnyHandler {
-  const { groups, kafkaOffsets, producerTransactions } = parts.broker
+  const { groups } = parts.broker
+  const { kafkaOffsets, producerTransactions } = parts.state
   return defineHandler({
     api: OffsetDelete,
     role: 'coordinator',

@@ -158,7 +158,7 @@ class OffsetReading {
   #offsetOf(group: string, topic: string, partition: number): FetchedOffset {
     if (this.#hasPending?.(group, topic, partition))
       return { partition, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
-    const commit = this.#parts.broker.kafkaOffsets.committed(group, { topic, queueId: partition })
+    const commit = this.#parts.state.kafkaOffsets.committed(group, { topic, queueId: partition })
     this.#bytes += OFFSET_BYTES + (commit?.metadata.length ?? 0)
     if (this.#bytes > RESPONSE_BYTES_MAX)
       throw new MqError('invalidParameter', 'the offsets are too many for one response: ask for fewer groups')

@@ -1,7 +1,7 @@
-import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { array, bytes, int32, nullable, string, struct } from '../codec/schema.ts'
 import { WireReader } from '../codec/wire-reader.ts'
 import { WireWriter } from '../codec/wire-writer.ts'
+import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import type { SettledGroup } from './classic-group.ts'
 import { subscribedTopics } from './consumer-protocol.ts'
 

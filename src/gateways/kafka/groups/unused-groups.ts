@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Timer } from '../../../base/host.ts'
 import { StepRunner, type Steps } from '../../../base/steps.ts'
-import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 import { subscriptionGroupConfig } from '../../../protocol/model/subscription-group-config.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import type { StoredKafkaGroup } from '../state/kafka-groups.ts'
 
 /** Kafka's offsets.retention.check.interval.ms. */
 export const UNUSED_CHECK_MS = 600_000
@@ -39,7 +39,8 @@ export class UnusedGroups {
   }
 
   *#deleting(): Steps {
-    const { deletions, kafkaGroups, producerTransactions } = this.#parts.broker
+    const { deletions } = this.#parts.broker
+    const { kafkaGroups, producerTransactions } = this.#parts.state
     for (const [name, stored] of kafkaGroups.table.all) {
       // an open transaction may give the group its first offset
       if (producerTransactions.pendingOffsets.hasGroup(name)) this.watch()

@@ -11,7 +11,7 @@ import type { AdmittedBatch } from './sent-batch.ts'
  * @throws Refusal
  */
 export function verifyTransactional(parts: GatewayParts, { header, sent, topic }: AdmittedBatch): void {
-  const { producerIds, producerTransactions } = parts.broker
+  const { producerIds, producerTransactions } = parts.state
   const { epoch, producerId } = header
   const { call: caller, request } = sent.owner
   const id = request.transactionalId

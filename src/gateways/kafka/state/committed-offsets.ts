@@ -1,10 +1,17 @@
 import { messageOf } from '../../../base/errors.ts'
 import type { Logger } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import type { LoggedEffects, LostEffects } from '../../../broker/metadata/logged-table.ts'
+import type { StateLog } from '../../../broker/metadata/state-log.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 import type { ConsumerOffsets } from '../../../broker/offsets/consumer-offsets.ts'
 import type { KafkaCommit, KafkaOffsets } from './kafka-offsets.ts'
-import type { StateLog } from '../../../broker/metadata/state-log.ts'
-import { type LoggedState, offsetKeyOf, type PendingOffset } from './transaction-state.ts'
+import {
+  type LoggedState,
+  offsetKeyOf,
+  type PendingOffset,
+  type TransactionState,
+} from './transaction-state.ts'
 
 /** Commits can be taken back for this long. A slave that is further behind keeps offsets that are ahead. */
 const KEPT_MS = 600_000
@@ -14,7 +21,7 @@ const NO_OFFSET = -1
 type GroupOffset = Omit<PendingOffset, 'metadata' | 'sentAt'>
 
 /** Commits of transactions that follow each other in one queue of a group. */
-export interface Run extends GroupOffset {
+interface Run extends GroupOffset {
   /** Records of the first and the last commit. */
   readonly since: number
   readonly at: number
@@ -37,24 +44,26 @@ export interface CommittedOffsetsParts {
  * Gives groups the offsets of committed transactions. Their table can survive a commit that the log loses.
  * The group would then skip messages whose results are gone. So this table notes how to take commits back.
  */
-export class CommittedOffsets {
+export class CommittedOffsets implements LoggedEffects<TransactionState> {
   readonly table = new KeyedTable<Run>({
     fileName: 'transactionOffsets.json',
     journalKind: 'U',
     isVital: false,
-    read: (fields) => ({
-      group: fields.text('group'),
-      topic: fields.text('topic'),
-      queueId: fields.integer('queueId'),
-      offset: fields.integer('offset'),
-      since: fields.integer('since'),
-      at: fields.integer('at'),
-      before: fields.integer('before'),
-      previous: fields.integer('previous', NO_OFFSET),
-      isReplaced: fields.flag('isReplaced', false),
-      changedMs: fields.integer('changedMs'),
+    codec: jsonEntries({
+      read: (fields) => ({
+        group: fields.text('group'),
+        topic: fields.text('topic'),
+        queueId: fields.integer('queueId'),
+        offset: fields.integer('offset'),
+        since: fields.integer('since'),
+        at: fields.integer('at'),
+        before: fields.integer('before'),
+        previous: fields.integer('previous', NO_OFFSET),
+        isReplaced: fields.flag('isReplaced', false),
+        changedMs: fields.integer('changedMs'),
+      }),
+      write: (run) => ({ ...run }),
     }),
-    write: (run) => ({ ...run }),
   })
   readonly #parts: CommittedOffsetsParts
 
@@ -62,12 +71,14 @@ export class CommittedOffsets {
     this.#parts = parts
   }
 
-  commit(state: LoggedState): void {
+  apply(state: LoggedState): void {
+    if (state.status !== 'committed') return
     for (const pending of state.offsets) this.#commit(state, pending)
   }
 
-  /** Like `commit`, for those offsets of an earlier record that the tables lack. Later changes of a group stay. */
-  commitMissing(state: LoggedState): void {
+  /** Like `apply`, for those offsets of an earlier record that the tables lack. Later changes of a group stay. */
+  applyMissing(state: LoggedState): void {
+    if (state.status !== 'committed') return
     for (const pending of state.offsets) {
       const run = this.table.get(offsetKeyOf(pending))
       if (!run || run.at < state.at) this.#commit(state, pending)
@@ -86,13 +97,19 @@ export class CommittedOffsets {
     for (const [key, run] of this.table.all) if (isMeant(run)) this.noteReplaced(key)
   }
 
-  /** Returns the runs whose last commit is not before this record. */
-  runsFrom(at: number): Run[] {
-    return [...this.table.all.values()].filter((run) => run.at >= at)
+  findLost(end: number): LostEffects<TransactionState> | undefined {
+    const runs = [...this.table.all.values()].filter((run) => run.at >= end)
+    if (runs.length === 0) return undefined
+    return {
+      takeBack: (log) => this.#takeBack(runs, log),
+      forget: () => {
+        for (const run of runs) this.table.delete(offsetKeyOf(run))
+      },
+    }
   }
 
-  /** Gives each group the offset of the last commit that the log has. `forget` must follow. */
-  takeBack(runs: readonly Run[], log: StateLog): void {
+  /** Gives each group the offset of the last commit that the log has. */
+  #takeBack(runs: readonly Run[], log: StateLog<TransactionState>): void {
     const { end, start } = log
     const sought = new Set(runs.filter(({ since }) => since < end).map(offsetKeyOf))
     const found = new Map<string, PendingOffset>()
@@ -103,10 +120,6 @@ export class CommittedOffsets {
     }
     for (const run of runs)
       this.#goBack(run, found.get(offsetKeyOf(run)) ?? { offset: run.before, metadata: '' })
-  }
-
-  forget(runs: readonly Run[]): void {
-    for (const run of runs) this.table.delete(offsetKeyOf(run))
   }
 
   expire(nowMs: number): void {

@@ -1,7 +1,8 @@
-import { MqError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/host.ts'
 import type { ClientRegistry } from '../../../broker/clients/client-registry.ts'
+import type { GroupHolder } from '../../../broker/clients/group-claims.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 
 /** A group that Kafka clients have joined or committed for, as it was when it was last stable or empty. */
 export interface StoredKafkaGroup {
@@ -24,22 +25,27 @@ export const NEW_KAFKA_GROUP: StoredKafkaGroup = {
   members: '',
 }
 
-/** What the core knows of the groups of Kafka clients. Their coordinator is part of the gateway. */
-export class KafkaGroups {
+/** The stored groups of Kafka clients. Their coordinator runs only with a Kafka port. */
+export class KafkaGroups implements GroupHolder {
+  readonly protocol = 'Kafka'
+  readonly scope = 'topic'
   /** By the name of the group. A group has its entry before it has a member. */
-  readonly table: KeyedTable<StoredKafkaGroup> = new KeyedTable({
+  readonly table = new KeyedTable<StoredKafkaGroup>({
     fileName: 'kafkaGroups.json',
     journalKind: 'G',
     // an older generation would let a former member commit a transaction again
     isVital: true,
-    read: (fields) => ({
-      protocolType: fields.text('protocolType'),
-      generation: fields.integer('generation'),
-      isAutoCreated: fields.flag('isAutoCreated'),
-      sessionMs: fields.integer('sessionMs'),
-      members: fields.text('members'),
+    groupOf: 'key',
+    codec: jsonEntries({
+      read: (fields) => ({
+        protocolType: fields.text('protocolType'),
+        generation: fields.integer('generation'),
+        isAutoCreated: fields.flag('isAutoCreated'),
+        sessionMs: fields.integer('sessionMs'),
+        members: fields.text('members'),
+      }),
+      write: (group) => ({ ...group }),
     }),
-    write: (group) => ({ ...group }),
   })
   readonly #clients: ClientRegistry
   readonly #clock: Clock
@@ -83,43 +89,12 @@ export class KafkaGroups {
     return this.#startedMs !== undefined && this.#clock.monoMs() - this.#startedMs < stored.sessionMs
   }
 
-  /**
-   * For requests of RocketMQ's consumers.
-   * @throws MqError noPermission if the group has Kafka members
-   */
-  refuseConsumer(group: string): void {
-    if (this.hasMembers(group))
-      throw new MqError(
-        'noPermission',
-        `group ${group} has Kafka members, so RocketMQ clients cannot consume or commit for it. Stop these members first, or use another group`,
-      )
-  }
-
-  /**
-   * For changes by admins. Kafka's consumers keep their positions themselves, and would overwrite new ones.
-   * @param change such as `reset the offsets of`
-   * @throws MqError invalidParameter if the group has Kafka members
-   */
-  refuseChange(group: string, change: string): void {
-    if (this.hasMembers(group))
-      throw new MqError(
-        'invalidParameter',
-        `cannot ${change} group ${group} while it has Kafka members. Stop them, or pause them with ternmq group create '${group}' --enable false`,
-      )
-  }
-
   /** Gives an entry to a group that gets offsets for Kafka clients without being joined. */
-  noteCommit(group: string): void {
+  adopt(group: string): void {
     if (!this.table.get(group)) this.table.set(group, NEW_KAFKA_GROUP)
   }
 
-  /** Whether Kafka clients have joined a group or committed for it, and no RocketMQ consumer has it now. */
-  isReadByKafka(group: string): boolean {
-    return this.table.get(group) !== undefined && !this.hasOtherConsumers(group)
-  }
-
-  /** Whether RocketMQ consumers are connected to a group. */
-  hasOtherConsumers(group: string): boolean {
-    return this.#clients.consumerGroup(group)?.isManaged === false
+  knows(group: string): boolean {
+    return this.table.get(group) !== undefined
   }
 }

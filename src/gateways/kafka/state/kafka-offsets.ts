@@ -1,7 +1,9 @@
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
 import type { SubscriptionGroupTable } from '../../../broker/metadata/subscription-group-table.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../../../broker/offsets/consumer-offsets.ts'
+import type { OffsetMetadata } from '../../../broker/offsets/offset-metadata.ts'
 import type { OffsetQueries } from '../../../broker/offsets/offset-queries.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { QueueViews } from '../view/queue-views.ts'
@@ -34,22 +36,29 @@ interface Parts {
  * The offsets of groups as Kafka clients see them. They are those of `ConsumerOffsets`. A table has what these
  * cannot hold: a text of the client, `EARLIEST`, or an offset beyond the end of its queue, which Kafka allows.
  */
-export class KafkaOffsets {
-  readonly table: KeyedTable<Note> = new KeyedTable({
+export class KafkaOffsets implements OffsetMetadata {
+  readonly table = new KeyedTable<Note>({
     fileName: 'kafkaOffsets.json',
     journalKind: 'O',
     isVital: false,
-    read: (fields) => ({
-      offset: fields.integer('offset'),
-      metadata: fields.text('metadata'),
-      stored: fields.integer('stored'),
+    topicOf: (key) => key.slice(0, key.indexOf('@')),
+    codec: jsonEntries({
+      read: (fields) => ({
+        offset: fields.integer('offset'),
+        metadata: fields.text('metadata'),
+        stored: fields.integer('stored'),
+      }),
+      write: (note) => ({ ...note }),
     }),
-    write: (note) => ({ ...note }),
   })
   readonly #parts: Parts
 
   constructor(parts: Parts) {
     this.#parts = parts
+  }
+
+  get isEmpty(): boolean {
+    return this.table.all.size === 0
   }
 
   /** Undefined if the group has no offset in the queue. */
@@ -77,7 +86,7 @@ export class KafkaOffsets {
       return
     }
     // a transaction can end after its group was deleted
-    if (groups.get(group)) kafkaGroups.noteCommit(group)
+    if (groups.get(group)) kafkaGroups.adopt(group)
     const offset = Math.min(given, Number.MAX_SAFE_INTEGER)
     const stored =
       offset === EARLIEST
@@ -107,11 +116,6 @@ export class KafkaOffsets {
   groupDeleted(group: string): void {
     const part = `@${group} `
     for (const key of this.table.all.keys()) if (key.includes(part)) this.table.delete(key)
-  }
-
-  topicDeleted(topic: string): void {
-    const start = `${topic}@`
-    for (const key of this.table.all.keys()) if (key.startsWith(start)) this.table.delete(key)
   }
 }
 

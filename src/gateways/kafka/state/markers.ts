@@ -1,7 +1,8 @@
 import { messageOf } from '../../../base/errors.ts'
-import type { Clock, Logger, Timer } from '../../../base/host.ts'
-import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import type { Logger, Timer } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { Producers } from '../../../broker/producers/producers.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { ProducerEpoch } from './transaction-state.ts'
 
 const RETRY_MS = 1000
@@ -12,7 +13,7 @@ export interface Marker extends TopicQueue, ProducerEpoch {
 }
 
 export interface MarkerParts {
-  readonly clock: Clock
+  readonly scope: Scope
   readonly log: Logger
   readonly producers: Producers
 }
@@ -24,7 +25,6 @@ export class Markers {
   readonly #owed = new Map<number, Marker[]>()
   readonly #attempts = new Map<number, Promise<boolean>>()
   #timer: Timer | undefined
-  #isStopped = false
 
   constructor(parts: MarkerParts) {
     this.#parts = parts
@@ -43,8 +43,8 @@ export class Markers {
       this.#owed.set(marker.producerId, owed)
       owed.push(marker)
     }
-    if (markers.length === 0 || this.#isStopped) return
-    this.#timer ??= this.#parts.clock.after(delayMs, () => {
+    if (markers.length === 0) return
+    this.#timer ??= this.#parts.scope.after(delayMs, () => {
       this.#timer = undefined
       for (const producerId of [...this.#owed.keys()]) void this.settle(producerId)
     })
@@ -67,11 +67,6 @@ export class Markers {
     })
     this.#attempts.set(producerId, attempt)
     return attempt
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
   }
 
   async #writeOne(marker: Marker): Promise<boolean> {

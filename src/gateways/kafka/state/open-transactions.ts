@@ -1,4 +1,5 @@
-import type { Clock, Timer } from '../../../base/host.ts'
+import type { Timer } from '../../../base/host.ts'
+import type { Scope } from '../../../base/scope.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { PendingOffsets } from './pending-offsets.ts'
 import type { TransactionState } from './transaction-state.ts'
@@ -14,14 +15,14 @@ interface Open {
 export class OpenTransactions {
   /** Ids whose decision is on its way to the log, with its epoch. Their transactions accept no more messages. */
   readonly ending = new Map<string, number>()
-  readonly #clock: Clock
+  readonly #scope: Scope
   readonly #onTimeout: (state: TransactionState) => void
   readonly #byId = new Map<string, Open>()
   readonly #offsets: PendingOffsets
   #weight = 0
 
-  constructor(clock: Clock, offsets: PendingOffsets, onTimeout: (state: TransactionState) => void) {
-    this.#clock = clock
+  constructor(scope: Scope, offsets: PendingOffsets, onTimeout: (state: TransactionState) => void) {
+    this.#scope = scope
     this.#offsets = offsets
     this.#onTimeout = onTimeout
   }
@@ -56,17 +57,12 @@ export class OpenTransactions {
     const open = this.#byId.get(id)
     if (!open) return
     open.timer?.cancel()
-    open.timer = this.#clock.after(delayMs, () => this.#onTimeout(open.state))
+    open.timer = this.#scope.after(delayMs, () => this.#onTimeout(open.state))
   }
 
   idsWhere(matches: (state: TransactionState) => boolean): string[] {
     const states = Array.from(this.#byId.values(), ({ state }) => state)
     return states.filter(matches).map(({ id }) => id)
-  }
-
-  stop(): void {
-    for (const { timer } of this.#byId.values()) timer?.cancel()
-    this.#byId.clear()
   }
 
   #count({ groups, offsets, queues }: TransactionState, by: 1 | -1): void {

@@ -1,5 +1,6 @@
 import type { Clock, Random } from '../../../base/host.ts'
 import { KeyedTable } from '../../../broker/metadata/keyed-table.ts'
+import { jsonEntries } from '../../../broker/metadata/table-codec.ts'
 
 /** No broker gives out so many in a millisecond, so the clock stays ahead of them. */
 const IDS_PER_MS = 1024
@@ -31,8 +32,10 @@ export class ProducerIds {
     fileName: 'producerIds.json',
     journalKind: 'I',
     isVital: true,
-    read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom') }),
-    write: (reservation) => ({ ...reservation }),
+    codec: jsonEntries({
+      read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom') }),
+      write: (reservation) => ({ ...reservation }),
+    }),
   })
   readonly #clock: Clock
   readonly #random: Random

@@ -1,21 +1,23 @@
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Timer } from '../../../base/host.ts'
 import { highestOf } from '../../../base/lists.ts'
-import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { type LogEnd, LoggedTable } from '../../../broker/metadata/logged-table.ts'
 import type { StoredTable } from '../../../broker/metadata/metadata.ts'
+import type { StateLogParts } from '../../../broker/metadata/state-log.ts'
 import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { CommittedOffsets, type CommittedOffsetsParts } from './committed-offsets.ts'
 import { type Marker, type MarkerParts, Markers } from './markers.ts'
 import { OpenTransactions } from './open-transactions.ts'
 import { PendingOffsets } from './pending-offsets.ts'
 import type { ProducerIds } from './producer-ids.ts'
-import { StateLog, type StateLogParts } from '../../../broker/metadata/state-log.ts'
-import { StateTable, type StateTableParts } from '../../../broker/metadata/logged-table.ts'
 import {
   EPOCH_MAX,
   type LoggedState,
   NOTHING_OPEN,
   offsetKeyOf,
   type ProducerEpoch,
+  TRANSACTION_TABLE,
   type TransactionState,
 } from './transaction-state.ts'
 
@@ -36,21 +38,9 @@ const RETRY_MS = 1000
 /** A producer has this long to find the broker after its start. */
 const GRACE_MS = 5000
 
-interface Parts extends MarkerParts, StateLogParts, StateTableParts {
+interface Parts extends MarkerParts, StateLogParts, CommittedOffsetsParts {
   readonly ids: ProducerIds
   readonly topics: TopicTable
-  /** See `Host.bootId`. */
-  readonly bootId: string | undefined
-}
-
-/** What a start knows about the end of the log. */
-export interface LogEnd {
-  /** Whether confirmed messages may be missing. */
-  readonly mayHaveLost: boolean
-  /** Whether they may be if the machine has been booted since they were written. */
-  readonly isUnsynced: boolean
-  /** Whether the tables come from the journal of a process that has crashed. */
-  readonly hasCrashed: boolean
 }
 
 /**
@@ -63,8 +53,8 @@ export interface LogEnd {
 export class ProducerTransactions {
   readonly pendingOffsets: PendingOffsets = new PendingOffsets(() => this.#offsetCancelled())
   readonly #parts: Parts
-  readonly #table: StateTable
-  readonly #log: StateLog
+  readonly #table: LoggedTable<TransactionState>
+  readonly #committed: CommittedOffsets
   readonly #markers: Markers
   readonly #open: OpenTransactions
   /** The last piece of work of each id that has any. */
@@ -72,37 +62,41 @@ export class ProducerTransactions {
   /** States after which the producer has tried to begin a transaction. See `#presentOf`. */
   readonly #outdated = new WeakSet<TransactionState>()
   #sweeper: Timer | undefined
-  #isActive = false
+  #isStarted = false
   #hasCancelledOffsets = false
   /** Pending until it is known which markers the last master has left unwritten. */
   #starting: Promise<void> | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#table = new StateTable(parts)
-    this.#log = new StateLog(parts, (state) => this.#stored(state))
+    this.#committed = new CommittedOffsets(parts)
+    this.#table = new LoggedTable(parts, TRANSACTION_TABLE, {
+      effects: this.#committed,
+      revise: (state) => ({ ...state, offsets: this.pendingOffsets.validOf(state.offsets) }),
+      stored: (state) => this.#stored(state),
+    })
     this.#markers = new Markers(parts)
-    this.#open = new OpenTransactions(parts.clock, this.pendingOffsets, (state) => this.#timeOut(state))
+    this.#open = new OpenTransactions(parts.scope, this.pendingOffsets, (state) => this.#timeOut(state))
     parts.topics.followRemovals(({ name }) => this.#topicDeleted(name))
   }
 
   get tables(): StoredTable[] {
-    return this.#table.tables
+    return [this.#committed.table, ...this.#table.tables]
   }
 
   /** By transactional id. */
   get all(): ReadonlyMap<string, TransactionState> {
-    return this.#table.states.all
+    return this.#table.all
   }
 
   /** The wall clock without the steps by which it was set. */
   get nowMs(): number {
-    return this.#parts.clock.nowMs() - this.#table.progress.shiftMs
+    return this.#table.nowMs
   }
 
   /** Grows with each stored state. */
   get position(): number {
-    return this.#log.end
+    return this.#table.position
   }
 
   /** The epoch that a state has, or gets by a decision that is on its way to the log. */
@@ -157,7 +151,7 @@ export class ProducerTransactions {
     const markers = ended.map((queue) => ({ ...queue, producerId, epoch, isCommit }))
     // in a later turn, a marker could outlive a failed write of its decision
     const isAtOnce = ended.every((queue) => this.#isKnown(queue))
-    const stored = this.#log.append(state)
+    const stored = this.#table.put(state)
     const marking = isAtOnce ? this.#markers.write(markers) : markers
     if (status !== 'open') this.#open.ending.set(id, epoch)
     // a new owner of the queue must not read the old offset meanwhile
@@ -192,21 +186,22 @@ export class ProducerTransactions {
   offsetReplaced(group: string, queue: TopicQueue): void {
     if (!this.#isActive || this.all.size === 0) return
     this.pendingOffsets.cancel(group, queue)
-    this.#table.committed.noteReplaced(offsetKeyOf({ ...queue, group }))
+    this.#committed.noteReplaced(offsetKeyOf({ ...queue, group }))
   }
 
   /** Like `offsetReplaced`, for all offsets of a group. */
   groupDeleted(group: string): void {
     if (!this.#isActive) return
     this.pendingOffsets.cancelGroup(group)
-    this.#table.committed.noteDeleted((run) => run.group === group)
+    this.#committed.noteDeleted((run) => run.group === group)
   }
 
   /** Completes or aborts what the last master has left. */
   start(logEnd: LogEnd): void {
     const { log, producers } = this.#parts
-    this.#isActive = true
-    if (!this.#table.states.isUnused || this.#log.end > 0) this.#recover(logEnd)
+    this.#isStarted = true
+    this.#table.start(logEnd, () => this.#retireProducers())
+    this.#watchOpen()
     this.#starting = producers
       .whenKnown()
       .then(() => this.#endLeftOpen())
@@ -217,16 +212,11 @@ export class ProducerTransactions {
   }
 
   clockSet(byMs: number): void {
-    if (this.#isActive && this.all.size > 0)
-      this.#table.note({ shiftMs: this.#table.progress.shiftMs + byMs })
+    this.#table.clockSet(byMs)
   }
 
-  stop(): void {
-    this.#isActive = false
-    this.#sweeper?.cancel()
-    this.#log.stop()
-    this.#markers.stop()
-    this.#open.stop()
+  get #isActive(): boolean {
+    return this.#isStarted && !this.#parts.scope.isClosed
   }
 
   /**
@@ -238,32 +228,31 @@ export class ProducerTransactions {
     return state && this.#outdated.has(state) ? { ...state, status: 'empty' } : state
   }
 
-  #recover({ hasCrashed, isUnsynced, mayHaveLost }: LogEnd): void {
-    const { addWork, bootId, ids, log } = this.#parts
-    const hasBooted = bootId !== this.#table.progress.bootId
-    if (hasCrashed) this.#table.fillGaps(this.#log)
-    const hasLost = this.#table.reconcile(this.#log) || mayHaveLost || (isUnsynced && hasBooted)
-    // a producer would continue a transaction that has lost some of its messages, or even its beginning
-    if (hasLost) {
-      ids.retire(
-        highestOf(
-          [...this.all.values()].map(({ producerId }) => producerId),
-          0,
-        ),
-      )
-      // new records take the places of lost ones, so the tables must not come back as they were
-      addWork(() => ids.sync())
-      log.warn(
-        { count: this.all.size },
-        'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
-      )
-    }
+  /** A producer would continue a transaction that has lost some of its messages, or even its beginning. */
+  #retireProducers(): void {
+    const { addWork, ids, log } = this.#parts
+    ids.retire(
+      highestOf(
+        [...this.all.values()].map(({ producerId }) => producerId),
+        0,
+      ),
+    )
+    // new records take the places of lost ones, so the tables must not come back as they were
+    addWork(() => ids.sync())
+    log.warn(
+      { count: this.all.size },
+      'the end of the log may be lost: open Kafka transactions are aborted, and their producers must initialize again',
+    )
+  }
+
+  #watchOpen(): void {
+    const { ids } = this.#parts
     for (const state of this.all.values()) {
       const { beganMs, producerId, timeoutMs } = state
       const leftMs = Math.min(Math.max(beganMs + timeoutMs - this.nowMs, GRACE_MS), timeoutMs)
       this.#open.set(state, ids.isRetired(producerId) ? 0 : leftMs)
     }
-    this.#noteUse()
+    this.#armSweep()
   }
 
   /** A producer begins no transaction before the log has all markers of its last one. So its state decides. */
@@ -286,13 +275,11 @@ export class ProducerTransactions {
     return !queue || this.#parts.producers.isKnown(queue)
   }
 
-  #stored(logged: LoggedState): void {
-    const state = { ...logged, offsets: this.pendingOffsets.validOf(logged.offsets) }
-    this.#table.apply(state, this.#log.lastRecordAt)
+  #stored(state: LoggedState): void {
     this.#open.set(state, state.timeoutMs)
     if (state.status === 'committed')
       for (const offset of state.offsets) this.pendingOffsets.cancel(offset.group, offset, offset.sentAt)
-    this.#noteUse()
+    this.#armSweep()
   }
 
   #offsetCancelled(): void {
@@ -317,10 +304,8 @@ export class ProducerTransactions {
       )
   }
 
-  #noteUse(): void {
-    const { bootId = '', clock } = this.#parts
-    if (bootId !== this.#table.progress.bootId) this.#table.note({ bootId })
-    if (this.all.size > 0) this.#sweeper ??= clock.after(SWEEP_MS, () => this.#sweep())
+  #armSweep(): void {
+    if (this.all.size > 0) this.#sweeper ??= this.#parts.scope.after(SWEEP_MS, () => this.#sweep())
   }
 
   #checkRoom({ status }: TransactionState, known: TransactionState | undefined): void {
@@ -353,7 +338,7 @@ export class ProducerTransactions {
 
   /** Offsets in a topic would apply to a new one of that name. */
   #topicDeleted(topic: string): void {
-    if (this.#isActive) this.#table.committed.noteDeleted((run) => run.topic === topic)
+    if (this.#isActive) this.#committed.noteDeleted((run) => run.topic === topic)
     for (const id of this.#open.idsWhere(({ offsets }) => offsets.some((each) => each.topic === topic))) {
       this.#parts.log.warn(
         { transactionalId: id, topic },
@@ -370,11 +355,11 @@ export class ProducerTransactions {
     for (const { changedMs, id, producerId, status } of this.all.values()) {
       if (nowMs - changedMs <= idleMsMax || status === 'open') continue
       if (this.#work.has(id) || this.#markers.isOwed(producerId)) continue
-      this.#table.states.delete(id)
+      this.#table.forget(id)
       if (++count === SWEPT_MAX) break
     }
-    this.#table.committed.expire(nowMs)
+    this.#committed.expire(nowMs)
     this.#sweeper = undefined
-    this.#noteUse()
+    this.#armSweep()
   }
 }

@@ -1,5 +1,9 @@
+import { MqError } from '../../../base/errors.ts'
+import type { LoggedSpec } from '../../../broker/metadata/logged-table.ts'
+import type { Logged } from '../../../broker/metadata/state-log.ts'
 import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import type { JsonFields } from '../../../protocol/json/json-fields.ts'
+import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 
 /** No producer gets this epoch. So the one before it can still be fenced. */
@@ -40,18 +44,37 @@ export interface TransactionState extends ProducerEpoch {
   readonly changedMs: number
 }
 
-/** A state with the queue offset of its record. */
-export interface LoggedState extends TransactionState {
-  readonly at: number
-}
+export type LoggedState = Logged<TransactionState>
 
 export const NOTHING_OPEN = { queues: [], groups: [], offsets: [] } as const
+
+/** Maximum size of a state with its queues and offsets. */
+const STATE_BYTES_MAX = 1024 * 1024
+
+export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
+  topic: PRODUCER_TRANSACTION_TOPIC,
+  values: { fileName: 'transactionalIds.json', journalKind: 'T' },
+  progress: { fileName: 'transactionProgress.json', journalKind: 'V' },
+  read: readState,
+  write: stateJson,
+  keyOf: ({ id }) => id,
+  summaryOf: (state) => (state.status === 'open' ? state : { ...state, ...NOTHING_OPEN }),
+  // an open transaction holds up consumers, and the records that would free a full disk
+  isEnding: ({ status }) => status === 'committed' || status === 'aborted',
+  checkSize: ({ status }, bytes) => {
+    if (status === 'open' && bytes > STATE_BYTES_MAX)
+      throw new MqError(
+        'messageIllegal',
+        'the transaction has too many partitions and offsets: commit it earlier',
+      )
+  },
+}
 
 export function offsetKeyOf({ group, queueId, topic }: TopicQueue & { readonly group: string }): string {
   return `${topic}@${group}/${queueId}`
 }
 
-export function stateJson({ heir, offsets, queues, ...state }: TransactionState): FastJsonObject {
+function stateJson({ heir, offsets, queues, ...state }: TransactionState): FastJsonObject {
   return {
     ...state,
     heir: heir && { producerId: heir.producerId, epoch: heir.epoch },
@@ -61,7 +84,7 @@ export function stateJson({ heir, offsets, queues, ...state }: TransactionState)
 }
 
 /** @throws MqError badBody */
-export function readState(fields: JsonFields, at: number): LoggedState {
+function readState(fields: JsonFields): TransactionState {
   const heir = fields.optionalObject('heir')
   return {
     id: fields.text('id'),
@@ -80,7 +103,6 @@ export function readState(fields: JsonFields, at: number): LoggedState {
     })),
     beganMs: fields.integer('beganMs'),
     changedMs: fields.integer('changedMs'),
-    at,
   }
 }
 

@@ -9,6 +9,7 @@ import type { Api } from '../codec/api.ts'
 import type { Draft } from '../codec/schema.ts'
 import { KafkaGateway } from '../kafka-gateway.ts'
 import type { KafkaCluster, KafkaSettings } from '../kafka-parts.ts'
+import { kafkaState } from '../state/kafka-state.ts'
 import { TestKafkaClient } from './test-client.ts'
 
 const ADDRESS = { host: '10.0.0.1', port: 9092 }
@@ -46,7 +47,7 @@ export class TestKafka {
   #closing: Promise<void> | undefined
 
   private constructor({ authority, barrier, memoryBytesMax, ...options }: Options) {
-    this.test = BrokerFixture.open(options)
+    this.test = BrokerFixture.open({ ...options, features: [kafkaState] })
     const { broker, clock, turn } = this.test
     this.budget = new ConnectionBudget(clock, {
       ...CONNECTION_CAPS,

@@ -41,7 +41,7 @@ type Response = Draft<ResponseOf<typeof AddPartitionsToTxn>>
 
 /** Adds all partitions of a request, or none. */
 export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
-  const transactions = parts.broker.producerTransactions
+  const transactions = parts.state.producerTransactions
   return defineHandler({
     api: AddPartitionsToTxn,
     role: 'coordinator',
@@ -72,11 +72,11 @@ export function addPartitionsToTxn(parts: GatewayParts, coordinator: Coordinator
 }
 
 export function addOffsetsToTxn(
-  { broker }: GatewayParts,
+  parts: GatewayParts,
   coordinator: Coordinator,
   stuck: StuckProducers,
 ): AnyHandler {
-  const transactions = broker.producerTransactions
+  const transactions = parts.state.producerTransactions
   return defineHandler({
     api: AddOffsetsToTxn,
     role: 'coordinator',

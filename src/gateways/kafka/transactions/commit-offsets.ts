@@ -1,4 +1,3 @@
-import { offsetKeyOf } from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
@@ -20,6 +19,7 @@ import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import { OFFSET_METADATA_LENGTH_MAX } from '../groups/offset-commit.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { offsetKeyOf } from '../state/transaction-state.ts'
 import { queuesOf } from './add-to-transaction.ts'
 import { type Coordinator, fencedByVersion } from './coordinator.ts'
 
@@ -83,7 +83,7 @@ export function txnOffsetCommit(
         if (error !== 'NONE')
           throw new Refusal(ErrorCode[error], `group ${group} refuses the offsets: ${error}`)
         const offsets = new Map(state.offsets.map((each) => [offsetKeyOf(each), each]))
-        const sentAt = parts.broker.producerTransactions.position
+        const sentAt = parts.state.producerTransactions.position
         const response = responseOf(request, (name) => {
           const queueOf = queuesOf(parts, call, name, 'Sub')
           return ({ metadata, offset: given, partition }) => {
@@ -97,7 +97,7 @@ export function txnOffsetCommit(
             return ErrorCode.NONE
           }
         })
-        await parts.broker.producerTransactions.change({ ...state, offsets: [...offsets.values()] })
+        await parts.state.producerTransactions.change({ ...state, offsets: [...offsets.values()] })
         return response
       }),
     refuse: (request, { errorCode }, caller) => responseOf(request, () => () => codeFor(errorCode, caller)),

@@ -2,11 +2,6 @@ import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { setNewest } from '../../../base/newest.ts'
-import {
-  EPOCH_MAX,
-  type ProducerEpoch,
-  type TransactionState,
-} from '../state/transaction-state.ts'
 import type { Caller } from '../call.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -14,6 +9,7 @@ import { int16, int64, string } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { storedGroupOf } from '../names.ts'
 import { Refusal } from '../refusal.ts'
+import { EPOCH_MAX, type ProducerEpoch, type TransactionState } from '../state/transaction-state.ts'
 
 /** Producers whose last connections are remembered. */
 const REMEMBERED_MAX = 20_000
@@ -85,11 +81,11 @@ export class Coordinator {
     caller: Caller,
     work: (state: TransactionState | undefined) => Promise<Result>,
   ): Promise<Result> {
-    const { broker, log } = this.#parts
+    const { log } = this.#parts
     if (!mayUseId(this.#parts, caller, { id, anyOf: ['Pub'] }))
       throw new Refusal(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'no permission')
     try {
-      return await broker.producerTransactions.exclusive(id, (state) => {
+      return await this.#parts.state.producerTransactions.exclusive(id, (state) => {
         if (caller.connection.isClosed) throw new MqError('closed', 'the client has given up')
         return work(state)
       })
@@ -133,7 +129,7 @@ export class Coordinator {
 
   /** Whether this was the producer of the id before the broker may have lost data. Its last epochs can be lost too. */
   isRetired(state: TransactionState, request: ProducerRequest): boolean {
-    if (!this.#parts.broker.producerIds.isRetired(state.producerId)) return false
+    if (!this.#parts.state.producerIds.isRetired(state.producerId)) return false
     const newer = request.producerId - state.producerId || request.producerEpoch - state.epoch
     return newer >= 0 || isSame(state.heir, request)
   }

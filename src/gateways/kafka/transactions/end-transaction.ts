@@ -1,7 +1,3 @@
-import {
-  NOTHING_OPEN,
-  type TransactionState,
-} from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
@@ -9,6 +5,7 @@ import { ErrorCode } from '../codec/error-code.ts'
 import { bool, int16, int32, struct } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { Refusal } from '../refusal.ts'
+import { NOTHING_OPEN, type TransactionState } from '../state/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, producerFields } from './coordinator.ts'
 
 export const EndTxn = defineApi({
@@ -22,7 +19,7 @@ export const EndTxn = defineApi({
 })
 
 /** Responds when the log has the decision and its markers. So consumers see a commit that is acknowledged. */
-export function endTxn({ broker }: GatewayParts, coordinator: Coordinator): AnyHandler {
+export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
   const end = async (
     known: TransactionState | undefined,
     request: RequestOf<typeof EndTxn>,
@@ -37,7 +34,8 @@ export function endTxn({ broker }: GatewayParts, coordinator: Coordinator): AnyH
     }
     const state = coordinator.present(known, request, call)
     coordinator.refuseOvertaken('end', request, call)
-    if (isCommit || state.status !== 'empty') await broker.producerTransactions.change(ended(state, isCommit))
+    if (isCommit || state.status !== 'empty')
+      await parts.state.producerTransactions.change(ended(state, isCommit))
     return {}
   }
   return defineHandler({

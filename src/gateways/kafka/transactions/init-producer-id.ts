@@ -1,15 +1,11 @@
 import { MqError } from '../../../base/errors.ts'
-import {
-  EPOCH_MAX,
-  NOTHING_OPEN,
-  type TransactionState,
-} from '../state/transaction-state.ts'
 import { type AnyHandler, defineHandler } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int32, int64, nullable, since, string, struct, withDefault } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { errorFieldsOf, Refusal } from '../refusal.ts'
+import { EPOCH_MAX, NOTHING_OPEN, type TransactionState } from '../state/transaction-state.ts'
 import { type Coordinator, fenced, fencedByVersion, isSame, type ProducerRequest } from './coordinator.ts'
 
 const ID_LENGTH_MAX = 1000
@@ -39,7 +35,7 @@ interface Init extends ProducerRequest {
 }
 
 export function initProducerId(parts: GatewayParts, coordinator: Coordinator): AnyHandler {
-  const { broker, cluster } = parts
+  const { cluster } = parts
   return defineHandler({
     api: InitProducerId,
     // an idempotent producer asks any broker, and does not look for another one
@@ -48,7 +44,7 @@ export function initProducerId(parts: GatewayParts, coordinator: Coordinator): A
     audit: 'none',
     handle: (request, call) => {
       const { transactionalId } = request
-      const ids = broker.producerIds
+      const ids = parts.state.producerIds
       if (transactionalId === null)
         return { producerId: cluster.isLeader ? ids.take() : ids.takeUnnoted(), producerEpoch: 0 }
       if (!cluster.isLeader) return { errorCode: ErrorCode.NOT_COORDINATOR }
@@ -78,7 +74,7 @@ async function nextEpoch(
   init: Init,
 ): Promise<TransactionState> {
   checkInit(init, parts.settings.kafkaTransactionTimeoutMsMax)
-  const { producerIds, producerTransactions } = parts.broker
+  const { producerIds, producerTransactions } = parts.state
   const { producerEpoch, producerId, transactionalId: id, transactionTimeoutMs: timeoutMs } = init
   // no producer has the id 0. @platformatic/kafka sends it for none, and two of its producers must not share an epoch
   const heir = producerId <= 0 ? undefined : { producerId, epoch: producerEpoch }

@@ -1,7 +1,3 @@
-import type {
-  TransactionState,
-  TransactionStatus,
-} from '../state/transaction-state.ts'
 import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
 import { defineApi, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -18,6 +14,7 @@ import {
 } from '../codec/schema.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { kafkaTopicOf } from '../names.ts'
+import type { TransactionState, TransactionStatus } from '../state/transaction-state.ts'
 import { mayUseId } from './coordinator.ts'
 
 const STATE_NAMES: Readonly<Record<TransactionStatus, string>> = {
@@ -101,7 +98,7 @@ export function describeTransactions(parts: GatewayParts): AnyHandler {
 
 /** Tools ask all brokers, and join the lists. */
 export function listTransactions(parts: GatewayParts): AnyHandler {
-  const transactions = parts.broker.producerTransactions
+  const transactions = parts.state.producerTransactions
   return defineHandler({
     api: ListTransactions,
     role: 'any',
@@ -130,7 +127,8 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
 }
 
 function describe(parts: GatewayParts, caller: Caller, id: string): Description {
-  const { host, producerTransactions } = parts.broker
+  const { host } = parts.broker
+  const { producerTransactions } = parts.state
   if (!mayUseId(parts, caller, { id, anyOf: ['Get', 'Pub'] }))
     return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
   const state = producerTransactions.all.get(id)

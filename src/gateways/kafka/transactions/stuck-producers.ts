@@ -1,8 +1,8 @@
 import type { Timer } from '../../../base/host.ts'
-import type { TransactionState } from '../state/transaction-state.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
+import type { TransactionState } from '../state/transaction-state.ts'
 
 /** A client sends its offsets at once after AddOffsetsToTxn. */
 export const OFFSETS_MS_MAX = 2000
@@ -23,14 +23,14 @@ export class StuckProducers {
 
   constructor(parts: GatewayParts) {
     this.#parts = parts
-    this.#startedMs = parts.broker.producerTransactions.nowMs
+    this.#startedMs = parts.state.producerTransactions.nowMs
   }
 
   /** Called when the producer of an id looks for this broker. It does so regularly, also when its offsets have come. */
   noteSearch(transactionalId: string, connection: KafkaConnection): void {
     const state = this.#stateOf(transactionalId)
     if (!state || this.#watched.has(transactionalId)) return
-    if (this.#parts.broker.producerIds.isRetired(state.producerId)) {
+    if (this.#parts.state.producerIds.isRetired(state.producerId)) {
       // the loss may have taken its AddOffsetsToTxn
       if (!this.#woken.has(state)) this.expectNewId(state, connection)
       return
@@ -65,7 +65,7 @@ export class StuckProducers {
   }
 
   #stateOf(transactionalId: string): TransactionState | undefined {
-    return this.#parts.broker.producerTransactions.all.get(transactionalId)
+    return this.#parts.state.producerTransactions.all.get(transactionalId)
   }
 
   #watch(

@@ -3,13 +3,14 @@ import { describe, it } from 'node:test'
 import type { Principal } from '../../../auth/authority.ts'
 import { readFile, replaceFileSync } from '../../../base/atomic-file.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
-import { EPOCH_MAX } from '../state/transaction-state.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { ApiVersions } from '../api-versions.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { Fetch } from '../fetch/fetch-api.ts'
 import { JoinGroup, LeaveGroup, SyncGroup } from '../groups/member-calls.ts'
 import { SaslAuthenticate, SaslHandshake } from '../sasl/sasl-api.ts'
+import { kafkaState } from '../state/kafka-state.ts'
+import { EPOCH_MAX } from '../state/transaction-state.ts'
 import { fetchOf, partitionsOf } from '../test-kit/test-fetches.ts'
 import { TestProducer } from '../test-kit/test-transactions.ts'
 import { commit, fill, Stage } from '../test-kit/transaction-stage.ts'
@@ -31,8 +32,8 @@ describe('Producer ids', () => {
     stage.crash('kill')
     const { host, store } = stage.options
     const early = { ...testHost(stage.disk, new VirtualClock(TEST_START_MS - HOUR_MS)), bootId: host?.bootId }
-    const test = BrokerFixture.open({ host: early, store: store ?? {} })
-    assert.ok(test.broker.producerIds.take() > first)
+    const test = BrokerFixture.open({ features: [kafkaState], host: early, store: store ?? {} })
+    assert.ok(test.broker.feature(kafkaState).producerIds.take() > first)
     const other = await Stage.open(t)
     await other.kafka.test.clock.advance(1)
     assert.ok((await other.producer('')).producerId > first)
@@ -44,7 +45,7 @@ describe('Producer ids', () => {
     stage.kafka.cluster.isLeader = false
     const ids = [await stage.producer(''), await stage.producer('')].map(({ producerId }) => producerId)
     assert.ok(ids[0] !== ids[1] && ids.every((id) => Number.isSafeInteger(id) && id > 2 ** 52))
-    assert.ok(stage.kafka.test.broker.producerIds.table.isUnused)
+    assert.ok(stage.kafka.test.broker.feature(kafkaState).producerIds.table.isUnused)
     assert.equal(await new TestProducer(stage.asking(), 'tx').init(), ErrorCode.NOT_COORDINATOR)
   })
 })
@@ -119,7 +120,7 @@ describe('Kafka transactions', () => {
       producer.producerEpoch = 0
       assert.deepEqual([await producer.init(), producer.producerEpoch], [NONE, 1])
     }
-    const transactions = stage.kafka.test.broker.producerTransactions
+    const transactions = stage.kafka.test.broker.feature(kafkaState).producerTransactions
     const state = transactions.all.get('tx')
     assert.ok(state)
     producer.producerEpoch = EPOCH_MAX - 1
@@ -160,7 +161,7 @@ describe('Kafka transactions', () => {
     const stage = await Stage.open(t)
     await stage.producer()
     const { broker, clock } = stage.kafka.test
-    const transactions = broker.producerTransactions
+    const transactions = broker.feature(kafkaState).producerTransactions
     const knownAfter = async (ms: number): Promise<boolean> => {
       // the time passes without the broker's timers
       transactions.clockSet(-ms)
@@ -390,7 +391,8 @@ describe('Kafka transactions after a crash', () => {
       await commit(producer, 'a', 3)
       await stage.kafka.test.clock.advance(6000)
       await commit(producer, 'b', 5)
-      const { offsets, producerTransactions } = stage.kafka.test.broker
+      const { offsets } = stage.kafka.test.broker
+      const { producerTransactions } = stage.kafka.test.broker.feature(kafkaState)
       const state = producerTransactions.all.get('tx')
       stage.crash('kill')
       const path = `/store/ternmq/journal/${stage.disk.listSync('/store/ternmq/journal').sort().at(-1)}`
@@ -400,7 +402,7 @@ describe('Kafka transactions after a crash', () => {
       replaceFileSync(stage.disk, path, Buffer.from(left.join('\n')))
       await stage.start()
       await stage.expect(['a', 'b'], 5)
-      assert.deepEqual(stage.kafka.test.broker.producerTransactions.all.get('tx'), state)
+      assert.deepEqual(stage.kafka.test.broker.feature(kafkaState).producerTransactions.all.get('tx'), state)
     })
 
   it('leave a reset of their group as it is', async (t) => {
@@ -408,7 +410,9 @@ describe('Kafka transactions after a crash', () => {
     const producer = await stage.producer()
     await commit(producer, 'a', 3)
     await commit(producer, 'b', 5)
-    stage.kafka.test.broker.kafkaOffsets.commit('g', { topic: 'in', queueId: 0 }, { offset: 1, metadata: '' })
+    stage.kafka.test.broker
+      .feature(kafkaState)
+      .kafkaOffsets.commit('g', { topic: 'in', queueId: 0 }, { offset: 1, metadata: '' })
     await stage.kafka.test.clock.settle()
     await stage.restart('kill')
     await stage.expect(['a', 'b'], 1)
@@ -574,7 +578,7 @@ describe('Kafka transactions after a crash', () => {
     stage.disk.fail(({ path }) => path.includes('/consumequeue/in/0'), 'EIO')
     await stage.start()
     assert.equal(await producer.end(true), NONE)
-    const { kafkaOffsets } = stage.kafka.test.broker
+    const { kafkaOffsets } = stage.kafka.test.broker.feature(kafkaState)
     assert.equal(kafkaOffsets.committed('g', { topic: 'in', queueId: 0 })?.offset, 3)
     stage.disk.crash()
   })
@@ -583,7 +587,7 @@ describe('Kafka transactions after a crash', () => {
     const stage = await Stage.open(t)
     await fill(await stage.producer(), 'a', 3)
     stage.crash('kill')
-    const test = BrokerFixture.open(stage.options)
+    const test = BrokerFixture.open({ ...stage.options, features: [kafkaState] })
     await test.send({ topic: 'out', body: 'plain' })
     assert.deepEqual(await test.bodies('out'), ['a', 'plain'])
     assert.equal(test.pull('readers', 'out', 0, 0), 0)

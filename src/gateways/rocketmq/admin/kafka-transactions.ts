@@ -1,14 +1,7 @@
-import type {
-  KafkaTransactionList,
-  KindOfRecord,
-  OpenKafkaTransaction,
-} from '../../../protocol/body/kafka-transactions.ts'
-import { RecordScan } from '../../../protocol/message/record-scan.ts'
-import { groupAliasOf } from '../../../protocol/model/kafka-aliases.ts'
-import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import type { TransactionState } from '../../kafka/state/transaction-state.ts'
-import type { OpenTransaction } from '../../../broker/producers/producers.ts'
+import type { OpenTransaction, TransactionOwner } from '../../../broker/producers/producers.ts'
+import type { KafkaTransactionList, OpenKafkaTransaction } from '../../../protocol/body/kafka-transactions.ts'
+import { groupAliasOf } from '../../../protocol/model/kafka-aliases.ts'
 
 interface Wanted {
   /** A transactional id, or its alias. */
@@ -22,12 +15,11 @@ export function listKafkaTransactions(
   { id, isShown }: Wanted,
   countMax: number,
 ): KafkaTransactionList {
-  const { producers, producerTransactions } = broker
+  const { producers } = broker
   const open = producers.openTransactions().filter(({ topic }) => isShown(topic))
-  const states = new Map<number, TransactionState>()
+  const states = new Map<number, TransactionOwner>()
   if (open.length > 0)
-    for (const state of producerTransactions.all.values()) {
-      if (state.status !== 'open') continue
+    for (const state of producers.transactionOwners()) {
       if (id === undefined || id === state.id || id === groupAliasOf(state.id))
         states.set(state.producerId, state)
     }
@@ -49,28 +41,10 @@ export function listHoldingTransactions(broker: Broker, topic: string): KafkaTra
   return { entries: [...oldest.values()], isLoading: !producers.isKnown() }
 }
 
-/** Finds what is at an offset of a queue, also if pulls do not return it. */
-export async function kindOfRecord(
-  { producers, store }: Broker,
-  { queueId, topic }: TopicQueue,
-  offset: number,
-): Promise<KindOfRecord> {
-  const queue = store.queues.existing(topic, queueId)
-  if (!queue) return {}
-  await producers.whenKnown(queue)
-  const physicalOffset = queue.entrySync(offset)?.physicalOffset
-  const bytes = physicalOffset === undefined ? undefined : await store.search.recordAt(physicalOffset)
-  const record = new RecordScan()
-  if (!bytes || record.read(bytes, 0, bytes.length, physicalOffset ?? 0) !== 'message') return {}
-  // the entry of a damaged or compacted record does not lead to it
-  if (record.topic !== topic || record.queueId !== queueId || record.queueOffset !== offset) return {}
-  return { kind: producers.kindOf(bytes), physicalOffset }
-}
-
 function entryOf(
   { host, store }: Broker,
   { beganMs, firstOffset, queueId, topic }: OpenTransaction,
-  state: TransactionState | undefined,
+  state: TransactionOwner | undefined,
 ): OpenKafkaTransaction {
   const storedMs = store.time.wallMs(beganMs)
   return {

@@ -1,21 +1,19 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster, onConsumed, oneOrAll, onTopic, READS } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
-import {
-  kindOfRecord,
-  listHoldingTransactions,
-  listKafkaTransactions,
-} from './kafka-transactions.ts'
 import { messageProgress } from '../../../broker/admin/message-progress.ts'
 import { countDelays, listDelays } from '../../../broker/admin/pending-delays.ts'
 import { listTransactions } from '../../../broker/admin/pending-transactions.ts'
+import { kindOfRecord } from '../../../broker/admin/record-kind.ts'
 import type { Broker } from '../../../broker/broker.ts'
-import { encodeKafkaTransactions, encodeKindOfRecord } from '../../../protocol/body/kafka-transactions.ts'
+import { encodeKafkaTransactions } from '../../../protocol/body/kafka-transactions.ts'
 import { encodeMessageProgress } from '../../../protocol/body/message-progress.ts'
 import { encodePendingList, PENDING_COUNT_MAX } from '../../../protocol/body/pending-messages.ts'
+import { encodeKindOfRecord } from '../../../protocol/body/record-kind.ts'
 import type { HandlerFamily, Request } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 import type { ReadableTopics } from '../guard/readable-topics.ts'
+import { listHoldingTransactions, listKafkaTransactions } from './kafka-transactions.ts'
 
 export const pendingRequests = {
   TERN_LIST_DELAYS: asQuery(onCluster('Get')),

@@ -2,7 +2,8 @@ import { topicListAccesses } from '../../../auth/requests/body-rights.ts'
 import { asChange, asLocalChange, asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster, onTopic } from '../../../auth/requests/rights.ts'
 import { MqError } from '../../../base/errors.ts'
-import { TopicAdmin } from '../../../broker/admin/topic-admin.ts'
+import { mapInSteps, type Steps } from '../../../base/steps.ts'
+import { TopicAdmin, type TopicChange } from '../../../broker/admin/topic-admin.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import { type PagedTable, TablePages } from '../../../broker/metadata/metadata-page.ts'
 import { TopicEndsWriter } from '../../../protocol/body/topic-ends.ts'
@@ -15,6 +16,7 @@ import type { FastJsonObject } from '../../../protocol/json/fastjson.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { parseAttributeChanges } from '../../../protocol/model/attributes.ts'
 import type { DataVersion } from '../../../protocol/model/data-version.ts'
+import { checkedKafkaSetting } from '../../../protocol/model/kafka-settings.ts'
 import { decodeQueueMapping, encodeMappedTopic } from '../../../protocol/model/queue-mapping.ts'
 import {
   readingTopicConfigList,
@@ -50,11 +52,11 @@ export function topicHandlers(broker: Broker): HandlerFamily {
       return {}
     }),
     [RequestCode.UPDATE_AND_CREATE_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.putting(yield* readingTopicConfigList(body))
+      yield* admin.putting(yield* readingChanges(body))
       return {}
     }),
     [RequestCode.TERN_CHECK_TOPIC_LIST]: inSteps(broker, function* ({ body }) {
-      yield* admin.checking(yield* readingTopicConfigList(body))
+      yield* admin.checking(yield* readingChanges(body))
       return {}
     }),
     [RequestCode.UPDATE_AND_CREATE_STATIC_TOPIC]: inSteps(broker, function* (request) {
@@ -173,4 +175,15 @@ function filterTypeOf(request: Request): TopicFilterType {
     'invalidParameter',
     `topicFilterType must be SINGLE_TAG or MULTI_TAG, got "${word.slice(0, 20)}"`,
   )
+}
+
+/** @throws MqError badBody, invalidParameter */
+function* readingChanges(body: Buffer): Steps<TopicChange[]> {
+  return yield* mapInSteps(yield* readingTopicConfigList(body), ({ kafka, ...config }) => {
+    if (!kafka) return config
+    return {
+      ...config,
+      policy: new Map([...kafka].map(([name, value]) => [name, checkedKafkaSetting(name, value)])),
+    }
+  })
 }

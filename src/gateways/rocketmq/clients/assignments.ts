@@ -32,12 +32,12 @@ export const assignmentRequests = {
 export function assignmentHandlers(broker: Broker, routes: TopicQueuesPort): HandlerFamily {
   const { clients, longRequests, mappings, requestModes, settings } = broker
   const words = { entries: 'request modes', advice: 'read config/messageRequestMode.json in its store' }
-  const allModes = new WholeTable(broker.host.clock, words, () => requestModes.content())
+  const allModes = new WholeTable(broker.host.clock, words, () => requestModes.table.content())
   return {
     [RequestCode.QUERY_ASSIGNMENT]: async (request) => {
       const reading = JsonFields.readingBody(request.body, 'assignment query')
       const query = decodeAssignmentQuery(await longRequests.run(request, reading))
-      broker.kafkaGroups.refuseConsumer(query.consumerGroup)
+      broker.claims.admit(query.consumerGroup)
       const setting = requestModes.of(query.topic, query.consumerGroup)
       // pops read the physical queues of static topics
       const mapping = setting.mode === 'POP' ? undefined : mappings.get(query.topic)?.mapping

@@ -61,7 +61,7 @@ export function clientHandlers(broker: Broker, channels: ClientChannels, starts:
     }),
     [RequestCode.GET_CONSUMER_LIST_BY_GROUP]: (request) => {
       const group = request.text('consumerGroup')
-      broker.kafkaGroups.refuseConsumer(group)
+      broker.claims.admit(group)
       const clientIds = clients.consumerGroup(group)?.clientIds ?? []
       // returns code 1 as RocketMQ does, not an empty list
       if (clientIds.length === 0) throw new MqError('badBody', `no consumer for this group, ${group}`)

@@ -23,8 +23,7 @@ export function lockHandlers(broker: Broker): HandlerFamily {
     [RequestCode.LOCK_BATCH_MQ]: inSteps(broker, function* ({ body, peer }) {
       const { consumerGroup, clientId, queues } = yield* readingLockBatch(body)
       // clients may lock queues before their first heartbeat to this broker
-      broker.groups.forUse(consumerGroup)
-      broker.kafkaGroups.refuseConsumer(consumerGroup)
+      broker.claims.claim(consumerGroup)
       checkClientId(clientId)
       const locked: MessageQueue[] = []
       yield* forPartsInSteps(queues, (part) => {

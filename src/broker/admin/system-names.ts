@@ -1,0 +1,34 @@
+import type { Logger } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
+import type { TopicTable } from '../metadata/topic-table.ts'
+
+interface Parts {
+  readonly log: Logger
+  readonly store: MessageStore
+  readonly topics: TopicTable
+  readonly groups: SubscriptionGroupTable
+}
+
+/** Creates the topics and groups that every broker has, and the topics of a log that has lost its tables. */
+export function systemNames({ groups, log, store, topics }: Parts): BrokerFeature {
+  const add = (): void => {
+    topics.addSystemTopics()
+    groups.addSystemGroups()
+  }
+  return {
+    follow: (kind) => {
+      if (kind === 'slave') add()
+    },
+    start: () => {
+      const adopted = topics.adopt(() => store.queues.idEnds())
+      if (adopted.length > 0)
+        log.warn(
+          { topics: adopted.slice(0, 10), count: adopted.length },
+          'the store has messages but no topic settings: recreated the topics with their queues; groups and offsets are lost',
+        )
+      add()
+    },
+  }
+}

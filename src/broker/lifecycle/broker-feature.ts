@@ -1,0 +1,54 @@
+import type { Steps } from '../../base/steps.ts'
+import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
+import type { LogEnd } from '../metadata/logged-table.ts'
+import type { DeletionListener, StoredTable } from '../metadata/metadata.ts'
+
+/** What a broker knows when it begins to work as a master or leader. */
+export interface Takeover extends LogEnd {
+  /** Whether the broker has won a Raft election. Clients have stayed connected to its group then. */
+  readonly isElected: boolean
+  /** Wall clock time of that election, or else of the opening of the store. */
+  readonly beganMs: number
+}
+
+/** A `slave` serves consumers. A Raft `follower` changes nothing but what its group commits. */
+export type ReplicaKind = 'slave' | 'follower'
+
+/**
+ * A part of a broker that has state or background work. Each hook is called in the order of registration.
+ *
+ *     master       opened          start  stop  close
+ *     slave        opened  follow               close
+ *     Raft leader  opened  follow  start  stop  close
+ *
+ * Any other role change creates a new broker. Timers belong in `Broker.scope`, which closes before `stop`.
+ */
+export interface BrokerFeature extends DeletionListener {
+  /** The broker loads, journals and replicates them. Backups include them. */
+  readonly tables?: readonly StoredTable[]
+  /**
+   * Topics whose lost queue files the store must find before their log files expire, or their offsets are used again.
+   * @param load reads the file of a table, because the tables are not open yet
+   */
+  watchedTopics?(load: (table: StoredTable) => Steps): Steps<Iterable<string>>
+  /** Called when the store and the tables are open. Nothing may be added to the log yet. */
+  opened?(): void
+  follow?(kind: ReplicaKind): void
+  start?(takeover: Takeover): void
+  /** Called when the wall clock was set. Stored times must move by the same amount. */
+  clockSet?(byMs: number): void
+  /** Called when an admin sets or deletes the offset of a group. */
+  offsetReplaced?(group: string, queue: TopicQueue): void
+  connectionClosed?(connectionId: number): void
+  /**
+   * Called at a master before the log files below `minOffset` expire. A full disk deletes them without asking.
+   * @returns log offset of the first record that the feature still needs
+   */
+  retainFrom?(minOffset: number): number | Promise<number>
+  /** Ends waiting requests and refuses new ones. May be called several times. */
+  drain?(): void
+  /** Log and tables are still writable. */
+  stop?(): Promise<void> | void
+  /** The tables are still writable. */
+  close?(): void
+}

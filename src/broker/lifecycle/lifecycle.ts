@@ -1,0 +1,199 @@
+import type { Host } from '../../base/host.ts'
+import { lowestOf } from '../../base/lists.ts'
+import { LongRequests } from '../../base/long-requests.ts'
+import { Scope } from '../../base/scope.ts'
+import { runToEnd, type Steps } from '../../base/steps.ts'
+import type { Turn } from '../../base/turn.ts'
+import { MASTER_ID } from '../../protocol/model/master-id.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import { refuseForeignLog } from '../../store/recovery/foreign-log.ts'
+import type { RecoveryReport } from '../../store/recovery/recovery.ts'
+import type { BrokerSettings } from '../broker-settings.ts'
+import type { LogEnd } from '../metadata/logged-table.ts'
+import { Metadata, type StoredTable } from '../metadata/metadata.ts'
+import type { Role } from '../role.ts'
+import type { BrokerFeature } from './broker-feature.ts'
+
+export interface LifecycleParts {
+  readonly settings: BrokerSettings
+  readonly host: Host
+  readonly turn: Turn
+  readonly store: MessageStore
+  /** Monotonic time of the start, if the server has had another broker before. */
+  readonly bootMonoMs?: number
+}
+
+/** Takes the registered features of a broker through its opening, its roles and its stop. It names none of them. */
+export abstract class Lifecycle {
+  readonly settings: BrokerSettings
+  readonly host: Host
+  readonly store: MessageStore
+  readonly scope: Scope
+  readonly longRequests: LongRequests
+  /** See `Turn.addWork`. */
+  readonly addWork: (callback: () => void) => void
+  protected readonly metadata: Metadata
+  protected abstract readonly history: { takeOver(how: { isInDoubt: boolean; isElected: boolean }): LogEnd }
+  readonly #role: { isSlave: boolean; brokerId: number }
+  readonly #features: BrokerFeature[] = []
+  readonly #started: BrokerFeature[] = []
+  readonly #bootMonoMs: number | undefined
+  #startedMs = 0
+  #roleBeganMs = 0
+
+  constructor({ bootMonoMs, host, settings, store, turn }: LifecycleParts) {
+    // the store's clock notices when the wall clock is set
+    const { clock } = store
+    this.settings = settings
+    this.host = { ...host, clock }
+    this.store = store
+    this.scope = new Scope(clock)
+    this.longRequests = new LongRequests(clock)
+    this.addWork = (callback) => turn.addWork(callback)
+    this.metadata = new Metadata({
+      host: this.host,
+      turn,
+      store: store.settings,
+      syncLog: () => store.log.datasync(),
+      useFeature: (feature) => store.features.use(feature),
+    })
+    this.#role = { isSlave: settings.isSlave ?? false, brokerId: settings.brokerId }
+    this.#bootMonoMs = bootMonoMs
+    if (this.#role.isSlave) store.refuseOwn()
+    clock.onSet((byMs) => this.#clockSet(byMs))
+  }
+
+  /** The object stays the same when the role changes. */
+  get role(): Role {
+    return this.#role
+  }
+
+  get features(): readonly BrokerFeature[] {
+    return this.#features
+  }
+
+  get tables(): readonly StoredTable[] {
+    return this.metadata.tables
+  }
+
+  /** Wall clock time of the start, in ms since 1970. Elections do not change it. */
+  get startedMs(): number {
+    return this.#startedMs
+  }
+
+  /** Reason why messages are refused now; undefined if the broker is writable. */
+  get refusal(): string | undefined {
+    return this.store.refusal
+  }
+
+  /** @throws as `Metadata.add` */
+  protected register(...features: readonly BrokerFeature[]): void {
+    for (const feature of features) {
+      for (const table of feature.tables ?? []) this.metadata.add(table)
+      this.#features.push(feature)
+    }
+  }
+
+  /**
+   * Opens the store and the tables, and begins to work.
+   * @throws MqError storeLocked, storeUnreadable
+   */
+  open(): RecoveryReport {
+    const report = runToEnd(this.openingStore())
+    this.begin()
+    return report
+  }
+
+  /**
+   * Opens the store and the tables. Nothing is added to the log before `begin`.
+   * @throws MqError storeLocked, storeUnreadable
+   */
+  *openingStore(): Steps<RecoveryReport> {
+    const { clock, disk } = this.host
+    const runningMs = this.#bootMonoMs === undefined ? 0 : Math.round(clock.monoMs() - this.#bootMonoMs)
+    this.#startedMs = clock.nowMs() - runningMs
+    this.#roleBeganMs = clock.nowMs()
+    const { settings } = this.store
+    if (!settings.acceptsLostLog) refuseForeignLog(disk, settings, () => this.metadata.isThere)
+    this.store.watchedTopics = () => this.#watchedTopics()
+    const report = yield* this.store.opening(this.metadata.opening())
+    for (const feature of this.#features) feature.opened?.()
+    return report
+  }
+
+  /** Begins to work as a master or a slave. */
+  begin(): void {
+    if (this.#role.isSlave) for (const feature of this.#features) feature.follow?.('slave')
+    else this.#start({ isInDoubt: false, isElected: false })
+  }
+
+  /** Called instead of `begin` at a member of a Raft group. */
+  follow(): void {
+    for (const feature of this.#features) feature.follow?.('follower')
+  }
+
+  /**
+   * Begins to work as the leader of a Raft group.
+   * @param isInDoubt whether the group may have lost committed entries
+   */
+  lead(isInDoubt = false): void {
+    this.#role.isSlave = false
+    this.#role.brokerId = MASTER_ID
+    this.#roleBeganMs = this.host.clock.nowMs()
+    this.#start({ isInDoubt, isElected: true })
+  }
+
+  /** Drops the waiting requests of a connection, and removes its client from all groups. */
+  connectionClosed(connectionId: number): void {
+    for (const feature of this.#features) feature.connectionClosed?.(connectionId)
+  }
+
+  /** Refuses all waiting and new pulls and pops, because the broker is shutting down. */
+  refuseWaiting(): void {
+    for (const feature of this.#features) feature.drain?.()
+  }
+
+  /** Writes everything to disk and stops. The gateways must have stopped accepting requests. */
+  async close(): Promise<void> {
+    this.longRequests.stop()
+    this.scope.close()
+    this.refuseWaiting()
+    for (const feature of this.#started.splice(0)) {
+      const stopping = feature.stop?.()
+      if (stopping) await stopping
+    }
+    for (const feature of this.#features) feature.close?.()
+    await this.metadata.close()
+    await this.store.close()
+  }
+
+  /** Log offset of the first record that a feature still needs. See `BrokerFeature.retainFrom`. */
+  protected async retainedFrom(minOffset: number): Promise<number> {
+    const offsets = this.#features.map(async (feature) => feature.retainFrom?.(minOffset) ?? minOffset)
+    return lowestOf(await Promise.all(offsets))
+  }
+
+  #start(how: { isInDoubt: boolean; isElected: boolean }): void {
+    const takeover = { ...this.history.takeOver(how), isElected: how.isElected, beganMs: this.#roleBeganMs }
+    for (const feature of this.#features) {
+      this.#started.push(feature)
+      feature.start?.(takeover)
+    }
+  }
+
+  *#watchedTopics(): Steps<ReadonlySet<string>> {
+    const topics = new Set(this.tables.flatMap(({ logTopic }) => logTopic ?? []))
+    for (const feature of this.#features) {
+      const steps = feature.watchedTopics?.((table) => this.metadata.loadAhead(table))
+      if (steps) for (const topic of yield* steps) topics.add(topic)
+    }
+    return topics
+  }
+
+  #clockSet(byMs: number): void {
+    this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
+    this.#startedMs += byMs
+    this.#roleBeganMs += byMs
+    for (const feature of this.#features) feature.clockSet?.(byMs)
+  }
+}

@@ -1,0 +1,63 @@
+import { SparseLog } from '../../../base/sparse-log.ts'
+import type { Broker, FeatureFactory } from '../../../broker/broker.ts'
+import type { BrokerFeature, Takeover } from '../../../broker/lifecycle/broker-feature.ts'
+import type { StoredTable } from '../../../broker/metadata/metadata.ts'
+import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
+import { KafkaGroups } from './kafka-groups.ts'
+import { KafkaOffsets } from './kafka-offsets.ts'
+import { ProducerIds } from './producer-ids.ts'
+import { ProducerTransactions } from './producer-transactions.ts'
+
+/**
+ * The stored groups, offsets and transactions of Kafka clients. A broker has them without a Kafka port too: it must
+ * copy the tables of its master, and end the transactions that hold up other consumers.
+ */
+export class KafkaState implements BrokerFeature {
+  readonly kafkaGroups: KafkaGroups
+  readonly kafkaOffsets: KafkaOffsets
+  readonly producerIds: ProducerIds
+  readonly producerTransactions: ProducerTransactions
+  readonly tables: readonly StoredTable[]
+
+  constructor(broker: Broker) {
+    const { claims, clients, host, offsets, producers } = broker
+    const kafkaGroups = new KafkaGroups(clients, host.clock)
+    const kafkaOffsets = new KafkaOffsets({ ...broker, kafkaGroups })
+    const ids = new ProducerIds(host.clock, host.random.fork('producer ids'))
+    const log = new SparseLog(host.log, host.clock)
+    const transactions = new ProducerTransactions({ ...broker, ids, kafkaOffsets, log })
+    this.kafkaGroups = kafkaGroups
+    this.kafkaOffsets = kafkaOffsets
+    this.producerIds = ids
+    this.producerTransactions = transactions
+    this.tables = [kafkaGroups.table, kafkaOffsets.table, ids.table, ...transactions.tables]
+    claims.add(kafkaGroups)
+    offsets.metadata = kafkaOffsets
+    producers.transactionOwners = () =>
+      [...transactions.all.values()].filter(({ status }) => status === 'open')
+  }
+
+  start(takeover: Takeover): void {
+    this.kafkaGroups.start(takeover.mayHaveLost)
+    this.producerTransactions.start(takeover)
+  }
+
+  clockSet(byMs: number): void {
+    this.producerTransactions.clockSet(byMs)
+  }
+
+  offsetReplaced(group: string, queue: TopicQueue): void {
+    this.producerTransactions.offsetReplaced(group, queue)
+  }
+
+  groupDeleted(group: string, isOffsetsToo: boolean): void {
+    if (!isOffsetsToo) return
+    this.kafkaOffsets.groupDeleted(group)
+    this.producerTransactions.groupDeleted(group)
+  }
+}
+
+export const kafkaState: FeatureFactory<KafkaState> = {
+  name: 'kafka',
+  create: (broker) => new KafkaState(broker),
+}
