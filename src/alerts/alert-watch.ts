@@ -185,7 +185,8 @@ export class AlertWatch {
   }
 }
 
-function addressOf({ settings }: Broker): BrokerAddress {
-  const { advertised, brokerClusterName: cluster, brokerId, brokerName } = settings
+function addressOf({ role, settings }: Broker): BrokerAddress {
+  const { advertised, brokerClusterName: cluster, brokerName } = settings
+  const { brokerId } = role
   return { cluster, brokerName, brokerId, address: endpointText(advertised) }
 }

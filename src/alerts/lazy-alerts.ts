@@ -19,7 +19,7 @@ export class LazyAlerts implements Alerting {
 
   get counts(): AlertCounts {
     const broker = this.#parts.broker()
-    const tables = broker ? [broker.ownAlerts, ...(broker.settings.isSlave ? [] : [broker.alerts])] : []
+    const tables = broker ? [broker.ownAlerts, ...(broker.role.isSlave ? [] : [broker.alerts])] : []
     const open = new Map<string, number>()
     for (const { kind } of tables.flatMap((table) => table.open)) open.set(kind, (open.get(kind) ?? 0) + 1)
     return { open, waiting: 0, failedDeliveries: 0, dropped: 0, ...this.#watch?.deliveries }

@@ -9,9 +9,6 @@ import type { ColdSettings } from './quotas/cold-reads.ts'
 export interface BrokerSettings {
   readonly brokerClusterName: string
   readonly brokerName: string
-  readonly brokerId: number
-  /** Whether the broker copies another one and stores no messages of clients. Default: false. */
-  readonly isSlave?: boolean
   /** Whether it belongs to a Raft group. Then it is a slave until `Broker.lead`. */
   readonly isRaftMember?: boolean
   /** Whether consumers may read from slaves. Default: false. */

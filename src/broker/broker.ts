@@ -1,6 +1,5 @@
-import { QueueViews } from './view/queue-views.ts'
-import type { Metric } from '../base/metric.ts'
 import { MqError } from '../base/errors.ts'
+import type { Metric } from '../base/metric.ts'
 import { SparseLog } from '../base/sparse-log.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
 import { Deletions } from './admin/deletions.ts'
@@ -67,6 +66,7 @@ import { timerDiversion } from './timer/timer-message.ts'
 import { TimerSchedule } from './timer/timer-schedule.ts'
 import { transactionDiversion } from './transaction/transaction-diversion.ts'
 import { Transactions } from './transaction/transactions.ts'
+import { QueueViews } from './view/queue-views.ts'
 
 /** Creates a feature that is not part of the core, such as the state of a protocol. */
 export interface FeatureFactory<Feature extends BrokerFeature = BrokerFeature> {

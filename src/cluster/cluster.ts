@@ -80,7 +80,7 @@ export class Cluster {
    * RocketMQ clients, but other clients connect without a NameServer.
    */
   get role(): 'leader' | 'follower' {
-    return this.#broker.settings.isSlave || this.#nameHolder !== undefined ? 'follower' : 'leader'
+    return this.#broker.role.isSlave || this.#nameHolder !== undefined ? 'follower' : 'leader'
   }
 
   /** `host:port` to which a follower forwards calls. Empty if no leader is known. */

@@ -42,7 +42,7 @@ export interface BrokerSetup {
    */
   advertised(port: number): Promise<Advertised>
   storeSettings(): StoreSettings
-  brokerSettings(advertised: Advertised, isSlave: boolean): BrokerSettings
+  brokerSettings(advertised: Advertised): BrokerSettings
   registration(broker: Broker): RegistrationSettings
   /** Called when a broker has opened its store. Changes of settings reach that broker from now on. */
   opened(broker: Broker): void

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SERIES_MAX } from '../base/metric.ts'
 import { runToEnd } from '../base/steps.ts'
-import { TestPops } from '../broker/test-kit/test-pops.ts'
 import { BrokerFixture } from '../broker/test-kit/broker-fixture.ts'
+import { TestPops } from '../broker/test-kit/test-pops.ts'
 import { brokerMetrics, Scrape } from './broker-metrics.ts'
 
 /** All values of a metric, each after its labels. */

@@ -9,7 +9,13 @@ import type { ConsumeType } from '../protocol/body/heartbeat-data.ts'
 import type { ReplicationStatus } from '../protocol/body/replication-status.ts'
 import { versionName } from '../protocol/frame/client-version.ts'
 import { languageName } from '../protocol/frame/language.ts'
-import { hasSystemPrefix, isDlqTopic, isRetryTopic, poppedTopicOf, SystemTopic } from '../protocol/model/names.ts'
+import {
+  hasSystemPrefix,
+  isDlqTopic,
+  isRetryTopic,
+  poppedTopicOf,
+  SystemTopic,
+} from '../protocol/model/names.ts'
 import { reservedMsOf } from '../store/retention/retention-plan.ts'
 import { alertMetrics } from './alert-metrics.ts'
 import { groupLabels, type Lag, lagsOf, retryLabels } from './consumer-lags.ts'
@@ -30,7 +36,7 @@ export class Scrape {
   /** Whether this broker stands for its name. Its slaves and followers have copies of the same figures. */
   get isMaster(): boolean {
     const { raft, waitsFor } = this.replication ?? {}
-    return !this.broker.settings.isSlave && !waitsFor && raft?.leader === raft?.name
+    return !this.broker.role.isSlave && !waitsFor && raft?.leader === raft?.name
   }
 
   get lags(): Promise<readonly Lag[]> {

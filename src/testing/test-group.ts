@@ -157,7 +157,7 @@ export class TestGroup {
   }
 
   get #leader(): Member | undefined {
-    return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.settings.isSlave === false)
+    return this.#running.find(({ system }) => !this.#isRaft || system?.broker?.role.isSlave === false)
   }
 
   /** Members get different ports, ten apart: each needs a VIP port below, and those for the others, gRPC and Kafka above. */

@@ -107,7 +107,7 @@ describe('the port for gRPC of a process', () => {
     await greeted(t, address)
     const promote = { code: RequestCode.TERN_PROMOTE_SLAVE, extFields: { isForced: 'true' } }
     await (await test.client()).admin.ask(slave.address, promote)
-    await until(() => slave.system?.isReady === true && slave.system.broker?.settings.isSlave === false)
+    await until(() => slave.system?.isReady === true && slave.system.broker?.role.isSlave === false)
     await greeted(t, address)
   })
 })

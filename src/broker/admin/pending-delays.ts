@@ -44,7 +44,7 @@ export async function listDelays(
   return {
     entries: [...levels.entries, ...ofTimers].sort(byDueTime).slice(0, countMax),
     isPartial: levels.isPartial || (records.isSpent && count < timerCount),
-    isSlave: broker.settings.isSlave === true,
+    isSlave: broker.role.isSlave,
   }
 }
 
@@ -72,7 +72,7 @@ export async function countDelays(
       nextDueMs: dueMsOf.get(topic),
     }),
   )
-  return { entries: [...levels, ...timers], isPartial: false, isSlave: broker.settings.isSlave === true }
+  return { entries: [...levels, ...timers], isPartial: false, isSlave: broker.role.isSlave }
 }
 
 async function firstOfLevels(

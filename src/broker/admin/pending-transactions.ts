@@ -21,7 +21,7 @@ export async function listTransactions(
   { group, isShown }: Wanted,
   countMax: number,
 ): Promise<PendingList<PendingTransaction>> {
-  const { host, settings, store } = broker
+  const { host, role, store } = broker
   // only the record has the topic, so more than `countMax` are taken: some may be hidden
   const { halves, isPartial } = await search(broker, group, READS_MAX)
   const records = new PendingRecords(broker, READS_MAX)
@@ -38,7 +38,7 @@ export async function listTransactions(
     entries.push({ ...message, storedMs, group: producers, checks, ageMs })
   }
   const isCut = halves.length === READS_MAX && entries.length < countMax
-  return { entries, isPartial: isPartial || isCut, isSlave: settings.isSlave === true }
+  return { entries, isPartial: isPartial || isCut, isSlave: role.isSlave }
 }
 
 async function search(

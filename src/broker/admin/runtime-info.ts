@@ -52,7 +52,7 @@ function identity(broker: Broker): Pairs {
     ['brokerVersionDesc', versionName(BROKER_VERSION)],
     ['brokerVersion', String(BROKER_VERSION)],
     // slaves deliver no delayed messages and check no transactions
-    ['brokerActive', String(!broker.settings.isSlave)],
+    ['brokerActive', String(!broker.role.isSlave)],
     ['bootTimestamp', String(startedMs)],
     ['startAcceptSendRequestTimeStamp', '0'],
     ['runtime', durationText(nowMs - startedMs)],
@@ -60,9 +60,9 @@ function identity(broker: Broker): Pairs {
 }
 
 /** A slave counts what it has copied, as in RocketMQ. */
-function puts({ counters, settings, stats: { putLatency }, store: { copied } }: Broker): Pairs {
+function puts({ counters, role, stats: { putLatency }, store: { copied } }: Broker): Pairs {
   const { putFailed } = counters
-  const { isSlave } = settings
+  const { isSlave } = role
   const [put, putRecordBytes] = isSlave
     ? [copied.count, copied.bytes]
     : [counters.put, counters.putRecordBytes]
@@ -207,12 +207,12 @@ function pools(): Pairs {
  * Lag of timer messages in seconds, number of messages not indexed yet, number of waiting messages,
  * and rates of the last ten seconds.
  */
-function timers({ counters, settings, timers: schedule }: Broker): Pairs {
+function timers({ counters, role, timers: schedule }: Broker): Pairs {
   const { end, indexed, lateMs } = schedule.progress
   return [
     ['timerReadBehind', String(Math.floor(lateMs / 1000))],
     // a slave indexes them when it becomes the master
-    ['timerOffsetBehind', String(settings.isSlave ? 0 : end - indexed)],
+    ['timerOffsetBehind', String(role.isSlave ? 0 : end - indexed)],
     ['timerCongestNum', String(schedule.counts().total)],
     ['timerEnqueueTps', (counters.rates('timersIn')[0] ?? 0).toFixed(1)],
     ['timerDequeueTps', (counters.rates('timersOut')[0] ?? 0).toFixed(1)],

@@ -120,8 +120,8 @@ export class TopicAdmin {
    * @throws MqError busy if the broker stops meanwhile
    */
   async deleteUnusedQueues(): Promise<string[]> {
-    const { host, settings, store, topics } = this.#broker
-    if (settings.isSlave) return []
+    const { host, role, store, topics } = this.#broker
+    if (role.isSlave) return []
     const slices = new WorkSlices(host.clock)
     const unused: string[] = []
     for (const name of await store.queues.folders.listNames(slices)) {

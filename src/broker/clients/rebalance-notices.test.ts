@@ -7,10 +7,7 @@ describe('notices of a changed group', () => {
     it(`are few at a ${role} if many members join or leave, and each gets one after the last change`, async (t) => {
       const test = BrokerFixture.open({ settings: { isSlave: role === 'Raft leader' } })
       t.after(() => test.close())
-      if (role === 'Raft leader') {
-        Object.assign(test.broker.settings, { isSlave: false })
-        test.broker.lead()
-      }
+      if (role === 'Raft leader') test.broker.lead()
       test.topic('orders')
       const { clients } = test.broker
       /** Size of the group that each member has seen last. */

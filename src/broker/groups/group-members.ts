@@ -1,6 +1,6 @@
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Logger } from '../../base/host.ts'
-import { type Steps } from '../../base/steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import type { ConsumerData, HeartbeatData } from '../../protocol/body/heartbeat-data.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'

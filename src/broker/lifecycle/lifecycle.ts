@@ -16,6 +16,8 @@ import type { BrokerFeature } from './broker-feature.ts'
 
 export interface LifecycleParts {
   readonly settings: BrokerSettings
+  /** The role at the start. */
+  readonly role: Role
   readonly host: Host
   readonly turn: Turn
   readonly store: MessageStore
@@ -41,7 +43,7 @@ export abstract class Lifecycle {
   #startedMs = 0
   #roleBeganMs = 0
 
-  constructor({ bootMonoMs, host, settings, store, turn }: LifecycleParts) {
+  constructor({ bootMonoMs, host, role, settings, store, turn }: LifecycleParts) {
     // the store's clock notices when the wall clock is set
     const { clock } = store
     this.settings = settings
@@ -57,7 +59,7 @@ export abstract class Lifecycle {
       syncLog: () => store.log.datasync(),
       useFeature: (feature) => store.features.use(feature),
     })
-    this.#role = { isSlave: settings.isSlave ?? false, brokerId: settings.brokerId }
+    this.#role = { ...role }
     this.#bootMonoMs = bootMonoMs
     if (this.#role.isSlave) store.refuseOwn()
     clock.onSet((byMs) => this.#clockSet(byMs))

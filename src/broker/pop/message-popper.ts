@@ -1,4 +1,3 @@
-import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Random } from '../../base/host.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
@@ -15,10 +14,12 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { GroupClaims } from '../clients/group-claims.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { FilterSelection } from '../filter/filter-selection.ts'
+import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { rememberSubscription } from '../pull/implicit-subscription.ts'
+import type { Role } from '../role.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { QueueViews } from '../view/queue-views.ts'
@@ -38,6 +39,7 @@ const RESPONSE_BYTES_MAX = 256 * 1024
 
 interface Parts {
   readonly settings: BrokerSettings
+  readonly role: Role
   readonly clock: Clock
   readonly random: Random
   readonly store: MessageStore

@@ -3,6 +3,7 @@ import { WorkSlices } from '../../base/work-slices.ts'
 import type { BrokerSettings } from '../broker-settings.ts'
 import type { SubscriptionGroupTable } from '../metadata/subscription-group-table.ts'
 import type { Topic, TopicTable } from '../metadata/topic-table.ts'
+import type { Role } from '../role.ts'
 import { popRetryTopicsOf } from './check-points/redelivery-copy.ts'
 import type { Place, Pop, PopRequest, PopResult } from './pop-request.ts'
 import { FEW_QUEUES, type UnreadQueues } from './unread-queues.ts'
@@ -18,6 +19,7 @@ export interface PopQuery {
 
 interface Parts {
   readonly settings: BrokerSettings
+  readonly role: Role
   readonly clock: Clock
   readonly random: Random
   readonly topics: TopicTable
@@ -71,9 +73,9 @@ export class PopPlaces {
 
   #placesIn({ request, topic }: PopQuery, first: number, isPop: boolean): Place[] {
     if (request.queueId >= 0) return [{ topic, queueId: request.queueId }]
-    const { settings, unread } = this.#parts
+    const { role, unread } = this.#parts
     // the queues of a slave change in other ways too
-    const isWatched = topic.readQueueNums > FEW_QUEUES && !settings.isSlave
+    const isWatched = topic.readQueueNums > FEW_QUEUES && !role.isSlave
     const queueIds = isWatched ? unread.of(request.group, topic, isPop) : undefined
     const length = queueIds?.length ?? topic.readQueueNums
     const places: Place[] = []

@@ -17,6 +17,7 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import type { MessageRetry } from '../retry/message-retry.ts'
+import type { Role } from '../role.ts'
 import type { MessageCopier } from '../send/message-copier.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -48,6 +49,7 @@ const MOVED_AT_ONCE = 64
 
 interface Parts {
   readonly settings: BrokerSettings
+  readonly role: Role
   readonly clock: Clock
   readonly scope: Scope
   readonly random: Random

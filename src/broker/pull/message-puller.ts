@@ -18,6 +18,7 @@ import type { Topic, TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets, GroupTopicState } from '../offsets/consumer-offsets.ts'
 import type { ReadersAhead } from '../offsets/readers-ahead.ts'
 import type { SlaveReads } from '../offsets/slave-reads.ts'
+import type { Role } from '../role.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
 import type { QueueView } from '../view/queue-view.ts'
 import type { QueueViews } from '../view/queue-views.ts'
@@ -90,6 +91,7 @@ const COUNT_MAX = 65_536
  */
 export class MessagePuller {
   readonly #settings: BrokerSettings
+  readonly #role: Role
   readonly #clock: Clock
   readonly #store: MessageStore
   readonly #views: QueueViews
@@ -109,6 +111,7 @@ export class MessagePuller {
 
   constructor(parts: {
     settings: BrokerSettings
+    role: Role
     clock: Clock
     store: MessageStore
     views: QueueViews
@@ -128,6 +131,7 @@ export class MessagePuller {
     isMasterUp: () => boolean
   }) {
     this.#settings = parts.settings
+    this.#role = parts.role
     this.#clock = parts.clock
     this.#store = parts.store
     this.#views = parts.views
@@ -210,7 +214,8 @@ export class MessagePuller {
 
   /** Reads messages for a pull. The messages and offsets are in the store's `reader`. */
   read(pull: Pull): PullStatus {
-    const { isSlave, slaveReadEnable } = this.#settings
+    const { slaveReadEnable } = this.#settings
+    const { isSlave } = this.#role
     const status = isSlave ? this.#readCopy(pull) : this.#readAsMaster(pull)
     if (slaveReadEnable) pull.nextBrokerId = this.#nextBrokerId(pull, status)
     return status
@@ -247,7 +252,7 @@ export class MessagePuller {
     const status = view.read(wanted, reader)
     if (status !== 'FOUND') {
       const isOutside = status === 'OFFSET_TOO_SMALL' || status === 'OFFSET_OVERFLOW_BADLY'
-      if (isOutside && !this.#settings.isSlave) this.#outOfRange(pull)
+      if (isOutside && !this.#role.isSlave) this.#outOfRange(pull)
       if (status === 'NO_MATCHED_MESSAGE')
         pull.offsets.activity.rejected(request.queueId, request.queueOffset, reader.nextBeginOffset)
       return status
@@ -321,7 +326,7 @@ export class MessagePuller {
   #commit(request: PullRequest, queue: ConsumeQueue, offsets: GroupTopicState): void {
     const { commitOffset, queueId } = request
     // clients commit what they have read from a slave at the master, if there is one
-    if (commitOffset < 0 || commitOffset > queue.nextOffset || this.#settings.isSlave) return
+    if (commitOffset < 0 || commitOffset > queue.nextOffset || this.#role.isSlave) return
     if (!this.#commitGuard.allows(request.group, queue, request.connectionId, commitOffset)) return
     if (this.#offsets.hasReset(request.group, request.topic, queueId)) return
     offsets.commit(queueId, commitOffset)

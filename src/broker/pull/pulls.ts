@@ -12,6 +12,7 @@ import type { ClientRegistry } from '../clients/client-registry.ts'
 import type { FilterBudget } from '../filter/filter-budget.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { ColdReads } from '../quotas/cold-reads.ts'
+import type { Role } from '../role.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { BrokerCounters } from '../stats/broker-counters.ts'
 import type { BrokerStats } from '../stats/broker-stats.ts'
@@ -77,6 +78,7 @@ interface Waiting {
 
 interface Parts {
   readonly settings: BrokerSettings
+  readonly role: Role
   readonly clock: Clock
   readonly log: Logger
   readonly store: MessageStore
@@ -352,8 +354,8 @@ export class Pulls implements BrokerFeature {
 
   /** Lets a pull wait until this slave has its offset. If there is a master, it may go there soon. */
   #holdsBriefly(waiting: Waiting, deadlineMs: number): boolean {
-    const { clock, isMasterUp, settings } = this.#parts
-    const isAlone = settings.isSlave && !isMasterUp()
+    const { clock, isMasterUp, role } = this.#parts
+    const isAlone = role.isSlave && !isMasterUp()
     const briefMs = isAlone ? deadlineMs : clock.monoMs() + NOT_COPIED_MS
     return this.#holds(waiting, Math.min(briefMs, deadlineMs))
   }

@@ -22,6 +22,7 @@ import type { Topic } from '../metadata/topic-table.ts'
 import type { PopSettings } from '../pop-settings.ts'
 import { PLAIN_PULL } from '../pull/message-puller.ts'
 import type { ColdSettings } from '../quotas/cold-reads.ts'
+import type { Role } from '../role.ts'
 
 // so that tests of gateways do not import the store
 export { type StoreSettings, TEST_START_MS, testHost, testSettings }
@@ -60,7 +61,6 @@ function testBrokerSettings(overrides: Partial<BrokerSettings> = {}): BrokerSett
   return {
     brokerClusterName: 'TestCluster',
     brokerName: 'broker-a',
-    brokerId: 0,
     advertised: ADDRESS,
     storeHost: ADDRESS,
     brokerPermission: 6,
@@ -120,7 +120,7 @@ interface TestSend {
 }
 
 interface Options {
-  settings?: Partial<BrokerSettings>
+  settings?: Partial<BrokerSettings & Role>
   store?: Partial<StoreSettings>
   host?: Host & { clock: VirtualClock }
   features?: readonly FeatureFactory[]
@@ -139,8 +139,10 @@ export class BrokerFixture {
     this.host = host
     const turn = new Turn(host.clock)
     this.turn = turn
+    const { brokerId = 0, isSlave = false, ...others } = settings ?? {}
     this.broker = new Broker({
-      settings: testBrokerSettings(settings),
+      settings: testBrokerSettings(others),
+      role: { isSlave, brokerId },
       host,
       turn,
       store: new MessageStore(host, turn, testSettings(store)),

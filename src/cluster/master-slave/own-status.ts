@@ -20,14 +20,15 @@ export function epochStatus(
 
 /** What this broker reports of itself. */
 export function ownStatus(
-  { settings }: Broker,
+  { role, settings }: Broker,
   processId: number,
   store: MessageStore,
 ): Pick<
   ReplicaStatus,
   'address' | 'brokerId' | 'processId' | 'logEnd' | 'isInSync' | 'release' | 'features'
 > {
-  const { advertised, brokerId } = settings
+  const { advertised } = settings
+  const { brokerId } = role
   return {
     address: endpointText(advertised),
     brokerId,

@@ -34,7 +34,8 @@ export function sharedParts({ broker, config, host, processId, store, users }: R
   readonly self: Member
   readonly settings: ReplicationSettings
 } {
-  const { advertised, brokerClusterName: clusterName, brokerId, brokerName } = broker.settings
+  const { advertised, brokerClusterName: clusterName, brokerName } = broker.settings
+  const { brokerId } = broker.role
   const rocketmqPeers = new PeerHosts(namesOfPeers(config), host)
   return {
     host,

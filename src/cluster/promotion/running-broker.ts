@@ -2,7 +2,6 @@ import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
-import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import { Broker } from '../../broker/broker.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import { MessageStore } from '../../store/message-store.ts'
@@ -99,11 +98,12 @@ export class RunningBroker {
     const rival = other && this.#followsSettings(other, note) ? undefined : other
     if (known && !rival) forgetRefusal(host.disk, values.storePathRootDir)
     const isSlave = values.brokerRole === 'SLAVE' || rival !== undefined
-    const settings = setup.brokerSettings(advertised, isSlave)
+    const settings = setup.brokerSettings(advertised)
+    const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogCut(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery)
     const store = new MessageStore(host, turn, storeSettings)
-    const broker = new Broker({ settings, host, turn, store, processId, features: setup.features })
+    const broker = new Broker({ settings, role, host, turn, store, processId, features: setup.features })
     const replication = makeReplication(
       { host, config: values, store, broker, processId, note, users },
       { rival, isEmpty, isDecided: known?.isDecided === true, onRival: this.#parts.onRival },
@@ -118,7 +118,7 @@ export class RunningBroker {
     }
     broker.begin()
     if (!rival) note.settled()
-    this.#noteRole(note, settings, known)
+    this.#noteRole(note, broker, known)
     this.broker = broker
     this.#replication = replication
     setup.opened(broker)
@@ -131,8 +131,8 @@ export class RunningBroker {
     await this.#serve({ broker, replication, cut, note, former: known?.former }, slavesAtStart)
   }
 
-  #noteRole(note: GroupNote, settings: BrokerSettings, known: KnownMasters | undefined): void {
-    const isSlave = settings.isSlave === true
+  #noteRole(note: GroupNote, { role, settings }: Broker, known: KnownMasters | undefined): void {
+    const { isSlave } = role
     const isNewMaster = note.wasSlave && !isSlave
     note.began(isSlave)
     if (!isNewMaster) return

@@ -1,4 +1,4 @@
-import { messageOf, MqError } from '../../base/errors.ts'
+import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
@@ -93,7 +93,8 @@ export class MemberBroker {
     const { advertised, config, host, processId, setup, turn, users } = parts
     this.#parts = parts
     const broker = new Broker({
-      settings: setup.brokerSettings(advertised, true),
+      settings: setup.brokerSettings(advertised),
+      role: { isSlave: true, brokerId: parts.config.values.brokerId },
       host: { ...host, log: quietWhen(() => this.#isAbandoned, host.log) },
       turn,
       store,
@@ -156,7 +157,7 @@ export class MemberBroker {
   frame(peer: Peer, kind: number, content: Buffer): void {
     if (kind === FrameKind.FILE) this.#derived.take(content)
     else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
-    else if (this.broker.settings.isSlave === false) this.#derived.respond(peer, content)
+    else if (!this.broker.role.isSlave) this.#derived.respond(peer, content)
   }
 
   /** Called when the node serves. */
@@ -164,7 +165,6 @@ export class MemberBroker {
     this.#derived.stop()
     const { broker } = this
     this.#parts.config.changeRole({ brokerRole: 'SYNC_MASTER', brokerId: MASTER_ID })
-    Object.assign(broker.settings, { isSlave: false, brokerId: MASTER_ID })
     broker.lead(this.#isInDoubt)
   }
 

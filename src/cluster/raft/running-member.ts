@@ -286,7 +286,7 @@ export class RunningMember {
   /** @param prepare called while the store is closed */
   #restart(member: MemberBroker, prepare: () => void, pauseMs: number): void {
     const { clock, log } = this.#parts.host
-    const wasLeader = member.broker.settings.isSlave !== true
+    const wasLeader = !member.broker.role.isSlave
     if (wasLeader) {
       this.#ledMs = clock.monoMs()
       log.info(

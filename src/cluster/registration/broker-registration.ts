@@ -116,7 +116,7 @@ export class BrokerRegistration {
         this.#register(address, topics, deleted)
       this.#uploads.set(address, new TopicUpload(broker, { register, dataVersion: () => this.#dataVersion }))
     }
-    if (broker.settings.isSlave) return
+    if (broker.role.isSlave) return
     broker.topics.follow((configs) => this.#topicsChanged(configs))
     broker.topics.followRemovals(({ config }) => this.#topicsChanged([config]))
   }
@@ -210,9 +210,9 @@ export class BrokerRegistration {
 
   /** Whether clients should read from another slave. A new one soon gets the messages if there is a master. */
   get #isPoor(): boolean {
-    const { replication, settings, store } = this.#broker
+    const { replication, role, settings, store } = this.#broker
     // a member of a Raft group passes requests on
-    if (settings.isSlave !== true || settings.isRaftMember) return false
+    if (!role.isSlave || settings.isRaftMember) return false
     if (replication?.isRefused === true) return true
     return !this.#isWithMaster && (store.log.files.isEmpty || replication?.isBehind === true)
   }
@@ -312,7 +312,7 @@ export class BrokerRegistration {
 
   /** @returns false if another broker has the name */
   async #registerWhole(address: string, upload: TopicUpload): Promise<boolean> {
-    const isUseless = this.#broker.settings.isSlave === true && (await this.#hasMaster(address))
+    const isUseless = this.#broker.role.isSlave && (await this.#hasMaster(address))
     if (this.#isStopped) return true
     if (!(await upload.sendAll(!isUseless))) return false
     this.#settings.history.wasAccepted = true
@@ -320,9 +320,9 @@ export class BrokerRegistration {
   }
 
   #reportDisplaced(namesrv: string): void {
-    const { host, settings } = this.#broker
+    const { host, role, settings } = this.#broker
     // NameServers leave out slaves that lack messages
-    if (settings.isSlave || settings.isRaftMember) return
+    if (role.isSlave || settings.isRaftMember) return
     host.log.warn(
       { namesrv },
       `another master has had the name ${settings.brokerName} at this NameServer, and is gone; registering again. Messages that it has accepted are not here`,
@@ -454,7 +454,8 @@ export class BrokerRegistration {
   }
 
   #identity(): Readonly<Record<string, string>> {
-    const { brokerName, brokerClusterName, brokerId } = this.#broker.settings
+    const { brokerName, brokerClusterName } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     return {
       brokerName,
       brokerAddr: this.#claim.ownAddress,

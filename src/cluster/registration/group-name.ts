@@ -23,7 +23,8 @@ export class GroupName {
 
   /** The group that this slave had before. Undefined if it has the same one, or copies a master. */
   get before(): string | undefined {
-    const { brokerId, brokerName, isSlave } = this.#broker.settings
+    const { brokerName } = this.#broker.settings
+    const { brokerId, isSlave } = this.#broker.role
     // with id 0, it is a master that stands by
     const isLost = isSlave === true && brokerId > 0 && !this.#broker.replication?.isMasterUp
     return isLost && this.#name !== '' && this.#name !== brokerName ? this.#name : undefined
@@ -43,8 +44,9 @@ export class GroupName {
 
   /** Called periodically. Stores the present name when it has proved right. */
   review(): void {
-    const { replication, settings } = this.#broker
-    const { brokerId, brokerName, isSlave } = settings
+    const { replication, role, settings } = this.#broker
+    const { brokerName } = settings
+    const { brokerId, isSlave } = role
     const isRight = !isSlave || (brokerId > 0 && replication?.isMasterUp === true)
     if (!isRight || this.#name === brokerName) return
     this.#name = brokerName

@@ -86,7 +86,7 @@ export class NameClaim {
    * the master. It must not be registered: clients and the other broker need the name.
    */
   get isStandby(): boolean {
-    const { brokerId, isSlave } = this.#broker.settings
+    const { brokerId, isSlave } = this.#broker.role
     return isSlave === true && brokerId === MASTER_ID
   }
 
@@ -136,7 +136,7 @@ export class NameClaim {
    * @throws MqError if the NameServer does not respond
    */
   async isFree(namesrv: string): Promise<boolean> {
-    const { brokerId } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     const listed = await this.memberAt(namesrv, brokerId)
     if (listed === this.#ownAddress) this.#listedAt.add(namesrv)
     else this.#listedAt.delete(namesrv)
@@ -169,7 +169,7 @@ export class NameClaim {
 
   /** Whether a broker of this name runs, but not as what this one is. */
   async #hasOtherRole(address: string): Promise<boolean> {
-    const { brokerId } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     if (brokerId === MASTER_ID) return (await this.#requests.roleAt(address)) === 'slave'
     const status = await this.#requests.statusAt(address)
     return status !== undefined && status.self.brokerId !== brokerId
@@ -239,10 +239,10 @@ export class NameClaim {
     return {
       [RequestCode.GET_BROKER_MEMBER_GROUP]: (request) => {
         const [cluster, brokerName] = [request.text('clusterName'), request.text('brokerName')]
-        const { settings } = this.#broker
+        const { role, settings } = this.#broker
         const isOurs = brokerName === settings.brokerName && this.#registeredAt.size > 0
         if (isOurs) this.#noteRequester(request)
-        const brokerAddrs = new Map(isOurs ? [[settings.brokerId, this.#ownAddress]] : [])
+        const brokerAddrs = new Map(isOurs ? [[role.brokerId, this.#ownAddress]] : [])
         return { body: encodeBrokerMemberGroup({ cluster, brokerName, brokerAddrs }) }
       },
     }
@@ -250,7 +250,7 @@ export class NameClaim {
 
   #noteRequester(request: Request): void {
     const address = request.optionalText('brokerAddr')
-    const { brokerId } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     const isOtherBroker = address !== this.#ownAddress && ADDRESS.test(address ?? '')
     if (address === undefined || !isOtherBroker || request.optionalInteger('brokerId', brokerId) !== brokerId)
       return
@@ -314,13 +314,13 @@ export class NameClaim {
   }
 
   #idText(): string {
-    const { brokerId } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     return brokerId === MASTER_ID ? '' : ` and the same brokerId ${brokerId}`
   }
 
   /** What to set at the broker that was refused. */
   #advice(refused: string): string {
-    if (this.#broker.settings.brokerId !== MASTER_ID) return 'Set a different brokerId'
+    if (this.#broker.role.brokerId !== MASTER_ID) return 'Set a different brokerId'
     return `To make ${refused} a slave, set brokerRole=SLAVE and a brokerId from 1. If both should be masters, set a different brokerName`
   }
 
@@ -349,7 +349,7 @@ export class NameClaim {
    * a different broker by now, or be a former address of this one.
    */
   async #isServing(address: string): Promise<boolean> {
-    const { brokerId } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     let response: RemotingCommand
     try {
       const command = { code: RequestCode.GET_BROKER_MEMBER_GROUP, extFields: this.#identity() }
@@ -380,7 +380,8 @@ export class NameClaim {
 
   /** Fields of a request for the broker that has this broker's name. */
   #identity(): Readonly<Record<string, string>> {
-    const { brokerClusterName: clusterName, brokerId, brokerName } = this.#broker.settings
+    const { brokerClusterName: clusterName, brokerName } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     return { clusterName, brokerName, brokerId: String(brokerId), brokerAddr: this.#ownAddress }
   }
 
@@ -389,7 +390,8 @@ export class NameClaim {
    * return its settings. Another broker may have the address by now, or the same one in another role.
    */
   async #hasSameIdentity(address: string): Promise<boolean> {
-    const { brokerId, brokerName } = this.#broker.settings
+    const { brokerName } = this.#broker.settings
+    const { brokerId } = this.#broker.role
     try {
       const command = { code: RequestCode.GET_BROKER_CONFIG }
       const response = await this.#client.invoke(address, command, SILENT_MS_MAX)

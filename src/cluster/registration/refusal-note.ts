@@ -38,10 +38,10 @@ export class RefusalNote {
     this.#before = { holder: undefined, untilMs: 0 }
     if (holder === undefined && !this.#isThere) return
     this.#isThere = holder !== undefined
-    const { host, settings } = this.#broker
+    const { host, role, settings } = this.#broker
     if (holder === undefined)
       host.log.info({}, `the name conflict is resolved: this broker is registered as ${settings.brokerName}`)
-    const text = holder === undefined ? '' : `${settings.brokerName} ${holder} ${settings.brokerId}\n`
+    const text = holder === undefined ? '' : `${settings.brokerName} ${holder} ${role.brokerId}\n`
     this.#writing = this.#writing.then(() => this.#write(text))
   }
 
@@ -69,13 +69,13 @@ export class RefusalNote {
   }
 
   #read(): { readonly holder: string | undefined; readonly untilMs: number } {
-    const { host, settings } = this.#broker
+    const { host, role, settings } = this.#broker
     const text = readNewest(host.disk, this.#path, (content) => content.toString())?.value ?? ''
     this.#isThere = text !== ''
     // a broker that is a slave now does not compete with its master
     const [name, holder, brokerId = '0'] = text.trim().split(' ')
     const untilMs = host.clock.monoMs() + YIELD_MS
-    const isSame = name === settings.brokerName && brokerId === String(settings.brokerId)
+    const isSame = name === settings.brokerName && brokerId === String(role.brokerId)
     return isSame ? { holder, untilMs } : { holder: undefined, untilMs }
   }
 }

@@ -152,7 +152,7 @@ export class TopicUpload {
     if (whole) this.#fill(part, whole)
     const isLast = whole?.rest.length === 0
     // a slave does not follow the changes of its topics
-    const version = whole && this.#broker.settings.isSlave ? whole.dataVersion : this.#port.dataVersion()
+    const version = whole && this.#broker.role.isSlave ? whole.dataVersion : this.#port.dataVersion()
     const isComplete = this.#changed.size === 0 && (whole ? isLast : !this.isOutdated)
     const table = part.table(isComplete ? version : this.#partVersion(version), isFirst && isComplete)
     if (!(await this.#port.register(table, part.deleted))) return false

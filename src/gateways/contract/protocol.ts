@@ -1,5 +1,5 @@
-import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Setting, ValuesOf } from '../../base/setting.ts'
+import type { FeatureFactory } from '../../broker/broker.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Service, ServiceContext } from './service.ts'
 

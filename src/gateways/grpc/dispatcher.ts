@@ -183,7 +183,8 @@ export class Dispatcher implements TelemetryOwner {
     raw: RawRequest,
   ): Promise<void> | void {
     const { broker, cluster } = this.#parts
-    const { brokerName: ownName, isSlave } = broker.settings
+    const { brokerName: ownName } = broker.settings
+    const { isSlave } = broker.role
     if (call.forwardedQueueId !== undefined) {
       if (isSlave) throw new MqError('notMaster', `the call has reached a slave of ${ownName}: try again`)
       return handler.handle(request, call, raw)

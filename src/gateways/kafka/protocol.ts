@@ -1,8 +1,8 @@
-import { kafkaState } from './state/kafka-state.ts'
 import { dialedAddress, dynamic, integer } from '../../base/setting.ts'
 import type { Protocol } from '../contract/protocol.ts'
 import { kafkaDialect } from './dialect.ts'
 import { KafkaService } from './service.ts'
+import { kafkaState } from './state/kafka-state.ts'
 
 const settings = {
   advertisedKafkaAddress: dialedAddress(

@@ -87,7 +87,7 @@ export class RocketmqGateway implements Gateway {
       clusterName: broker.settings.brokerClusterName,
       topicOfRecord: (physicalOffset) => broker.messages.topicAt(physicalOffset),
     })
-    if (broker.settings.isSlave && !parts.memberPort)
+    if (broker.role.isSlave && !parts.memberPort)
       this.#dispatcher.role = new SlaveGuard(broker, declarationOf)
     this.#dispatcher.longRequests = broker.longRequests
     this.#server = new RemotingServer({

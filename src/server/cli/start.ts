@@ -398,7 +398,7 @@ async function problemOfBrokers({ supervisor }: Running): Promise<string | undef
 function answerSupervisor(system: System): void {
   process.on('message', (message) => {
     if (message !== BROKER_QUESTION) return
-    const isLeader = system.broker?.settings.isSlave === false
+    const isLeader = system.broker?.role.isSlave === false
     const cpu = process.cpuUsage()
     const usage = { cpuUs: cpu.user + cpu.system, residentBytes: process.memoryUsage.rss() }
     const state: BrokerState = { problem: problemOf(system) ?? '', isLeader, usage }

@@ -21,16 +21,9 @@ const SYNC_WRITE_BYTES_MAX = 256 * 1024
  */
 const ROLL_WINDOW_SEC_MIN = 2400
 
-/**
- * The settings of the broker core. Changes at run time are visible in them, so do not copy them.
- * @param isSlave whether the broker accepts no messages, whatever its role is
- */
+/** The settings of the broker core. Changes at run time are visible in them, so do not copy them. */
 // biome-ignore lint/complexity/noExcessiveLinesPerFunction: one entry per setting
-export function brokerSettingsOf(
-  config: Config,
-  { direct, host, ip, port }: Advertised,
-  isSlave = config.brokerRole === 'SLAVE',
-): BrokerSettings {
+export function brokerSettingsOf(config: Config, { direct, host, ip, port }: Advertised): BrokerSettings {
   const [advertised, storeHost] = [
     { host, port },
     { host: ip, port },
@@ -38,8 +31,6 @@ export function brokerSettingsOf(
   return {
     brokerClusterName: config.brokerClusterName,
     brokerName: config.brokerName,
-    brokerId: config.brokerId,
-    isSlave,
     isRaftMember: config.enableDLegerCommitLog,
     get slaveReadEnable() {
       return config.slaveReadEnable

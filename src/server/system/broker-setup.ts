@@ -24,7 +24,7 @@ export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }
     features: config.protocols.flatMap(({ features = [] }) => features),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
-    brokerSettings: (advertised, isSlave) => brokerSettingsOf(values, advertised, isSlave),
+    brokerSettings: (advertised) => brokerSettingsOf(values, advertised),
     registration: ({ settings }) => ({
       namesrvAddrs,
       history,

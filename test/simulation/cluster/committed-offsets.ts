@@ -15,7 +15,7 @@ export function checkCommitted(
 ): void {
   const endOf = (topic: string, queueId: number): number => {
     // a member that copies a snapshot has its offsets before its messages
-    if (broker.settings.isSlave) return Number.POSITIVE_INFINITY
+    if (broker.role.isSlave) return Number.POSITIVE_INFINITY
     const queue = broker.store.queues.existing(topic, queueId)
     return (hasChanged ? queue?.nextOffset : queue?.maxOffset) ?? 0
   }

@@ -51,7 +51,7 @@ export class SimulatedGroup {
   /** The machines whose brokers lead, or think so. That of the highest term comes first. */
   get leaders(): ServerMachine[] {
     const termOf = (machine: ServerMachine): number => this.brokerOf(machine)?.replication?.term ?? 0
-    const leaders = this.machines.filter((machine) => this.brokerOf(machine)?.settings.isSlave === false)
+    const leaders = this.machines.filter((machine) => this.brokerOf(machine)?.role.isSlave === false)
     return leaders.sort((one, other) => termOf(other) - termOf(one))
   }
 

@@ -134,9 +134,9 @@ export class ClientSession {
 
   /** Adds the client to its groups, or keeps it there. */
   *registering(): Steps {
-    const { members, settings } = this.#parts.broker
+    const { members, role } = this.#parts.broker
     // heartbeats create groups, which only a master may do
-    if (settings.isSlave) return
+    if (role.isSlave) return
     const { address, clientId, version: versionText } = this.caller
     const language = LANGUAGES[this.#language] ?? this.#language
     const client = clientOf({

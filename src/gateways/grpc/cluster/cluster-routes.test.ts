@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test'
 import { MqError } from '../../../base/errors.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
 import type { BrokerSettings } from '../../../broker/broker-settings.ts'
+import type { Role } from '../../../broker/role.ts'
 import { BrokerFixture, TEST_START_MS, testHost } from '../../../broker/test-kit/broker-fixture.ts'
 import { PeerCalls } from '../../../cluster/peer-calls.ts'
 import { Placements } from '../../../cluster/placements.ts'
@@ -47,7 +48,7 @@ class Cluster {
     this.#t = t
   }
 
-  add(address: string, settings: Partial<BrokerSettings> = {}): Member {
+  add(address: string, settings: Partial<BrokerSettings & Role> = {}): Member {
     const [host = ''] = address.split(':')
     const nothing = (): void => undefined
     const warn = (_: object, text: string): void => void this.warnings.push(text)
@@ -100,7 +101,7 @@ class Cluster {
     const having = [...this.members]
       .map(([at, { test }]) => ({
         at,
-        ...test.broker.settings,
+        ...test.broker.settings, ...test.broker.role,
         topic: test.broker.topics.get(request.text('topic')),
       }))
       .filter(({ at, topic }) => topic && !this.unlisted.has(at))

@@ -105,11 +105,11 @@ export class ClusterRoutes implements GrpcCluster {
 
   /** @throws MqError busy, notSupported if a topic without a route may exist */
   #checkMissing(topic: string, all: View['others']): void {
-    const { settings, topics } = this.#broker
+    const { role, settings, topics } = this.#broker
     for (const [name, route] of all)
       if (!route)
         throw new MqError('busy', `${name} may have topic ${topic}, but does not respond. Try again`)
-    if (settings.isSlave && topics.get(topic))
+    if (role.isSlave && topics.get(topic))
       throw new MqError('busy', 'this broker is a slave, and finds no master with a gRPC port. Try again')
     for (const [name, route] of all)
       if (!route?.ports)
@@ -219,7 +219,8 @@ export class ClusterRoutes implements GrpcCluster {
     topic: string,
     creates: boolean,
   ): Promise<Map<string, OtherRoute | undefined>> {
-    const { brokerName, isSlave } = this.#broker.settings
+    const { brokerName } = this.#broker.settings
+    const { isSlave } = this.#broker.role
     const asked = brokers
       .filter((broker) => isSlave || broker.brokerName !== brokerName)
       .map(async (broker) => [broker.brokerName, await this.#others.routeAt(broker, topic, creates)] as const)

@@ -26,8 +26,8 @@ export class OwnRoute {
    * @throws MqError invalidParameter
    */
   routeOf(name: string, creates: boolean): GrpcRoute {
-    const { settings, topics } = this.#broker
-    if (settings.isSlave) return { isSlave: true }
+    const { role, topics } = this.#broker
+    if (role.isSlave) return { isSlave: true }
     const ports = this.ports()
     const topic = topics.get(name) ?? (creates && ports ? this.#create(name) : undefined)
     return { isSlave: false, ports, topic: topic && this.#routed(topic) }

@@ -54,7 +54,7 @@ export class ReceiveCalls {
 
   receive(given: ReceiveMessageRequest, call: StreamCall): void | Promise<void> {
     const { broker, renewal } = this.#parts
-    if (broker.settings.isSlave)
+    if (broker.role.isSlave)
       throw new MqError('notMaster', 'this broker is a slave, and gRPC clients receive only from its master')
     const request = this.#popRequestOf(given, call.caller)
     const untilMs =

@@ -79,12 +79,12 @@ export class SendCalls {
 
   /** Stores the messages here if that needs no route. */
   #place(send: Send): void | Promise<void> {
-    const { settings, topics } = this.#parts.broker
+    const { role, settings, topics } = this.#parts.broker
     const { call, messages } = send
     if (call.forwardedQueueId !== undefined) return this.#store(send, call.forwardedQueueId)
     this.#admit(send)
     const topic = topics.get(send.topic)
-    const isOpen = topic && isWritable(topic.config.perm & settings.brokerPermission) && !settings.isSlave
+    const isOpen = topic && isWritable(topic.config.perm & settings.brokerPermission) && !role.isSlave
     const group = messages[0]?.group
     if (!isOpen || group !== undefined || topic.config.writeQueueNums === 0) return this.#route(send, group)
     const turn = this.#turns.get(topic) ?? 0
@@ -101,7 +101,8 @@ export class SendCalls {
         'noPermission',
         `topic ${topic} has no writable queue: see its perm, and brokerPermission`,
       )
-    const { brokerName, isSlave } = broker.settings
+    const { brokerName } = broker.settings
+    const { isSlave } = broker.role
     if (queue.brokerName === brokerName && !isSlave) await this.#store(send, queue.queueId)
     else await forward(cluster, { ...queue, topic }, call, raw)
   }

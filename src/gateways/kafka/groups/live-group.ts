@@ -58,8 +58,8 @@ export class LiveGroup implements GroupOwner {
   }
 
   settled(settled: SettledGroup): void {
-    const { log, state } = this.#parts
-    const { table } = state.kafkaGroups
+    const { log } = this.#parts
+    const { table } = this.#parts.state.kafkaGroups
     const { generation, members, protocol, protocolType, state } = this.group
     table.set(this.name, storedFormOf(settled, table.get(this.name)?.isAutoCreated ?? false))
     if (state === 'CompletingRebalance') return

@@ -140,9 +140,9 @@ function replicaHandlers(
  * Returns the state of replication in the form that mqadmin haStatus prints. As in RocketMQ, the
  * fields of the other role are 0.
  */
-function haStatus({ files, replication, settings }: Broker): Buffer {
+function haStatus({ files, replication, role }: Broker): Buffer {
   const status = replication?.status()
-  const isSlave = settings.isSlave === true
+  const isSlave = role.isSlave
   const slaves = status?.slaves.filter(({ problem }) => problem === '') ?? []
   return fastJsonBytes({
     haClientRuntimeInfo: {

@@ -67,7 +67,7 @@ export function topicHandlers(broker: Broker): HandlerFamily {
       return {}
     }),
     [RequestCode.DELETE_TOPIC_IN_BROKER]: (request) => {
-      if (broker.settings.isSlave) return ignoredChange('topics')
+      if (broker.role.isSlave) return ignoredChange('topics')
       return admin.delete(request.text('topic'))?.then(() => ({})) ?? {}
     },
     ...tableHandler(broker),

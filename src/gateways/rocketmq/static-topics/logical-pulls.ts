@@ -49,7 +49,7 @@ export class LogicalPulls {
 
   /** @throws MqError as `Pulls.pull` */
   pull(led: LedQueue, call: PullCall): void {
-    const { offsets, puller, pulls, settings } = this.#broker
+    const { offsets, puller, pulls, role } = this.#broker
     const { connection, opaque, request, waitMs } = call
     const { queueId } = led.newest
     if (led.isUnmoved) {
@@ -59,11 +59,11 @@ export class LogicalPulls {
     const segment = segmentAt(led, request.queueOffset)
     // this broker decides whether the group may read, also for segments elsewhere
     const checked = segment === led.newest ? undefined : puller.begin(partOf(request, led.newest))
-    if (checked && !settings.isSlave && offsets.takeReset(request.group, led.topic, queueId) !== undefined) {
+    if (checked && !role.isSlave && offsets.takeReset(request.group, led.topic, queueId) !== undefined) {
       call.later(this.#afterReset(led, checked, request.queueOffset))
       return
     }
-    if (!settings.isSlave && request.commitOffset >= 0) void this.#commit(led, request)
+    if (!role.isSlave && request.commitOffset >= 0) void this.#commit(led, request)
     if (checked && segment.bname !== led.mapping.bname) call.later(this.#pullRemote(led, request, checked))
     else this.#pullHere(led, call, segment)
   }
