@@ -161,7 +161,13 @@ export class Broker extends Lifecycle {
     this.producers = new Producers({ ...base, storeHost: () => this.sender.storeHost })
     this.kept = new KeptRecords({ ...base, log: new SparseLog(log, clock) })
     const { kept, producers, stats } = this
-    this.views = new QueueViews({ store, transactions: producers, topicStarts: kept.starts, sources: [kept], scopeOf: (group) => claims.scopeOf(group) })
+    this.views = new QueueViews({
+      store,
+      transactions: producers,
+      topicStarts: kept.starts,
+      sources: [kept],
+      scopeOf: (group) => claims.scopeOf(group),
+    })
     const core = { ...base, kept, producers, stats, views: this.views }
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })

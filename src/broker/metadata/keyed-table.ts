@@ -114,6 +114,10 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
     return this.#spec.codec.encodeFile([...this.entries])
   }
 
+  clearedContent(): FastJsonObject | undefined {
+    return this.entries.size > 0 ? this.#spec.codec.encodeFile([]) : undefined
+  }
+
   #deleteOwned(owner: Owner<Value, Key> | undefined, name: string): void {
     if (typeof owner === 'function') {
       for (const [key, value] of this.entries) if (owner(key, value) === name) this.delete(key)

@@ -2,7 +2,7 @@ import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Host, Timer } from '../../base/host.ts'
 import { copiedString } from '../../base/own-memory.ts'
 import type { Feature } from '../../base/release.ts'
-import type { Steps } from '../../base/steps.ts'
+import { runToEnd, type Steps } from '../../base/steps.ts'
 import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
@@ -37,6 +37,8 @@ interface JournaledTable extends FiledTable, DeletionListener {
   readonly requires?: Feature | undefined
   /** Called before the table gets an entry. It throws below that level. Set by `Metadata.add`. */
   beforeSet?: () => void
+  /** For a table that can be unused: its content without entries. Undefined if it has none now. */
+  clearedContent?(): FastJsonObject | undefined
   /** Version of the table, if it has one. A slave takes over that of its master. */
   dataVersion?: DataVersion
   /** Applies a line of the journal, without its first letter. */
@@ -288,6 +290,17 @@ export class Metadata {
       this.#taken.add(table)
       // a kill may come before the file is written, and older lines must not change the new content
       this.#journal.addEncoded(line, table.isVital)
+    }
+  }
+
+  /**
+   * Empties the copied tables that the master has never used, and so does not send. A former master or leader can
+   * have entries there that no other broker got.
+   */
+  clearExcept(fileNames: readonly string[]): void {
+    for (const table of this.#copied) {
+      const content = fileNames.includes(table.fileName) ? undefined : table.clearedContent?.()
+      if (content) runToEnd(this.prepare(table.fileName, fastJsonBytes(content)))()
     }
   }
 

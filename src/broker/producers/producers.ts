@@ -1,7 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import type { RecordKind } from '../../protocol/body/record-kind.ts'
-import { markerProperties, type ProducerBatch, sequenceAfter, type TransactionMarker } from '../../protocol/message/producer-mark.ts'
+import {
+  markerProperties,
+  type ProducerBatch,
+  sequenceAfter,
+  type TransactionMarker,
+} from '../../protocol/message/producer-mark.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome } from '../../store/append/pending-appends.ts'

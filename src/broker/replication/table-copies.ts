@@ -15,7 +15,7 @@ import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
 
-/** Name under which slaves get the deleted topics. Their queues are no table of the broker. */
+/** Name under which slaves get the deleted topics, and the names of the tables that follow. */
 const DELETED_TOPICS = 'deletedTopics'
 
 /**
@@ -68,10 +68,11 @@ export class TableCopies {
     const { metadata, store } = this.#parts
     const deleted = new LazyList(mapped([...store.deletions.all], ([topic, logEnd]) => ({ topic, logEnd })))
     const timers = readFile(this.#parts.disk, this.#timerProgressPath)
+    const tables = metadata.contents()
     return [
-      [DELETED_TOPICS, { deleted }],
+      [DELETED_TOPICS, { deleted, tables: tables.map(([name]) => name) }],
       ...(timers ? [[TIMER_PROGRESS, timers] as const] : []),
-      ...metadata.contents(),
+      ...tables,
     ]
   }
 
@@ -137,10 +138,14 @@ export class TableCopies {
   *prepare(name: string, content: Buffer, logEnd = 0): Steps<() => void> {
     const { metadata, offsets, store, topics } = this.#parts
     if (name === DELETED_TOPICS) {
-      const deletions = decodeDeletions(yield* JsonFields.readingFile(content, 'deleted topics'))
+      const fields = yield* JsonFields.readingFile(content, 'deleted topics')
+      const deletions = decodeDeletions(fields)
+      // TernMQ 0.2.0 sends no names
+      const names = fields.has('tables') ? fields.texts('tables') : undefined
       return () => {
         store.deletions.correct(deletions)
         this.#deleteQueues(deletions)
+        if (names) metadata.clearExcept(names)
       }
     }
     if (name === TIMER_PROGRESS) return () => void this.#keepTimerProgress(content)

@@ -4,9 +4,9 @@ import { MqError } from '../../base/errors.ts'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { popRetryTopicOf } from '../../protocol/model/names.ts'
-import { TestPops } from '../pop/test-pops.ts'
 import { messagesOf } from '../pull/pulls.ts'
-import { TestKept } from '../retention/test-kept.ts'
+import { TestKept } from '../test-kit/test-kept.ts'
+import { TestPops } from '../test-kit/test-pops.ts'
 import { TestSource } from '../test-kit/test-source.ts'
 
 const SCOPES = ['log', 'topic', 'all'] as const

@@ -1,4 +1,4 @@
-import { messageOf, MqError } from '../../../base/errors.ts'
+import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Clock, Logger } from '../../../base/host.ts'
 import { PacedWork } from '../../../base/paced-work.ts'
 import type { Scope } from '../../../base/scope.ts'

@@ -101,7 +101,8 @@ class Cluster {
     const having = [...this.members]
       .map(([at, { test }]) => ({
         at,
-        ...test.broker.settings, ...test.broker.role,
+        ...test.broker.settings,
+        ...test.broker.role,
         topic: test.broker.topics.get(request.text('topic')),
       }))
       .filter(({ at, topic }) => topic && !this.unlisted.has(at))

@@ -5,8 +5,8 @@ import type { TopicTable } from '../../../broker/metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../../../broker/offsets/consumer-offsets.ts'
 import type { OffsetMetadata } from '../../../broker/offsets/offset-metadata.ts'
 import type { OffsetQueries } from '../../../broker/offsets/offset-queries.ts'
+import type { QueueViews } from '../../../broker/view/queue-views.ts'
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
-import type { QueueViews } from '../view/queue-views.ts'
 import type { KafkaGroups } from './kafka-groups.ts'
 
 /** What a Kafka client has committed. */
