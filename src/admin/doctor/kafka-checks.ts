@@ -1,9 +1,6 @@
 import { ClientError } from '../../client/client-error.ts'
 import { PENDING_COUNT_MAX } from '../../protocol/body/pending-messages.ts'
-import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
-import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
+import { KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
 import { routedQueues } from '../../protocol/model/queue-mapping.ts'
 import type { BrokerAddress, Cluster } from '../cluster/cluster.ts'
 import { counted, spanText } from '../output/rows.ts'
@@ -12,43 +9,16 @@ import { CONSUMERS_WAIT, SEE_PENDING } from '../queues/held-queues.ts'
 import { kafkaTransactionsAt } from '../queues/kafka-transactions.ts'
 import { servesKafka } from '../topics/kafka-topics.ts'
 import { routeOf } from '../topics/topic-part.ts'
-import type { VerbContext } from '../verb.ts'
-import { directAddressOf } from './address-checks.ts'
-import type { InformedBroker } from './grpc-checks.ts'
-import { firstProblemAt, NOT_THIS_BROKER, type ProbedPort, problemAt, remedyFor, withTls } from './probe.ts'
-import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
+import type { InformedBroker } from './port-checks.ts'
+import type { Report } from './report.ts'
 
 /** Kafka's default of transaction.timeout.ms. */
 const USUAL_TRANSACTION_MS_MAX = 60_000
 
-/**
- * Reports the port of a broker for Kafka clients, if it has one, and the topics that it refuses to them.
- * @param name with its id, if it is not the master
- */
-export async function checkKafka(
-  context: VerbContext,
-  broker: InformedBroker,
-  name: string,
-  report: Report,
-): Promise<void> {
-  const address = broker.info.get(KAFKA_ADDRESS_INFO)
-  if (address === undefined) return
-  const port = { broker: broker.address, address, setting: 'advertisedKafkaAddress' }
-  await checkPort(context, { ...port, marksKey: KAFKA_MARKS_INFO, encode: encodeKafkaProbe }, name, report)
-  for (const topic of broker.info.get(KAFKA_REFUSED_INFO)?.split(' ') ?? [])
-    if (topic !== '') await checkRefused(context.cluster, broker.brokerName, topic, report)
-}
-
-/** A broker without the port cannot serve Kafka clients when it takes over. */
-export function checkKafkaEverywhere(brokers: readonly InformedBroker[], report: Report): void {
-  const served = brokers.filter(({ info }) => info.has(KAFKA_ADDRESS_INFO))
-  for (const { address, brokerName, info } of brokers)
-    if (!info.has(KAFKA_ADDRESS_INFO) && served.some((each) => each.brokerName === brokerName))
-      report(
-        `Kafka of ${brokerName}`,
-        `${address} has no port for Kafka clients, so they cannot work while it is the master or leader`,
-        'set kafkaListenPort on all brokers of this name, and restart those that you change',
-      )
+/** Reports the topics that a broker refuses to Kafka clients. */
+export async function checkKafkaTopics(cluster: Cluster, { brokerName, info }: InformedBroker, report: Report): Promise<void> {
+  for (const topic of info.get(KAFKA_REFUSED_INFO)?.split(' ') ?? [])
+    if (topic !== '') await checkRefused(cluster, brokerName, topic, report)
 }
 
 /** Reports the oldest open transaction of a master, if it has any. They outlast the port for Kafka clients. */
@@ -70,34 +40,6 @@ export async function checkKafkaTransactions(
       ? 'check its producer'
       : `check its producer, or wait for its timeout of ${spanText(timeoutMs)}. To abort it now, use kafka-transactions.sh forceTerminateTransaction --transactionalId ${shellWord(transactionalId)}`
   report(what, finding, todo)
-}
-
-async function checkPort(
-  context: VerbContext,
-  port: ProbedPort,
-  name: string,
-  report: Report,
-): Promise<void> {
-  const { cluster } = context
-  const [what, gets] = [`Kafka of ${name}`, `Kafka clients get ${port.address}`]
-  let problem = await firstProblemAt(context, port)
-  if (problem === NOT_THIS_BROKER && (await enforcesTls(cluster, port.broker))) {
-    const secured = withTls(context)
-    if (!secured) {
-      const finding = `not tested: ${gets}, which connects from here, but it is not known who answers`
-      return report(what, finding, 'TLS is enforced: run ternmq doctor with TERNMQ_TLS', 'skipped')
-    }
-    problem = await problemAt(secured, port)
-  }
-  const direct = directAddressOf(cluster, port.broker)
-  if (problem === undefined) report(what, `${gets}, which connects from here and leads to this broker`)
-  else if (direct !== undefined) report(what, untestedText(gets, problem, direct), OUTSIDE_ONLY)
-  else report(what, `${gets}, which ${problem}`, remedyFor(cluster, port, problem))
-}
-
-async function enforcesTls(cluster: Cluster, address: string): Promise<boolean> {
-  const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
-  return parseJavaProperties(body.toString()).get('tlsServerMode') === 'enforcing'
 }
 
 /** Reports nothing for a topic that has been repaired or deleted since. */

@@ -7,8 +7,8 @@ import { extendedInfo } from '../cluster/runtime-info.ts'
 import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
-import { checkGrpc, checkGrpcEverywhere, type InformedBroker } from '../doctor/grpc-checks.ts'
-import { checkKafka, checkKafkaEverywhere, checkKafkaTransactions } from '../doctor/kafka-checks.ts'
+import { checkPortCoverage, checkPorts, type InformedBroker } from '../doctor/port-checks.ts'
+import { checkKafkaTopics, checkKafkaTransactions } from '../doctor/kafka-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -93,8 +93,7 @@ async function checkCluster(
   for (const broker of all)
     if ((await checkListed(context, broker, { all, known, informed }, report)) && isMaster(broker))
       masters.push(broker)
-  checkGrpcEverywhere(informed, report)
-  checkKafkaEverywhere(informed, report)
+  checkPortCoverage(context, informed, report)
   try {
     await checkReplication(cluster, { all, clock }, report)
     await checkNames(cluster, known, report)
@@ -144,8 +143,8 @@ async function checkListed(
     checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
     informed.push({ ...broker, info })
     const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
-    await checkGrpc(context, { ...broker, info, lacksLeader }, name, report)
-    await checkKafka(context, { ...broker, info }, name, report)
+    await checkPorts(context, { ...broker, info, lacksLeader }, name, report)
+    await checkKafkaTopics(cluster, { ...broker, info }, report)
     if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
     return true
   } catch (error) {

@@ -1,3 +1,4 @@
+import { grpcChecks } from './doctor-checks.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { jumpHash } from '../../protocol/bytes/jump-hash.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
@@ -7,6 +8,7 @@ import type { Dialect } from '../../protocol/model/dialect.ts'
 export const grpcDialect: Dialect = {
   name: 'grpc',
   title: '5.x',
+  checks: grpcChecks,
   partitioner: {
     hashOf({ properties }) {
       const group = properties.get(PropertyName.SHARDING_KEY)

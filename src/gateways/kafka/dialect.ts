@@ -1,3 +1,4 @@
+import { kafkaChecks } from './doctor-checks.ts'
 import { murmur2 } from '../../protocol/bytes/murmur2.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
@@ -9,6 +10,7 @@ import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from './names.ts'
 export const kafkaDialect: Dialect = {
   name: 'kafka',
   title: 'Kafka',
+  checks: kafkaChecks,
   needsOneBroker: true,
   names: { aliasOf, nameOf },
   records: { contentOf, isIndexed, propertiesOfKey },

@@ -1,3 +1,4 @@
+import { type PortChecks } from './port-checks.ts'
 import type { TopicConfig } from './topic-config.ts'
 
 export type NameKind = 'topic' | 'group'
@@ -15,6 +16,7 @@ export interface Dialect {
   readonly isAlwaysServed?: boolean
   /** Whether its clients can use only topics that are on one broker. */
   readonly needsOneBroker?: boolean
+  readonly checks?: PortChecks
   readonly names?: Names
   readonly records?: Records
   readonly partitioner?: Partitioner

@@ -1,0 +1,108 @@
+import { type PortChecks } from '../../protocol/model/port-checks.ts'
+import { ClientError } from '../../client/client-error.ts'
+import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
+import { clientCountsOf, clientCountsText } from '../cluster/client-counts.ts'
+import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
+import type { VerbContext } from '../verb.ts'
+import { directAddressOf } from './address-checks.ts'
+import { firstProblemAt, NOT_THIS_BROKER, problemAt, remedyFor, withTls } from './probe.ts'
+import { OUTSIDE_ONLY, type Report, untestedText } from './report.ts'
+
+/** A broker that has responded, with its runtime information. */
+export interface InformedBroker extends BrokerAddress {
+  readonly info: ReadonlyMap<string, string>
+}
+
+interface ProbedBroker extends InformedBroker {
+  /** Whether it is a member of a Raft group without a leader. */
+  readonly lacksLeader: boolean
+}
+
+/** The arguments of a `Report`. */
+interface Verdict {
+  readonly finding: string
+  readonly todo?: string
+  readonly isSkipped?: boolean
+}
+
+/**
+ * Reports the clients of a broker, and its port for each protocol.
+ * @param name with its id, if it is not the master
+ */
+export async function checkPorts(context: VerbContext, broker: ProbedBroker, name: string, report: Report): Promise<void> {
+  const { info } = broker
+  const clients = clientCountsText(info)
+  if (clients !== '') report(`clients of ${name}`, clients)
+  for (const checks of context.dialects.all.flatMap((dialect) => dialect.checks ?? [])) {
+    const what = `${checks.title} of ${name}`
+    const offReason = checks.offKey && info.get(checks.offKey)
+    if (offReason !== undefined) report(what, `is off, so ${checks.clients} cannot connect: ${offReason}`)
+    const address = info.get(checks.addressKey)
+    if (address === undefined) continue
+    const { finding, isSkipped, todo } = await verdictOf(context, broker, checks, address)
+    report(what, finding, todo, isSkipped ? 'skipped' : undefined)
+  }
+}
+
+/** Reports the brokers that lack a port which the clients of other brokers need. */
+export function checkPortCoverage({ dialects }: VerbContext, brokers: readonly InformedBroker[], report: Report): void {
+  for (const { checks, name } of dialects.all) {
+    if (!checks) continue
+    const checked = brokers.map((broker) => ({
+      ...broker,
+      isMaster: isMaster(broker),
+      hasPort: broker.info.has(checks.addressKey),
+      hasClients: clientCountsOf(broker.info).some(({ protocol }) => protocol === name),
+    }))
+    for (const { finding, todo, what } of checks.checkCoverage(checked)) report(what, finding, todo)
+  }
+}
+
+async function verdictOf(context: VerbContext, broker: ProbedBroker, checks: PortChecks, address: string): Promise<Verdict> {
+  const { cluster } = context
+  const { addressSetting: setting, clients, encodeProbe: encode, marksKey } = checks
+  const port = { broker: broker.address, address, setting, marksKey, encode }
+  const gets = `${clients} get ${address}${await routeNote(cluster, broker, checks, address)}`
+  const connects = `${gets}, which connects from here`
+  const success = { finding: broker.info.has(marksKey) ? `${connects} and leads to this broker` : connects }
+  const unknown = { finding: `not tested: ${connects}, but it is not known who answers`, isSkipped: true }
+  let problem = await firstProblemAt(context, port)
+  if (problem === NOT_THIS_BROKER && checks.needsLeader && broker.lacksLeader)
+    return { ...unknown, todo: 'run ternmq doctor again when the group has a leader' }
+  if (problem === NOT_THIS_BROKER && (await settingsOf(cluster, broker)).get('tlsServerMode') === 'enforcing') {
+    const secured = withTls(context)
+    if (!secured) return { ...unknown, todo: 'TLS is enforced: run ternmq doctor with TERNMQ_TLS' }
+    problem = await problemAt(secured, port)
+  }
+  if (problem === undefined) return success
+  const direct = directAddressOf(cluster, broker.address)
+  if (direct !== undefined) return { finding: untestedText(gets, problem, direct), todo: OUTSIDE_ONLY }
+  const [finding, todo] = [`${gets}, which ${problem}`, remedyFor(cluster, port, problem)]
+  if (await isRequired(cluster, broker, checks)) return { finding, todo }
+  return { finding: `${finding}. Only ${clients} need it`, todo: `for ${clients}, ${todo}`, isSkipped: true }
+}
+
+/** Many clusters have no clients for a port that is open by default, and do not open it in their firewalls. */
+async function isRequired(cluster: Cluster, broker: BrokerAddress, { addressSetting, modeSetting }: PortChecks): Promise<boolean> {
+  if (modeSetting === undefined) return true
+  const settings = await settingsOf(cluster, broker)
+  return settings.get(modeSetting) === 'required' || Boolean(settings.get(addressSetting))
+}
+
+async function settingsOf(cluster: Cluster, { address }: BrokerAddress): Promise<ReadonlyMap<string, string>> {
+  const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
+  return parseJavaProperties(body.toString())
+}
+
+/** The addresses in the routes of a master or a Raft group, if they are others than that of the broker. */
+async function routeNote(cluster: Cluster, broker: BrokerAddress, checks: PortChecks, address: string): Promise<string> {
+  if (!isMaster(broker)) return ''
+  try {
+    const listed = await checks.routedAddresses?.(broker.brokerName, async (code, fields) => (await cluster.broker(broker.address, code, fields)).body)
+    return listed === undefined || listed.join() === address ? '' : ` (routes have ${listed.join(';')})`
+  } catch (error) {
+    if (error instanceof ClientError) return ` (its route is unknown: ${error.message})`
+    throw error
+  }
+}

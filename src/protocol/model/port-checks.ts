@@ -1,0 +1,42 @@
+
+/** How `ternmq doctor` checks the port of a protocol. Keys are those of a broker's runtime information. */
+export interface PortChecks {
+  /** See `Protocol`. */
+  readonly title: string
+  readonly clients: string
+  /** See `ListenerSpec`. A port with a mode may be unreachable, unless it is required or has an address. */
+  readonly addressSetting: string
+  readonly modeSetting?: string
+  /** Has the `host:port` that clients get. Missing if the port is off. */
+  readonly addressKey: string
+  /** Has the reason why the port is off. */
+  readonly offKey?: string
+  /** Has the marks of the last probes, joined by spaces. */
+  readonly marksKey: string
+  /** Whether a Raft member reads nothing at the port while there is no leader. */
+  readonly needsLeader?: boolean
+  /** Returns the bytes from which the port reads a mark. */
+  encodeProbe(mark: string): Buffer
+  /** Returns the addresses in the routes of a master, if the protocol has routes. */
+  routedAddresses?(brokerName: string, ask: AskBroker): Promise<readonly string[] | undefined>
+  /** Returns the problems that result from brokers without the port. */
+  checkCoverage(brokers: readonly CheckedBroker[]): readonly Problem[]
+}
+
+/** Sends a request to the broker, and returns the body of its response. */
+type AskBroker = (code: number, fields?: Readonly<Record<string, string>>) => Promise<Buffer>
+
+interface CheckedBroker {
+  readonly brokerName: string
+  readonly address: string
+  readonly isMaster: boolean
+  readonly hasPort: boolean
+  /** Whether clients of the protocol are connected to it. */
+  readonly hasClients: boolean
+}
+
+interface Problem {
+  readonly what: string
+  readonly finding: string
+  readonly todo: string
+}
