@@ -11,8 +11,7 @@ import { TestSystem } from '../harness/test-system.ts'
 import { type Driver, Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
 import { lineProtocol } from './line-protocol.ts'
-
-const PORTS = { grpcServerPort: '0', kafkaListenPort: '0', linePort: '0' }
+import { PORTS } from './sites.ts'
 
 const ALICE = { accessKey: 'alice', secretKey: 'alice-secret' }
 

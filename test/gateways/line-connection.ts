@@ -5,10 +5,22 @@ import { userWithPassword, WRONG_CREDENTIALS } from '#ternmq/access/passwords.ts
 import { consumingAccess, topicAccess } from '#ternmq/auth/accesses.ts'
 import { MqError, messageOf } from '#ternmq/base/errors.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
+import type { ListedClient } from '#ternmq/protocol/model/listed-client.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'
 import { PeerConnection } from '#ternmq/transport/peer-connection.ts'
 import type { PeerLink } from '#ternmq/transport/peer-link.ts'
+import { bindingState } from './binding-state.ts'
 import { LineConsumer } from './line-consumer.ts'
+
+export interface LineSettings {
+  readonly lineBodyBytesMax: number
+}
+
+interface Parts {
+  readonly access: AccessControl
+  readonly broker: Broker
+  readonly settings: LineSettings
+}
 
 type Words = readonly string[]
 
@@ -28,6 +40,8 @@ const consuming: Verb['permissions'] = ([group = '', topic = '']) => consumingAc
  *     send <topic> <text>                       sent <queueId> <offset>
  *     receive <group> <topic>                   message <topic> <queueId> <offset> <text>; none after a minute
  *     ack <group> <topic> <queueId> <offset>    acked
+ *     bind <group> <topic> <name>               bound
+ *     bindings <group> <topic>                  bindings <name>...
  *
  * There is no code for Raft here: the connection that the gateway accepts holds all output until the commit.
  */
@@ -36,7 +50,9 @@ export class LineConnection extends PeerConnection {
   readonly #broker: Broker
   readonly #caller: Caller
   readonly #consumer: LineConsumer
+  readonly #settings: LineSettings
   #text = ''
+  #sentMs: number | undefined
 
   readonly #verbs: Readonly<Record<string, Verb>> = {
     login: {
@@ -69,6 +85,21 @@ export class LineConnection extends PeerConnection {
         this.#consumer.receive(group, topic)
       },
     },
+    bind: {
+      permissions: consuming,
+      handle: ([group = '', topic = '', name = '']) => {
+        this.#broker.feature(bindingState).bindings.set(name, { group, topic })
+        this.#write('bound')
+      },
+    },
+    bindings: {
+      permissions: consuming,
+      handle: ([group, topic]) => {
+        const { all } = this.#broker.feature(bindingState).bindings
+        const found = [...all].filter(([, each]) => each.group === group && each.topic === topic)
+        this.#write('bindings', ...found.map(([name]) => name))
+      },
+    },
     ack: {
       permissions: consuming,
       handle: ([group = '', topic = '', queueId, offset]) => {
@@ -78,16 +109,29 @@ export class LineConnection extends PeerConnection {
     },
   }
 
-  constructor(
-    { access, broker }: { readonly access: AccessControl; readonly broker: Broker },
-    link: PeerLink,
-  ) {
+  constructor({ access, broker, settings }: Parts, link: PeerLink) {
     super(link)
     this.#access = access
     this.#broker = broker
+    this.#settings = settings
     this.#caller = new Caller(access, { address: this.address, ip: this.remote.host })
     this.#consumer = new LineConsumer(broker, this, (...words) => this.#write(...words))
     this.start()
+  }
+
+  /** Its row in `ternmq client list`, once it has sent. A consumer is listed as a member of its group. */
+  get producer(): ListedClient | undefined {
+    if (this.#sentMs === undefined) return undefined
+    return {
+      client: `line-${this.id}`,
+      kind: 'producer',
+      group: '',
+      address: this.address,
+      language: 'OTHER',
+      version: undefined,
+      protocol: 'line',
+      heartbeatMs: this.#sentMs,
+    }
   }
 
   protected override received(chunk: Buffer): void {
@@ -137,6 +181,9 @@ export class LineConnection extends PeerConnection {
   }
 
   #send(topic: string, body: Buffer): void {
+    if (body.length > this.#settings.lineBodyBytesMax)
+      throw new MqError('invalidParameter', 'the text is longer than lineBodyBytesMax')
+    this.#sentMs = this.#broker.host.clock.nowMs()
     this.#caller.admitSend({ topic }, 1, body.length)
     const message = { topic, body, peer: this }
     this.#broker.sends.send(message, {

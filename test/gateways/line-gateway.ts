@@ -1,22 +1,26 @@
 import type { Connection } from '#ternmq/base/host.ts'
 import type { Gateway, GatewayContext } from '#ternmq/gateways/contract/gateway.ts'
 import { ConnectionServer } from '#ternmq/transport/connection-server.ts'
-import { LineConnection } from './line-connection.ts'
+import { LineConnection, type LineSettings } from './line-connection.ts'
 
 /** Example of a gateway with a small protocol, which runs next to RocketMQ's. */
 export class LineGateway implements Gateway {
   readonly #server: ConnectionServer<LineConnection>
+  readonly #unlist: () => void
 
-  constructor({ access, broker, budget, turn }: GatewayContext) {
+  constructor({ access, broker, budget, turn }: GatewayContext, settings: LineSettings) {
     this.#server = new ConnectionServer({
       ...broker.host,
       budget,
       turn,
       idleMsMax: 600_000,
       onClosed: ({ id }) => broker.connectionClosed(id),
-      serve: (link) => new LineConnection({ access, broker }, link),
+      serve: (link) => new LineConnection({ access, broker, settings }, link),
     })
     this.#server.watch()
+    this.#unlist = broker.clients.list(() =>
+      [...this.#server.connections.values()].flatMap(({ producer }) => producer ?? []),
+    )
   }
 
   get connectionCount(): number {
@@ -28,6 +32,7 @@ export class LineGateway implements Gateway {
   }
 
   drain(): Promise<void> {
+    this.#unlist()
     return this.#server.close()
   }
 

@@ -1,9 +1,13 @@
-import { integer } from '#ternmq/base/setting.ts'
+import { dynamic, integer } from '#ternmq/base/setting.ts'
 import type { Protocol } from '#ternmq/gateways/contract/protocol.ts'
+import { bindingState } from './binding-state.ts'
 import { LineGateway } from './line-gateway.ts'
 
 const settings = {
   linePort: integer(-1, { min: -1, max: 65_535 }, 'port for line clients. 0: any free port. -1: none'),
+  lineBodyBytesMax: dynamic(
+    integer(65_536, { min: 1, max: 65_536, unit: 'bytes' }, 'largest text of a line client'),
+  ),
 }
 
 /** Example of a protocol that `src/` does not know. */
@@ -14,5 +18,6 @@ export const lineProtocol: Protocol<typeof settings> = {
   settings,
   listener: { what: 'the listener for line clients', portSetting: 'linePort' },
   atFollower: 'proxy',
-  start: () => ({ load: async () => (context) => new LineGateway(context) }),
+  features: [bindingState],
+  start: (service) => ({ load: async () => (context) => new LineGateway(context, service.settings) }),
 }

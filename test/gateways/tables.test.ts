@@ -13,7 +13,7 @@ import { bindingState } from './binding-state.ts'
 import { lineProtocol } from './line-protocol.ts'
 
 /** Its port stays off. */
-const moreProtocols = [{ ...lineProtocol, features: [bindingState] }]
+const moreProtocols = [lineProtocol]
 
 const FILLED = { bindings: ['orders/billing', 'clicks/billing', 'clicks/audit'], packet: 2 }
 

@@ -16,7 +16,11 @@ import type { Report } from './report.ts'
 const USUAL_TRANSACTION_MS_MAX = 60_000
 
 /** Reports the topics that a broker refuses to Kafka clients. */
-export async function checkKafkaTopics(cluster: Cluster, { brokerName, info }: InformedBroker, report: Report): Promise<void> {
+export async function checkKafkaTopics(
+  cluster: Cluster,
+  { brokerName, info }: InformedBroker,
+  report: Report,
+): Promise<void> {
   for (const topic of info.get(KAFKA_REFUSED_INFO)?.split(' ') ?? [])
     if (topic !== '') await checkRefused(cluster, brokerName, topic, report)
 }

@@ -1,7 +1,7 @@
-import { type PortChecks } from '../../protocol/model/port-checks.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
+import type { PortChecks } from '../../protocol/model/port-checks.ts'
 import { clientCountsOf, clientCountsText } from '../cluster/client-counts.ts'
 import { type BrokerAddress, type Cluster, isMaster } from '../cluster/cluster.ts'
 import type { VerbContext } from '../verb.ts'
@@ -30,7 +30,12 @@ interface Verdict {
  * Reports the clients of a broker, and its port for each protocol.
  * @param name with its id, if it is not the master
  */
-export async function checkPorts(context: VerbContext, broker: ProbedBroker, name: string, report: Report): Promise<void> {
+export async function checkPorts(
+  context: VerbContext,
+  broker: ProbedBroker,
+  name: string,
+  report: Report,
+): Promise<void> {
   const { info } = broker
   const clients = clientCountsText(info)
   if (clients !== '') report(`clients of ${name}`, clients)
@@ -46,7 +51,11 @@ export async function checkPorts(context: VerbContext, broker: ProbedBroker, nam
 }
 
 /** Reports the brokers that lack a port which the clients of other brokers need. */
-export function checkPortCoverage({ dialects }: VerbContext, brokers: readonly InformedBroker[], report: Report): void {
+export function checkPortCoverage(
+  { dialects }: VerbContext,
+  brokers: readonly InformedBroker[],
+  report: Report,
+): void {
   for (const { checks, name } of dialects.all) {
     if (!checks) continue
     const checked = brokers.map((broker) => ({
@@ -59,7 +68,12 @@ export function checkPortCoverage({ dialects }: VerbContext, brokers: readonly I
   }
 }
 
-async function verdictOf(context: VerbContext, broker: ProbedBroker, checks: PortChecks, address: string): Promise<Verdict> {
+async function verdictOf(
+  context: VerbContext,
+  broker: ProbedBroker,
+  checks: PortChecks,
+  address: string,
+): Promise<Verdict> {
   const { cluster } = context
   const { addressSetting: setting, clients, encodeProbe: encode, marksKey } = checks
   const port = { broker: broker.address, address, setting, marksKey, encode }
@@ -70,7 +84,10 @@ async function verdictOf(context: VerbContext, broker: ProbedBroker, checks: Por
   let problem = await firstProblemAt(context, port)
   if (problem === NOT_THIS_BROKER && checks.needsLeader && broker.lacksLeader)
     return { ...unknown, todo: 'run ternmq doctor again when the group has a leader' }
-  if (problem === NOT_THIS_BROKER && (await settingsOf(cluster, broker)).get('tlsServerMode') === 'enforcing') {
+  if (
+    problem === NOT_THIS_BROKER &&
+    (await settingsOf(cluster, broker)).get('tlsServerMode') === 'enforcing'
+  ) {
     const secured = withTls(context)
     if (!secured) return { ...unknown, todo: 'TLS is enforced: run ternmq doctor with TERNMQ_TLS' }
     problem = await problemAt(secured, port)
@@ -84,22 +101,37 @@ async function verdictOf(context: VerbContext, broker: ProbedBroker, checks: Por
 }
 
 /** Many clusters have no clients for a port that is open by default, and do not open it in their firewalls. */
-async function isRequired(cluster: Cluster, broker: BrokerAddress, { addressSetting, modeSetting }: PortChecks): Promise<boolean> {
+async function isRequired(
+  cluster: Cluster,
+  broker: BrokerAddress,
+  { addressSetting, modeSetting }: PortChecks,
+): Promise<boolean> {
   if (modeSetting === undefined) return true
   const settings = await settingsOf(cluster, broker)
   return settings.get(modeSetting) === 'required' || Boolean(settings.get(addressSetting))
 }
 
-async function settingsOf(cluster: Cluster, { address }: BrokerAddress): Promise<ReadonlyMap<string, string>> {
+async function settingsOf(
+  cluster: Cluster,
+  { address }: BrokerAddress,
+): Promise<ReadonlyMap<string, string>> {
   const { body } = await cluster.broker(address, RequestCode.GET_BROKER_CONFIG)
   return parseJavaProperties(body.toString())
 }
 
 /** The addresses in the routes of a master or a Raft group, if they are others than that of the broker. */
-async function routeNote(cluster: Cluster, broker: BrokerAddress, checks: PortChecks, address: string): Promise<string> {
+async function routeNote(
+  cluster: Cluster,
+  broker: BrokerAddress,
+  checks: PortChecks,
+  address: string,
+): Promise<string> {
   if (!isMaster(broker)) return ''
   try {
-    const listed = await checks.routedAddresses?.(broker.brokerName, async (code, fields) => (await cluster.broker(broker.address, code, fields)).body)
+    const listed = await checks.routedAddresses?.(
+      broker.brokerName,
+      async (code, fields) => (await cluster.broker(broker.address, code, fields)).body,
+    )
     return listed === undefined || listed.join() === address ? '' : ` (routes have ${listed.join(';')})`
   } catch (error) {
     if (error instanceof ClientError) return ` (its route is unknown: ${error.message})`

@@ -7,7 +7,6 @@ import { extendedInfo } from '../cluster/runtime-info.ts'
 import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
-import { checkPortCoverage, checkPorts, type InformedBroker } from '../doctor/port-checks.ts'
 import { checkKafkaTopics, checkKafkaTransactions } from '../doctor/kafka-checks.ts'
 import {
   checkMasters,
@@ -16,6 +15,7 @@ import {
   checkRegistrations,
   reportSameName,
 } from '../doctor/name-checks.ts'
+import { checkPortCoverage, checkPorts, type InformedBroker } from '../doctor/port-checks.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'

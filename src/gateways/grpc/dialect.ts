@@ -1,8 +1,8 @@
-import { grpcChecks } from './doctor-checks.ts'
 import { javaHashCode } from '../../protocol/bytes/java-hash.ts'
 import { jumpHash } from '../../protocol/bytes/jump-hash.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect } from '../../protocol/model/dialect.ts'
+import { grpcChecks } from './doctor-checks.ts'
 
 /** The 5.x clients have RocketMQ's names, messages and attributes, but another queue for a message group. */
 export const grpcDialect: Dialect = {

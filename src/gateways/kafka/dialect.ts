@@ -1,10 +1,10 @@
-import { kafkaChecks } from './doctor-checks.ts'
 import { murmur2 } from '../../protocol/bytes/murmur2.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { Dialect, NameKind } from '../../protocol/model/dialect.ts'
 import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../protocol/model/kafka-settings.ts'
 import { meantGroupOf } from '../../protocol/model/written-names.ts'
 import { contentOf, isIndexed, propertiesOfKey } from './dialect-records.ts'
+import { kafkaChecks } from './doctor-checks.ts'
 import { kafkaGroupOf, kafkaTopicOf, storedTopicOf } from './names.ts'
 
 export const kafkaDialect: Dialect = {

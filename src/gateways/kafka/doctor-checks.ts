@@ -1,6 +1,6 @@
 import { encodeKafkaProbe } from '../../protocol/bytes/kafka-probe.ts'
-import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO } from '../../protocol/model/port-facts.ts'
 import type { PortChecks } from '../../protocol/model/port-checks.ts'
+import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO } from '../../protocol/model/port-facts.ts'
 
 export const kafkaChecks: PortChecks = {
   title: 'Kafka',

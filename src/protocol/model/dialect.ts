@@ -1,4 +1,4 @@
-import { type PortChecks } from './port-checks.ts'
+import type { PortChecks } from './port-checks.ts'
 import type { TopicConfig } from './topic-config.ts'
 
 export type NameKind = 'topic' | 'group'

@@ -1,4 +1,3 @@
-
 /** How `ternmq doctor` checks the port of a protocol. Keys are those of a broker's runtime information. */
 export interface PortChecks {
   /** See `Protocol`. */
