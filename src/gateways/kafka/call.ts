@@ -6,8 +6,8 @@ import type { Draft } from './codec/schema.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
 import type { ErrorFields, Role } from './refusal.ts'
 
-/** The client of a request. */
-export interface Caller {
+/** The client of one request. Its checks use the `Caller` of its connection. */
+export interface KafkaCaller {
   readonly connection: KafkaConnection
   readonly version: number
   /** Empty if the client has sent none. */
@@ -19,7 +19,7 @@ export interface Caller {
 }
 
 /** A request that must get one response. Later ones are ignored. */
-export interface Call<Response> extends Caller {
+export interface Call<Response> extends KafkaCaller {
   /** Encodes the response at once, so its buffers may be reused afterwards. */
   respond(response: Draft<Response>): void
   /** Responds with the result of the handler's `refuse`. */
@@ -55,7 +55,7 @@ export interface Handler<Request, Response> extends Operation<Request> {
    * Returns the response that gives one error to all parts of a request.
    * @returns undefined if the connection must be closed instead
    */
-  refuse(request: Request, error: ErrorFields, caller: Caller): Draft<Response> | undefined
+  refuse(request: Request, error: ErrorFields, caller: KafkaCaller): Draft<Response> | undefined
 }
 
 export type AnyHandler = Handler<unknown, unknown>

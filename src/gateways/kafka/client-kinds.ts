@@ -1,5 +1,5 @@
 // Recognises client libraries. Some get other responses than the rest.
-import type { Caller } from './call.ts'
+import type { KafkaCaller } from './call.ts'
 import type { KafkaConnection } from './kafka-connection.ts'
 
 /** By the names that client libraries give themselves. */
@@ -27,7 +27,7 @@ export function isLibrdkafka({ software }: KafkaConnection): boolean {
  * Kafka Streams replaces a producer that is fenced, but can stop at the errors that tell other programs to abort.
  * It names its producers like this, also if `client.id` is set.
  */
-export function isStreams({ clientId }: Caller): boolean {
+export function isStreams({ clientId }: KafkaCaller): boolean {
   return /-StreamThread-\d+-(\S+-)?producer$/.test(clientId.slice(-100))
 }
 

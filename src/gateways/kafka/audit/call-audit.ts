@@ -1,4 +1,4 @@
-import type { AnyHandler, Caller } from '../call.ts'
+import type { AnyHandler, KafkaCaller } from '../call.ts'
 import { ErrorCode, errorNameOf } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
 import type { AuditItem } from './audit-items.ts'
@@ -18,7 +18,7 @@ export function auditCall(
   { api, audit, isRepeated }: AnyHandler,
   request: unknown,
   response: Draft<unknown>,
-  { clientId, connection }: Caller,
+  { clientId, connection }: KafkaCaller,
 ): void {
   if (audit === 'none') return
   const name = `KAFKA${api.name.replace(/[A-Z]/g, '_$&').toUpperCase()}`

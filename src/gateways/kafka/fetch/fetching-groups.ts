@@ -2,7 +2,7 @@ import { remoteOf } from '../../../base/peer.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { GroupTopicState } from '../../../broker/offsets/consumer-offsets.ts'
-import type { Caller } from '../call.ts'
+import type { KafkaCaller } from '../call.ts'
 import type { GroupCoordinator } from '../groups/group-coordinator.ts'
 import type { Member } from '../groups/member-set.ts'
 import type { KafkaConnection } from '../kafka-connection.ts'
@@ -48,7 +48,7 @@ export class FetchingGroups {
   }
 
   /** @returns undefined if no group fits */
-  find(caller: Caller, topic: Topic, position: Position): GroupTopicState | undefined {
+  find(caller: KafkaCaller, topic: Topic, position: Position): GroupTopicState | undefined {
     const nowMs = this.#broker.host.clock.monoMs()
     let known = this.#known.get(caller.connection)
     if (!known || known.untilMs <= nowMs) {
@@ -60,7 +60,7 @@ export class FetchingGroups {
     return state?.isDeleted ? undefined : state
   }
 
-  #choose(caller: Caller, topic: Topic, position: Position): GroupTopicState | undefined {
+  #choose(caller: KafkaCaller, topic: Topic, position: Position): GroupTopicState | undefined {
     const [best] = [...this.#broker.offsets.statesOf(topic.name)]
       .flatMap((state) => this.#candidateIn(state, caller, position) ?? [])
       .sort((a, b) => b.likelihood - a.likelihood || b.listedId - a.listedId)
@@ -68,7 +68,7 @@ export class FetchingGroups {
     return best?.state
   }
 
-  #candidateIn(state: GroupTopicState, caller: Caller, position: Position): Candidate | undefined {
+  #candidateIn(state: GroupTopicState, caller: KafkaCaller, position: Position): Candidate | undefined {
     const { clientId, connection } = caller
     const listedId = state.activity.pullerOf(position.partition) ?? -1
     const listed = this.#broker.clients.consumerGroup(state.group)?.member(listedId)

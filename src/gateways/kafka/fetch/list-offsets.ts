@@ -2,7 +2,7 @@ import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { ConsumeQueue } from '../../../broker/view/queue-view.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import type { RequestOf, ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { Draft } from '../codec/schema.ts'
@@ -46,7 +46,7 @@ export class OffsetLister {
     this.#isStopped = true
   }
 
-  async #list({ isolationLevel, topics }: Request, caller: Caller): Promise<Draft<Response>> {
+  async #list({ isolationLevel, topics }: Request, caller: KafkaCaller): Promise<Draft<Response>> {
     const slices = new WorkSlices(this.#parts.broker.host.clock, 4096)
     const search = { slices, isWanted: () => !this.#isStopped && !caller.connection.isClosed }
     const listed: { topic: string; partitions: Listed[] }[] = []

@@ -3,7 +3,7 @@ import { messageOf } from '../../../base/errors.ts'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import type { QueueView } from '../../../broker/view/queue-view.ts'
-import type { Caller } from '../call.ts'
+import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
@@ -14,7 +14,7 @@ export const READ_COMMITTED = 1
 /** Returns a topic for which the user has one of these permissions, or the code of an error. */
 export function permittedTopic(
   parts: GatewayParts,
-  caller: Caller,
+  caller: KafkaCaller,
   name: string,
   anyOf: readonly Action[],
 ): Topic | number {

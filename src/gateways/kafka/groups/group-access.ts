@@ -1,7 +1,7 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { GROUP_LENGTH_MAX, isSystemGroup } from '../../../protocol/model/names.ts'
-import type { Caller } from '../call.ts'
+import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { storedGroupOf } from '../names.ts'
 import { type ErrorFields, Refusal } from '../refusal.ts'
@@ -10,7 +10,11 @@ import { type ErrorFields, Refusal } from '../refusal.ts'
 export const READS: readonly Action[] = ['Get', 'Sub']
 
 /** Returns the stored name of a group, or why the caller cannot use it. */
-export function findGroup(caller: Caller, groupId: string, anyOf: readonly Action[]): string | ErrorFields {
+export function findGroup(
+  caller: KafkaCaller,
+  groupId: string,
+  anyOf: readonly Action[],
+): string | ErrorFields {
   const name = storedGroupOf(groupId)
   if (name === undefined || isSystemGroup(name)) {
     const errorMessage = `a group id must have 1 to ${GROUP_LENGTH_MAX} characters, and not be one of RocketMQ's system groups`
@@ -27,7 +31,7 @@ export function findGroup(caller: Caller, groupId: string, anyOf: readonly Actio
  * Like `findGroup`.
  * @throws Refusal
  */
-export function requireGroup(caller: Caller, groupId: string, anyOf: readonly Action[]): string {
+export function requireGroup(caller: KafkaCaller, groupId: string, anyOf: readonly Action[]): string {
   const found = findGroup(caller, groupId, anyOf)
   if (typeof found === 'string') return found
   throw new Refusal(found.errorCode, found.errorMessage)

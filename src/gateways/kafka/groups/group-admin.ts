@@ -10,7 +10,7 @@ import {
   type OperationTable,
   operationsIn,
 } from '../authorized-operations.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -182,14 +182,14 @@ class GroupAdmin {
   }
 
   /** Undefined if the caller does not see the group. */
-  listed(caller: Caller, name: string): (Summary & { groupId: string; type: string }) | undefined {
+  listed(caller: KafkaCaller, name: string): (Summary & { groupId: string; type: string }) | undefined {
     const groupId = kafkaGroupOf(name)
     if (groupId === undefined || isSystemGroup(name)) return undefined
     if (!caller.mayDo(groupAccess(name, [...READS, 'List']), true)) return undefined
     return { groupId, type: 'classic', ...this.#summaryOf(name) }
   }
 
-  described(caller: Caller, groupId: string, withOperations: boolean): Described {
+  described(caller: KafkaCaller, groupId: string, withOperations: boolean): Described {
     const { clients, groups } = this.#parts.broker
     const name = findGroup(caller, groupId, READS)
     if (typeof name !== 'string') return { groupId, ...name }
@@ -223,7 +223,7 @@ class GroupAdmin {
   }
 
   /** @returns an error code */
-  async delete(caller: Caller, groupId: string): Promise<number> {
+  async delete(caller: KafkaCaller, groupId: string): Promise<number> {
     const { deletions, groups, offsets } = this.#parts.broker
     const name = findGroup(caller, groupId, ['Delete'])
     if (typeof name !== 'string') return name.errorCode

@@ -1,7 +1,7 @@
 import type { Action } from '../../../auth/policy.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
 import { errorIn, groupSubject, offsetsText, topicSubject } from '../audit/audit-items.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -164,7 +164,7 @@ export function offsetDeleteHandler(parts: GatewayParts, coordinator: GroupCoord
 /** @param change gets the partitions that exist and whose offsets the caller may change. Returns an error code */
 function changeEach<Item extends { readonly partition: number }>(
   parts: GatewayParts,
-  caller: Caller,
+  caller: KafkaCaller,
   topics: readonly Named<Item>[],
   change: (topic: Topic, item: Item) => number,
 ): Named<Outcome>[] {

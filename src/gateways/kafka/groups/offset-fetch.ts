@@ -1,6 +1,6 @@
 import { MqError } from '../../../base/errors.ts'
 import { WorkSlices } from '../../../base/work-slices.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -117,12 +117,12 @@ interface GroupOffsets {
 /** Reads the offsets of one request, in slices. */
 class OffsetReading {
   readonly #parts: GatewayParts
-  readonly #caller: Caller
+  readonly #caller: KafkaCaller
   readonly #hasPending: HasPendingOffset | undefined
   readonly #slices: WorkSlices
   #bytes = 0
 
-  constructor(parts: GatewayParts, caller: Caller, hasPending: HasPendingOffset | undefined) {
+  constructor(parts: GatewayParts, caller: KafkaCaller, hasPending: HasPendingOffset | undefined) {
     this.#parts = parts
     this.#caller = caller
     this.#hasPending = hasPending

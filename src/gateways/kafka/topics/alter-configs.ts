@@ -1,7 +1,7 @@
 import type { Broker } from '../../../broker/broker.ts'
 import { ConfigType, itemsOf } from '../../../protocol/model/kafka-settings.ts'
 import { type AuditItem, configText, type Result, topicSubject } from '../audit/audit-items.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -103,7 +103,7 @@ export function alterConfigsHandlers(parts: GatewayParts): AnyHandler[] {
 async function alter<Config>(
   parts: GatewayParts,
   { resources, validateOnly }: Request<Config>,
-  caller: Caller,
+  caller: KafkaCaller,
   nextOf: (configs: readonly Config[], before: Configs) => Configs,
 ): Promise<Response> {
   const { policies } = parts.broker

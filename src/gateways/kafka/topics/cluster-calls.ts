@@ -1,7 +1,7 @@
 import { groupAccess } from '../../../auth/accesses.ts'
 import type { BrokerSettings } from '../../../broker/broker-settings.ts'
 import { authorizedOperations, CLUSTER_OPERATIONS } from '../authorized-operations.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -101,7 +101,7 @@ export function replicaIdsOf({ downIds = [], nodes }: KafkaCluster): number[] {
 
 /** The leader is the coordinator of all groups and transactions. */
 export function findCoordinatorHandler({ cluster }: GatewayParts, stuck: StuckProducers): AnyHandler {
-  const find = (key: string, keyType: number, caller: Caller): Partial<ErrorFields> => {
+  const find = (key: string, keyType: number, caller: KafkaCaller): Partial<ErrorFields> => {
     if (keyType !== KeyType.GROUP && keyType !== KeyType.TRANSACTION)
       return {
         errorCode: ErrorCode.INVALID_REQUEST,

@@ -1,6 +1,6 @@
 import { TOPIC_QUEUES_MAX, topicConfig } from '../../../protocol/model/topic-config.ts'
 import { configText, topicSubject } from '../audit/audit-items.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -155,7 +155,7 @@ export function createPartitionsHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
-function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, caller: Caller): Created {
+function create(parts: GatewayParts, wanted: Wanted, validateOnly: boolean, caller: KafkaCaller): Created {
   const { broker, cluster } = parts
   const { name } = wanted
   requireRight(caller, name, ['Create'])

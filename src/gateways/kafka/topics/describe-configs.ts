@@ -1,5 +1,5 @@
 import { ConfigType } from '../../../protocol/model/kafka-settings.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi } from '../codec/api.ts'
 import { encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -79,7 +79,7 @@ export function describeConfigsHandler(parts: GatewayParts): AnyHandler {
   })
 }
 
-function entriesOf(parts: GatewayParts, type: number, name: string, caller: Caller): ConfigEntry[] {
+function entriesOf(parts: GatewayParts, type: number, name: string, caller: KafkaCaller): ConfigEntry[] {
   const { broker } = parts
   // the empty name asks for settings that were changed for all brokers
   if (type === ResourceType.BROKER) return name === '' ? [] : brokerConfigsOf(parts)

@@ -2,7 +2,7 @@ import type { Action } from '../../../auth/policy.ts'
 import { MqError } from '../../../base/errors.ts'
 import { STEPS_PER_READING, WorkSlices } from '../../../base/work-slices.ts'
 import type { Topic } from '../../../broker/metadata/topic-table.ts'
-import type { Caller } from '../call.ts'
+import type { KafkaCaller } from '../call.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import type { GatewayParts } from '../kafka-parts.ts'
 import { findTopic, isTopic } from '../partitions.ts'
@@ -40,7 +40,7 @@ export async function resultsOf<Item, Result>(
 }
 
 /** @throws Refusal unless the user may do one of these with a topic */
-export function requireRight(caller: Caller, name: string, anyOf: readonly Action[]): void {
+export function requireRight(caller: KafkaCaller, name: string, anyOf: readonly Action[]): void {
   if (!caller.mayUseTopic(name, anyOf))
     throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, `no permission for topic ${name}`)
 }

@@ -11,7 +11,7 @@ import {
   type OperationTable,
   operationsIn,
 } from '../authorized-operations.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { type Encoded, encode, orEncoded } from '../codec/encoded.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -126,7 +126,7 @@ function responseOf({ broker, cluster }: GatewayParts, topics: Response['topics'
  * Java's admin client asks like this before it calls each broker, as for a list of groups, and fails if one is down.
  * librdkafka, which must keep such a broker for a while, clears `mayCreate` when it asks for no topic.
  */
-function isForTool({ mayCreate, topics }: Request, { version }: Caller): boolean {
+function isForTool({ mayCreate, topics }: Request, { version }: KafkaCaller): boolean {
   return version >= MAY_CREATE_SINCE && mayCreate && topics?.length === 0
 }
 
@@ -134,7 +134,7 @@ function runningNodesOf({ downIds = [], nodes }: KafkaCluster): KafkaNode[] {
   return nodes.filter(({ id }) => !downIds.includes(id))
 }
 
-function withOperations(entry: Entry, caller: Caller): Entry {
+function withOperations(entry: Entry, caller: KafkaCaller): Entry {
   const { errorCode, name } = entry
   if (errorCode || !name) return entry
   return {
@@ -157,7 +157,7 @@ class TopicLists {
 
   async entriesOf(
     { includeTopicOperations, mayCreate, topics }: Request,
-    caller: Caller,
+    caller: KafkaCaller,
   ): Promise<Encoded[]> {
     const { broker, cluster } = this.#parts
     const { clock } = broker.host
@@ -185,7 +185,7 @@ class TopicLists {
   }
 
   /** Undefined if the client cannot use the topic. */
-  #listed(topic: Topic, caller: Caller): Entry | undefined {
+  #listed(topic: Topic, caller: KafkaCaller): Entry | undefined {
     const { broker, cluster } = this.#parts
     const name = kafkaTopicOf(topic.name)
     if (name === undefined || topic.isDeleted || !isVisible(topic)) return undefined
@@ -193,7 +193,7 @@ class TopicLists {
     return caller.mayUseTopic(name, SEEING, true) ? this.#described(name, topic) : undefined
   }
 
-  #named(name: string, mayCreate: boolean, caller: Caller): Entry {
+  #named(name: string, mayCreate: boolean, caller: KafkaCaller): Entry {
     if (!caller.mayUseTopic(name, SEEING)) return { name, errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     const found = findTopic(this.#parts, name)
     if (isTopic(found)) return this.#described(name, found)

@@ -1,5 +1,5 @@
 import type { TopicQueue } from '../../../protocol/model/topic-queue.ts'
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -106,7 +106,7 @@ export function addOffsetsToTxn(
 /** Returns a function that gives the queue of a partition of this topic, or an error code. */
 export function queuesOf(
   parts: GatewayParts,
-  caller: Caller,
+  caller: KafkaCaller,
   name: string,
   action: 'Pub' | 'Sub',
 ): (partition: number) => TopicQueue | number {

@@ -1,4 +1,4 @@
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -104,7 +104,7 @@ export function txnOffsetCommit(
   })
 }
 
-function codeFor(errorCode: number, caller: Caller): number {
+function codeFor(errorCode: number, caller: KafkaCaller): number {
   // in this call, the first code is fatal for Java's client. After the second it aborts, and gets the first from its next call
   if (errorCode === ErrorCode.UNKNOWN_PRODUCER_ID && !isLibrdkafka(caller.connection))
     return ErrorCode.ILLEGAL_GENERATION

@@ -2,7 +2,7 @@ import { groupAccess } from '../../../auth/accesses.ts'
 import type { Action } from '../../../auth/policy.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import { setNewest } from '../../../base/newest.ts'
-import type { Caller } from '../call.ts'
+import type { KafkaCaller } from '../call.ts'
 import { isStreams } from '../client-kinds.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import { int16, int64, string } from '../codec/schema.ts'
@@ -24,7 +24,7 @@ export interface ProducerRequest {
 }
 
 /** Versions of a call before `since` have no code of their own for a fenced producer. */
-export function fencedByVersion(errorCode: number, { version }: Caller, since: number): number {
+export function fencedByVersion(errorCode: number, { version }: KafkaCaller, since: number): number {
   return errorCode === ErrorCode.PRODUCER_FENCED && version < since
     ? ErrorCode.INVALID_PRODUCER_EPOCH
     : errorCode
@@ -52,7 +52,7 @@ export function opened(state: TransactionState, nowMs: number): TransactionState
 /** Whether the user has a permission for a transactional id. RocketMQ's policies have no such resource, so it counts as a group. */
 export function mayUseId(
   { access }: GatewayParts,
-  caller: Caller,
+  caller: KafkaCaller,
   {
     anyOf,
     id,
@@ -78,7 +78,7 @@ export class Coordinator {
    */
   async withId<Result>(
     id: string,
-    caller: Caller,
+    caller: KafkaCaller,
     work: (state: TransactionState | undefined) => Promise<Result>,
   ): Promise<Result> {
     const { log } = this.#parts
@@ -104,14 +104,18 @@ export class Coordinator {
   /** Like `withId`, if the request comes from the present producer of the id. */
   withProducer<Result>(
     request: ProducerRequest,
-    caller: Caller,
+    caller: KafkaCaller,
     work: (state: TransactionState) => Promise<Result>,
   ): Promise<Result> {
     return this.withId(request.transactionalId, caller, (state) => work(this.present(state, request, caller)))
   }
 
   /** @throws Refusal unless the request comes from the present producer of the id */
-  present(state: TransactionState | undefined, request: ProducerRequest, caller: Caller): TransactionState {
+  present(
+    state: TransactionState | undefined,
+    request: ProducerRequest,
+    caller: KafkaCaller,
+  ): TransactionState {
     // clients abort then, and ask for a new id
     if (state && this.isRetired(state, request))
       throw new Refusal(
@@ -143,7 +147,7 @@ export class Coordinator {
   refuseOvertaken(
     kind: string,
     { producerEpoch, producerId }: ProducerRequest,
-    { connection }: Caller,
+    { connection }: KafkaCaller,
   ): void {
     const key = `${kind} ${producerId} ${producerEpoch}`
     const connections = this.#connections

@@ -1,4 +1,4 @@
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { isLibrdkafka } from '../client-kinds.ts'
 import { defineApi, type RequestOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
@@ -23,7 +23,7 @@ export function endTxn(parts: GatewayParts, coordinator: Coordinator): AnyHandle
   const end = async (
     known: TransactionState | undefined,
     request: RequestOf<typeof EndTxn>,
-    call: Caller,
+    call: KafkaCaller,
   ): Promise<object> => {
     const { isCommit } = request
     if (known && coordinator.isRetired(known, request)) {

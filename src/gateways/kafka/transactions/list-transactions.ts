@@ -1,4 +1,4 @@
-import { type AnyHandler, type Caller, defineHandler } from '../call.ts'
+import { type AnyHandler, defineHandler, type KafkaCaller } from '../call.ts'
 import { defineApi, type ResponseOf } from '../codec/api.ts'
 import { ErrorCode } from '../codec/error-code.ts'
 import {
@@ -126,7 +126,7 @@ export function listTransactions(parts: GatewayParts): AnyHandler {
   })
 }
 
-function describe(parts: GatewayParts, caller: Caller, id: string): Description {
+function describe(parts: GatewayParts, caller: KafkaCaller, id: string): Description {
   const { host } = parts.broker
   const { producerTransactions } = parts.state
   if (!mayUseId(parts, caller, { id, anyOf: ['Get', 'Pub'] }))
