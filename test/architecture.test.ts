@@ -192,14 +192,14 @@ describe('the source code', () => {
     const gateways = sources.filter(
       ({ layer, path }) => /^gateways\/(?!rocketmq|contract)/.test(layer) && !isTest(path),
     )
-    const [line] = filesBelow('test/gateways').filter((path) => path.endsWith('/line-gateway.ts'))
-    assert.ok(line)
-    const { modules } = readSource(line)
+    const lines = filesBelow('test/gateways').filter((path) => /\/line-(?!client)\w+\.ts$/.test(path))
+    assert.notDeepEqual(lines, [])
     const imported = new Map(gateways.map(({ path, local }) => [path, local.map((name) => name.slice(4))]))
-    imported.set(
-      line,
-      modules.map((name) => name.replace(/^#ternmq\//, '')),
-    )
+    for (const line of lines)
+      imported.set(
+        line,
+        readSource(line).modules.map((name) => name.replace(/^#ternmq\//, '')),
+      )
     const wrong = [...imported].flatMap(([path, names]) =>
       names
         .filter((name) => !isWithin(path, name))

@@ -53,10 +53,14 @@ for (const driver of drivers) {
       await assert.rejects(client.send('secret', 'forbidden'), { code: codes.noPermission })
       await assert.rejects(client.receive('billing', 'secret'), { code: codes.noPermission })
       await client.send('orders', 'allowed')
+      // a super user would keep its permissions after the deletion of its policies
+      await ask(RequestCode.AUTH_UPDATE_USER, { username: 'alice' }, { userType: 'Super' })
+      const asSuper = await connect(ALICE)
+      await asSuper.send('secret', 'allowed')
       await ask(RequestCode.AUTH_DELETE_USER, { username: 'alice' })
-      await assert.rejects(client.send('orders', 'deleted'), { code: codes.deletedUser })
+      await assert.rejects(asSuper.send('orders', 'deleted'), { code: codes.deletedUser })
       await assert.rejects(client.receive('billing', 'orders'), { code: codes.deletedUser })
-      assert.deepEqual([countOf('orders'), countOf('secret')], [1, 0])
+      assert.deepEqual([countOf('orders'), countOf('secret')], [1, 1])
     })
 
     it('has one send quota for all connections of a user', async (t) => {
@@ -121,7 +125,16 @@ describe('the gateways of a Raft leader', () => {
     }
     group.isolate(leader)
     // the requests end when the leader steps down
-    await Promise.all(Object.entries(changes).map(([what, change]) => assert.rejects(change, Refused, what)))
+    const acknowledged: string[] = []
+    await Promise.all(
+      Object.entries(changes).map(([what, change]) =>
+        change().then(
+          () => acknowledged.push(what),
+          (error) => assert.ok(error instanceof Refused, error),
+        ),
+      ),
+    )
+    assert.deepEqual(acknowledged, [])
     for (const { protocol } of drivers)
       assert.equal(
         broker.offsets.find(protocol, protocol)?.get(0),
