@@ -4,6 +4,9 @@ import kafkajs from 'kafkajs'
 import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed } from '#ternmq/admin/calls/offers.ts'
+import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
+import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fieldsOf, shownRow } from '#ternmq/mcp/tool-row.ts'
 import { javaHashCode } from '#ternmq/protocol/bytes/java-hash.ts'
 import { jumpHash } from '#ternmq/protocol/bytes/jump-hash.ts'
@@ -12,7 +15,7 @@ import { DIALECTS } from '#ternmq/server/dialects.ts'
 import { until } from '../harness/eventually.ts'
 import { GROUP, kafkaUser, STACK_TRACE, TOPIC } from '../harness/kafka-user.ts'
 import { TestCli } from '../harness/test-cli.ts'
-import { TestSystem } from '../harness/test-system.ts'
+import { FaultLog, TestSystem } from '../harness/test-system.ts'
 
 type Listed = Readonly<Record<string, unknown>> & { readonly display?: Readonly<Record<string, unknown>> }
 
@@ -48,7 +51,7 @@ async function setUp(t: TestContext) {
     }
     return rows
   }
-  return { ...user, assertPartitions, call, cli, client }
+  return { ...user, assertPartitions, call, cli, client, system }
 }
 
 describe('the names of Kafka in the tools', () => {
@@ -262,6 +265,20 @@ describe('the tools with Kafka clients', () => {
       (name) => (rows.find(({ config }) => config === name) ?? assert.fail()).value,
     )
     assert.deepEqual(values, ['compact,delete', undefined])
+  })
+
+  it('list a consumer without a group', async (t) => {
+    const { cli, system } = await setUp(t)
+    const reader = new TestKafkaClient(
+      await new RealNet(new FaultLog()).connect(system.kafkaAddress ?? assert.fail(), 30_000),
+    )
+    t.after(() => reader.close())
+    await reader.ask(Fetch, { topics: [{ topic: TOPIC, partitions: [{ partition: 1, fetchOffset: 0 }] }] })
+    const rows = (await cli.json<Listed[]>('client', 'list')).filter(({ kind }) => kind === 'consumer')
+    assert.deepEqual(
+      rows.map(({ group, protocol }) => [group, protocol]),
+      [['', 'kafka']],
+    )
   })
 
   it('list producers and members, and refuse the preview of a reset that would be refused', async (t) => {

@@ -2,17 +2,19 @@ import type { Clock, Timer } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
-import type { Content, Dialect, StoredMessage } from '../../protocol/model/dialect.ts'
+import type { Content, Dialect, NameKind, StoredMessage } from '../../protocol/model/dialect.ts'
 import { Cluster } from '../cluster/cluster.ts'
 
 /** After the first response, the other brokers get this long. A hanging one must not delay the command. */
 const OTHERS_MS_MAX = 300
 
+type Subject = Partial<Record<NameKind, string>>
+
 /** The dialects of all protocols, for one command. */
 export class Dialects {
   readonly all: readonly Dialect[]
-  /** The topic of the command. Only its brokers are asked, because a user may have no right to list all. */
-  topic: string | undefined
+  /** The stored names that the command is about. A user may have rights only to them, and none to the cluster. */
+  readonly subject: Subject = {}
   readonly #clock: Clock
   readonly #client: Client | undefined
   #served: Promise<readonly Dialect[] | undefined> | undefined
@@ -42,12 +44,12 @@ export class Dialects {
   async #ask(): Promise<Dialect[] | undefined> {
     if (!this.#client) return undefined
     const cluster = new Cluster(this.#client)
-    const addresses = await addressesOf(cluster, this.topic)
+    const addresses = await addressesOf(cluster, this.subject.topic)
     const lists: string[][] = []
     let timer: Timer | undefined
     await new Promise<unknown>((resolve, reject) => {
       const requests = addresses.map(async (address) => {
-        const names = await protocolsAt(cluster, address)
+        const names = await protocolsAt(cluster, address, this.subject)
         if (names && lists.push(names) === 1)
           timer = this.#clock.after(OTHERS_MS_MAX, () => resolve(undefined))
       })
@@ -72,9 +74,13 @@ async function addressesOf(cluster: Cluster, topic: string | undefined): Promise
 }
 
 /** None for RocketMQ and for TernMQ 0.2, which refuse the request. Undefined without a response. */
-async function protocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
+async function protocolsAt(
+  cluster: Cluster,
+  address: string,
+  subject: Subject,
+): Promise<string[] | undefined> {
   try {
-    const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS)
+    const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, subject)
     return extFields.protocols?.split(',') ?? []
   } catch (error) {
     if (!(error instanceof ClientError)) throw error

@@ -46,7 +46,8 @@ export class Spelling {
     typed: Readonly<Record<string, unknown>>,
   ): Promise<Record<string, unknown>> {
     const input = { ...typed }
-    if (typeof typed.topic === 'string') this.#dialects.topic = this.#aliasOf('topic', typed.topic)
+    for (const kind of Object.values(KINDS_BY_FORM))
+      if (typeof typed[kind] === 'string') this.#dialects.subject[kind] = this.#aliasOf(kind, typed[kind])
     for (const [option, name] of Object.entries(typed)) {
       const kind = KINDS_BY_FORM[options[option]?.form ?? '']
       if (!kind || typeof name !== 'string') continue

@@ -1,10 +1,16 @@
 import { asQuery, type Declarations } from '../../../auth/requests/declaration.ts'
+import { oneOrAll, onGroup, onTopic, type Right } from '../../../auth/requests/rights.ts'
 import type { HandlerFamily } from '../../../protocol/frame/request.ts'
 import { RequestCode } from '../../../protocol/frame/request-code.ts'
 
+const ANY = ['Get', 'Pub', 'Sub', 'Create', 'Update', 'Delete'] as const
+
+/** Any right to the subject of the command. A user who may only send must be able to choose the queue for a key. */
+const toAsk: Right = (request) =>
+  onTopic('topic', ...ANY)(request) ?? oneOrAll('group', onGroup('group', ...ANY))(request)
+
 export const protocolRequests = {
-  // any user: one who may only send needs it to choose the queue for a key
-  TERN_GET_PROTOCOLS: asQuery(() => [], { atMember: 'own' }),
+  TERN_GET_PROTOCOLS: asQuery(toAsk, { atMember: 'own' }),
 } satisfies Declarations
 
 /** Lets the tools find out which dialects apply. */
