@@ -5,6 +5,7 @@ import { writeSummaries } from '../dist/bench/summary/summaries.js'
 import { clientOptionsDoc } from '../dist/scripts/docs/client-options-doc.js'
 import { compatibilityDoc } from '../dist/scripts/docs/compatibility-doc.js'
 import { errorsDoc, settingsDoc } from '../dist/scripts/docs/reference-docs.js'
+import { storeFilesDoc } from '../dist/scripts/docs/store-files-doc.js'
 import { verbsDoc } from '../dist/scripts/docs/verbs-doc.js'
 import { extendLists } from '../dist/test/public/published.js'
 import { supportedRequests } from '../dist/test/supported-requests.js'
@@ -20,6 +21,7 @@ else if (name !== undefined) {
   writeFileSync('docs/reference/compatibility.md', compatibilityDoc(await supportedRequests()))
   writeFileSync('docs/reference/verbs.md', verbsDoc())
   writeFileSync('docs/reference/client-options.md', clientOptionsDoc())
+  writeFileSync('docs/reference/store-files.md', storeFilesDoc())
   writeSummaries()
   // what has been published since: test/public/published.test.ts fails when any of it disappears
   await extendLists()

@@ -8,6 +8,7 @@ import { flagName } from '#ternmq/server/config/config.ts'
 import { clientOptionsDoc } from '../scripts/docs/client-options-doc.ts'
 import { compatibilityDoc } from '../scripts/docs/compatibility-doc.ts'
 import { errorsDoc, settingsDoc } from '../scripts/docs/reference-docs.ts'
+import { storeFilesDoc } from '../scripts/docs/store-files-doc.ts'
 import { verbsDoc } from '../scripts/docs/verbs-doc.ts'
 import { supportedRequests } from './supported-requests.ts'
 
@@ -75,6 +76,7 @@ describe('generated pages', () => {
   it('match the code (npm run docs updates them)', async () => {
     assert.equal(read('docs/reference/settings.md'), settingsDoc())
     assert.equal(read('docs/reference/errors.md'), errorsDoc())
+    assert.equal(read('docs/reference/store-files.md'), storeFilesDoc())
     assert.equal(read('docs/reference/verbs.md'), verbsDoc())
     assert.equal(read('docs/reference/client-options.md'), clientOptionsDoc())
     assert.equal(read('docs/reference/compatibility.md'), compatibilityDoc(await supportedRequests()))

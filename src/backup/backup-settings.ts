@@ -1,3 +1,4 @@
+import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { StoreSettings } from '../store/store-settings.ts'
 
 /** What a backup or a restore needs of a broker's settings. */
@@ -7,6 +8,7 @@ export interface BackupSettings {
   readonly storePathCommitLog: string
   /** Paths of the files that settings name, by setting. Empty for an unused setting. */
   readonly namedFiles: Readonly<Record<string, string>>
+  readonly files: FileCatalogue
   /** The settings of the store in a `SavedStore.dir`. */
   storeAt(dir: string): StoreSettings
 }

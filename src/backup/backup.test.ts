@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile, replaceFileSync } from '../base/atomic-file.ts'
+import { FileCatalogue } from '../base/file-catalogue.ts'
 import { SeededRandom } from '../base/host/simulated/seeded-random.ts'
+import { StoreFile } from '../base/store-file.ts'
 import { testSettings } from '../broker/test-kit/broker-fixture.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
@@ -367,6 +369,23 @@ describe('a restore', () => {
     assert.deepEqual(await restored.bodies('t'), [])
     await machine.clock.advance(10_000)
     assert.deepEqual(await restored.bodies('t'), ['late'])
+  })
+
+  it('has unknown files, and those of a feature unless they are declared as left out', async () => {
+    const { machine } = await withMessages(1)
+    const names = ['ternmq/cache', 'ternmq/sessions', 'ternmq/unknown']
+    for (const name of names) replaceFileSync(machine.disk, `/store/${name}`, Buffer.from(name))
+    const files = new FileCatalogue([
+      ...configOf('/store').files.all,
+      new StoreFile('ternmq/cache', { about: '', backup: 'leftOut' }),
+      new StoreFile('ternmq/sessions', { about: '' }),
+    ])
+    await machine.backup({ config: configOf('/store', { files }) })
+    await machine.restore('/new')
+    assert.deepEqual(
+      names.map((name) => readFile(machine.disk, `/new/${name}`)?.toString()),
+      [undefined, ...names.slice(1)],
+    )
   })
 
   it('keeps the keys of deduplication', async () => {

@@ -172,7 +172,10 @@ class BackupRun {
         this.#unfinished[source.dir] = pieces
         this.#folder.noteUnfinished(this.#unfinished)
       }
-      const backup = new StoreBackup({ disk, folder: this.#folder, job: this.#job, onCopied }, source)
+      const backup = new StoreBackup(
+        { disk, folder: this.#folder, job: this.#job, files: config.files, onCopied },
+        source,
+      )
       await backup.check()
       backups.set(source.dir, backup)
     }

@@ -7,6 +7,7 @@ import { delaySecondsOf, withDelays } from '../store/consume-queue/delay-levels.
 import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../store/consume-queue/queue-entry.ts'
 import { TopicFolders } from '../store/consume-queue/topic-folders.ts'
 import { filesIn } from '../store/files/file-folders.ts'
+import { QUEUES_FOLDER } from '../store/files/store-layout.ts'
 import type { Job } from './job.ts'
 import type { LiveLog } from './live-log.ts'
 import type { QueueStart } from './manifest.ts'
@@ -20,7 +21,7 @@ export class QueueFacts {
 
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
-    this.#dir = `${rootDir}/consumequeue`
+    this.#dir = QUEUES_FOLDER.pathIn(rootDir)
   }
 
   /**

@@ -1,14 +1,16 @@
 import { basename, dirname, resolve } from 'node:path'
-import { backupOf, replaceFileSync } from '../base/atomic-file.ts'
+import { backupOf } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, File, Host } from '../base/host.ts'
 import type { Steps } from '../base/steps.ts'
 import { Turn } from '../base/turn.ts'
 import { firstFew } from '../base/written/first-few.ts'
-import { restoredSignOf } from '../broker/offsets/restore-point.ts'
+import { RESTORED_FILE } from '../broker/offsets/restore-point.ts'
 import { noteRestoredMarks } from '../broker/producers/restored-marks.ts'
+import { INVENTORY_FILE } from '../store/consume-queue/queue-inventory.ts'
 import { offsetName, writeAll } from '../store/files/file-sequence.ts'
 import { MessageStore } from '../store/message-store.ts'
+import { ABORT_FILE } from '../store/recovery/abort-file.ts'
 import { logSpaceOf, usedRatioOf } from '../store/retention/retention-plan.ts'
 import { allLogDirs, type StoreSettings, writableLogDirs } from '../store/store-settings.ts'
 import { BackupFolder } from './backup-folder.ts'
@@ -26,11 +28,9 @@ import {
   type SavedStore,
   storedIn,
 } from './manifest.ts'
-import { RestoreTarget, SETTINGS_DIR } from './restore-target.ts'
+import { RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
+import { RestoreTarget } from './restore-target.ts'
 import { refuseNested } from './store-layout.ts'
-
-/** Files that the rebuild of the queues reads. It would change some of the others. */
-const FOR_REBUILD = /^ternmq\/(holes|cut\/|format\.json)/
 
 /** Steps of the rebuild between two looks at the signal. */
 const STEPS_PER_BREATH = 256
@@ -160,7 +160,7 @@ class RestoreRun {
     const settingFiles = []
     for (const saved of manifest.settingFiles) {
       const { path: was, setting } = saved
-      const path = `${config.storePathRootDir}/${SETTINGS_DIR}/${setting}/${basename(was.replaceAll('\\', '/'))}`
+      const path = `${RESTORED_SETTINGS_FOLDER.pathIn(config.storePathRootDir)}/${setting}/${basename(was.replaceAll('\\', '/'))}`
       if (await this.#writeFile(disk, saved, path)) settingFiles.push({ setting, was, path: resolve(path) })
     }
     for (const dir of this.#dirs) disk.syncDirSync(dir)
@@ -169,14 +169,17 @@ class RestoreRun {
 
   /** @returns the number of records */
   async #writeStore(disk: Disk, { dir, files, log }: SavedStore): Promise<number> {
-    const settings = this.#order.config.storeAt(dir)
+    const { config } = this.#order
+    const settings = config.storeAt(dir)
     const paths = new Set(files.map(({ path }) => path))
     // a start falls back to the previous version of a file, but might not notice damage of the newest
     const usable = files.filter(
       (saved) => !this.#damaged.has(this.#folder.pathOf(saved)) || !paths.has(backupOf(saved.path)),
     )
     const writeFiles = async (isForRebuild: boolean): Promise<void> => {
-      const some = usable.filter(({ path }) => FOR_REBUILD.test(path) === isForRebuild)
+      const some = usable.filter(
+        ({ path }) => (config.files.backupFateOf(path) === 'restoredFirst') === isForRebuild,
+      )
       this.#job.begin('restoring tables', bytesIn(some))
       for (const saved of some) await this.#writeFile(disk, saved, `${settings.rootDir}/${saved.path}`)
     }
@@ -184,7 +187,7 @@ class RestoreRun {
     const records = log && log.files.length > 0 ? await this.#writeLog(disk, settings, log) : 0
     await writeFiles(false)
     if (log) {
-      const sign = restoredSignOf(settings.rootDir)
+      const sign = RESTORED_FILE.pathIn(settings.rootDir)
       this.#makeDir(disk, dirname(sign))
       await writing(disk, sign, () => Promise.resolve())
     }
@@ -225,7 +228,7 @@ class RestoreRun {
     const { rootDir } = settings
     this.#makeDir(disk, `${rootDir}/ternmq`)
     const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
-    replaceFileSync(disk, `${rootDir}/ternmq/queues`, Buffer.from(deletions.join('')))
+    INVENTORY_FILE.in(disk, rootDir).writeSync(Buffer.from(deletions.join('')))
     const store = new MessageStore(host, new Turn(host.clock), {
       ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
       ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },
@@ -248,7 +251,7 @@ class RestoreRun {
     } finally {
       await store.close()
     }
-    if (!disk.statSync(`${rootDir}/abort`)) return scannedRecords
+    if (!ABORT_FILE.existsIn(disk, rootDir)) return scannedRecords
     throw new MqError('storeUnreadable', `the queues of ${rootDir} could not be saved: check its disk`)
   }
 

@@ -1,14 +1,20 @@
 import { MqError } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
+import { StoreFile } from '../base/store-file.ts'
 
-/** The file that a restore writes first and deletes last. It lists the folders that get the log. */
-export function restoreMarkOf(rootDir: string): string {
-  return `${rootDir}/restore-unfinished`
-}
+export const RESTORE_MARK_FILE = new StoreFile('restore-unfinished', {
+  about: 'written first and deleted last by a restore: the folders that get the log',
+  backup: 'leftOut',
+})
+
+export const RESTORED_SETTINGS_FOLDER = new StoreFile('restored-settings/', {
+  about: 'restored settings, accounts and certificates that were outside of the store',
+  backup: 'leftOut',
+})
 
 /** @throws MqError badSetting, as for a store that is not empty: the advice for unreadable stores does not fit */
 export function refuseUnfinishedRestore(disk: Disk, rootDir: string): void {
-  if (!disk.statSync(restoreMarkOf(rootDir))) return
+  if (!RESTORE_MARK_FILE.existsIn(disk, rootDir)) return
   throw new MqError(
     'badSetting',
     `${rootDir} has only a part of a store, because ternmq restore has not finished there. Run it again`,

@@ -1,21 +1,23 @@
 import { dirname, resolve } from 'node:path'
 import { readFile, writeWhole } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
+import { STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { deleteBelow } from '../store/files/delete-below.ts'
 import { filesIn, isInSequence } from '../store/files/file-folders.ts'
 import { syncOuterDir } from '../store/files/store-dirs.ts'
+import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../store/files/store-layout.ts'
+import { ABORT_FILE } from '../store/recovery/abort-file.ts'
+import { CHECKPOINT_FILE } from '../store/recovery/rocketmq-checkpoint.ts'
 import { allLogDirs } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
-import { restoreMarkOf } from './restore-mark.ts'
-import { STATE_DIRS } from './state-files.ts'
+import { RESTORE_MARK_FILE, RESTORED_SETTINGS_FOLDER } from './restore-mark.ts'
 
-/** Folder of the store for the files that were outside of it. */
-export const SETTINGS_DIR = 'restored-settings'
+const BUILT = [RESTORED_SETTINGS_FOLDER, LOG_FOLDER, QUEUES_FOLDER, INDEX_FOLDER, ABORT_FILE, CHECKPOINT_FILE]
 
 /** What a restore writes into `storePathRootDir`. */
 const WRITTEN = new RegExp(
-  `^(${[...STATE_DIRS, SETTINGS_DIR, 'commitlog', 'consumequeue', 'index', 'abort', 'checkpoint'].join('|')}|(shard|replica)-\\d+)$`,
+  `^(${[...STATE_DIRS, ...BUILT.map(({ path }) => path)].join('|')}|(shard|replica)-\\d+)$`,
 )
 
 /** The folders into which a backup is restored. */
@@ -63,7 +65,7 @@ export class RestoreTarget {
     for (const dir of this.#storeDirs) {
       disk.mkdirSync(dir)
       // in place: a temporary file that a kill leaves would make the folder count as used
-      const file = disk.openSync(restoreMarkOf(dir), 'create')
+      const file = disk.openSync(RESTORE_MARK_FILE.pathIn(dir), 'create')
       try {
         file.truncateSync(0)
         writeWhole(file, Buffer.from(this.#logDirs.map((each) => `${each}\n`).join('')))
@@ -81,14 +83,14 @@ export class RestoreTarget {
   finish(disk: Disk): void {
     for (const dir of this.#storeDirs.toReversed()) {
       disk.syncDirSync(dir)
-      disk.unlinkSync(restoreMarkOf(dir))
+      disk.unlinkSync(RESTORE_MARK_FILE.pathIn(dir))
       disk.syncDirSync(dir)
     }
   }
 
   /** @returns undefined if no restore has begun here */
   #begunLogDirs(disk: Disk): string[] | undefined {
-    return readFile(disk, restoreMarkOf(this.#rootDir))?.toString().split('\n').slice(0, -1)
+    return readFile(disk, RESTORE_MARK_FILE.pathIn(this.#rootDir))?.toString().split('\n').slice(0, -1)
   }
 
   /** Folders of other settings may belong to another store by now. */

@@ -1,30 +1,17 @@
 import { createHash } from 'node:crypto'
 import { MqError } from '../base/errors.ts'
+import { type FileCatalogue, STATE_DIRS } from '../base/file-catalogue.ts'
 import type { Disk, File } from '../base/host.ts'
 import { isLineOf } from '../broker/metadata/metadata.ts'
 import { textsOf } from '../broker/metadata/metadata-journal.ts'
 import { TopicPolicies } from '../broker/retention/topic-policies.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
+import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
 import { FORMAT_FILE } from '../store/store-format.ts'
 import type { BackupFolder } from './backup-folder.ts'
 import type { Job } from './job.ts'
 import { StoreMoved, whileThere } from './live-log.ts'
 import type { Stored } from './manifest.ts'
-
-/** The folders of a store with all that does not follow from its log. */
-export const STATE_DIRS: readonly string[] = ['config', 'auth', 'namesrv', 'tls', 'ternmq']
-
-/**
- * What a backup leaves out of these: files that are being written, what belongs to this process, machine or
- * member of a Raft group, and what a restore builds again. Files that later versions add are included.
- */
-const LEFT_OUT = new RegExp(
-  `\\.(tmp|part)$|^ternmq/(lock-owner.*|(${[
-    ...['positions', 'queues', 'queue-ends', 'queue-file-size', 'log-folders', 'settled-damage'],
-    ...['unsaved', 'sync-failed', 'reserve', 'reserve-start', 'name-refused', 'raft', 'expired', 'aside'],
-    ...['restored', 'restored-marks'],
-  ].join('|')})(\\.bak)?)$`,
-)
 
 /** A file with the size that it had at one moment. */
 export interface OpenFile {
@@ -41,8 +28,8 @@ export interface OpenFile {
  * @returns files that the caller must close, with paths below the store
  * @throws StoreMoved
  */
-export function openStateFiles(disk: Disk, rootDir: string): OpenFile[] {
-  const list = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir))
+export function openStateFiles(disk: Disk, rootDir: string, catalogue: FileCatalogue): OpenFile[] {
+  const list = (): string[] => STATE_DIRS.flatMap((dir) => pathsBelow(disk, rootDir, dir, catalogue))
   const paths = list()
   const opened: Omit<OpenFile, 'bytes'>[] = []
   try {
@@ -57,11 +44,13 @@ export function openStateFiles(disk: Disk, rootDir: string): OpenFile[] {
   }
 }
 
-function pathsBelow(disk: Disk, rootDir: string, dir: string): string[] {
+function pathsBelow(disk: Disk, rootDir: string, dir: string, catalogue: FileCatalogue): string[] {
   return disk.listSync(`${rootDir}/${dir}`).flatMap((name) => {
     const path = `${dir}/${name}`
-    if (LEFT_OUT.test(path)) return []
-    return disk.statSync(`${rootDir}/${path}`)?.isDirectory ? pathsBelow(disk, rootDir, path) : [path]
+    if (catalogue.backupFateOf(path) === 'leftOut') return []
+    return disk.statSync(`${rootDir}/${path}`)?.isDirectory
+      ? pathsBelow(disk, rootDir, path, catalogue)
+      : [path]
   })
 }
 
@@ -73,8 +62,8 @@ export function policyMarkOf(files: readonly OpenFile[]): string {
   const { fileName, journalKind } = new TopicPolicies().table
   const hash = createHash('sha256')
   for (const each of files) {
-    if (each.path === `config/${fileName}` || each.path === FORMAT_FILE) hash.update(contentOf(each))
-    else if (each.path.startsWith('ternmq/journal/'))
+    if (each.path === `config/${fileName}` || each.path === FORMAT_FILE.path) hash.update(contentOf(each))
+    else if (each.path.startsWith(JOURNAL_FOLDER.pattern))
       for (const text of textsOf(contentOf(each))) if (isLineOf(journalKind, text)) hash.update(text)
   }
   return hash.digest('hex')

@@ -1,13 +1,17 @@
 import { readFile } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
+import type { FileCatalogue } from '../base/file-catalogue.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk } from '../base/host.ts'
 import { SILENT_LOG } from '../base/silent-log.ts'
+import { BROKER_NAME_FILE } from '../broker/broker-name.ts'
+import { SYNC_FAILED_FILE } from '../store/commit-log/sync-failure-mark.ts'
+import { UNSAVED_FILE } from '../store/commit-log/unsaved-copy.ts'
 import { deletedTopicsIn } from '../store/consume-queue/queue-inventory.ts'
 import { offsetName } from '../store/files/file-sequence.ts'
 import { refuseForeignStore } from '../store/recovery/foreign-store.ts'
 import { findLostLog } from '../store/recovery/lost-log.ts'
-import { PositionsFile } from '../store/recovery/recovery-positions.ts'
+import { POSITIONS_FILE, usablePositions } from '../store/recovery/recovery-positions.ts'
 import { checkStoreFormat } from '../store/store-format.ts'
 import { allLogDirs, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupFolder } from './backup-folder.ts'
@@ -26,6 +30,7 @@ export interface StoreBackupParts {
   readonly disk: Disk
   readonly folder: BackupFolder
   readonly job: Job
+  readonly files: FileCatalogue
   /** Called with each file that is new in the backup. For a piece, `pieces` has all of the log so far. */
   readonly onCopied: (stored: Stored, pieces?: readonly Piece[]) => void
 }
@@ -62,7 +67,9 @@ export class StoreBackup {
   }
 
   get brokerName(): string {
-    return readFile(this.#parts.disk, this.#own('broker-name'))?.toString().trim() ?? ''
+    return (
+      readFile(this.#parts.disk, BROKER_NAME_FILE.pathIn(this.#settings.rootDir))?.toString().trim() ?? ''
+    )
   }
 
   /**
@@ -107,8 +114,7 @@ export class StoreBackup {
     const store = { dir, brokerName: this.brokerName }
     return this.#repeat(async () => {
       this.problems = []
-      if (!hasBroker)
-        return { ...store, files: await this.#save(openStateFiles(this.#worn, this.#settings.rootDir)) }
+      if (!hasBroker) return { ...store, files: await this.#save(this.#openFiles()) }
       // the bulk comes before the cut, so that retention has little time to delete what the cut needs
       const lastAt = await this.#withLog(async (log) => {
         chain.follow(log)
@@ -135,7 +141,7 @@ export class StoreBackup {
    */
   async #cut(lastAt: number): Promise<Cut> {
     const { disk, job } = this.#parts
-    const deletions = (): ReadonlyMap<string, number> => deletedTopicsIn(disk, this.#own('queues'))
+    const deletions = (): ReadonlyMap<string, number> => deletedTopicsIn(disk, this.#settings.rootDir)
     const notedEnd = this.#notedEnd ?? 0
     const before = await this.#withLog(async (log) => ({
       firstOffset: log.firstOffset,
@@ -143,7 +149,7 @@ export class StoreBackup {
     }))
     const deletedTopics = deletions()
     await job.breathe()
-    const files = openStateFiles(this.#worn, this.#settings.rootDir)
+    const files = this.#openFiles()
     try {
       await job.breathe()
       return await this.#withLog(async (log) => {
@@ -165,7 +171,7 @@ export class StoreBackup {
 
   /** @throws StoreMoved */
   #policyMark(): string {
-    const files = openStateFiles(this.#worn, this.#settings.rootDir)
+    const files = this.#openFiles()
     try {
       return policyMarkOf(files)
     } finally {
@@ -238,7 +244,9 @@ export class StoreBackup {
       losses.push(
         `the log of ${rootDir} has no whole message from offset ${end} on, although it reached ${notedEnd}`,
       )
-    if (['sync-failed', 'unsaved'].some((name) => this.#parts.disk.statSync(this.#own(name))))
+    if (
+      [SYNC_FAILED_FILE, UNSAVED_FILE].some((file) => file.existsIn(this.#parts.disk, this.#settings.rootDir))
+    )
       losses.push(
         `the disk of ${rootDir} has failed to sync, so the newest messages may be missing. Back up again when the broker accepts messages`,
       )
@@ -246,11 +254,12 @@ export class StoreBackup {
   }
 
   get #notedEnd(): number | undefined {
-    return new PositionsFile(this.#parts.disk, this.#own('positions')).read(SILENT_LOG)?.dispatched
+    return usablePositions(POSITIONS_FILE.in(this.#parts.disk, this.#settings.rootDir), SILENT_LOG)
+      ?.dispatched
   }
 
-  #own(name: string): string {
-    return `${this.#settings.rootDir}/ternmq/${name}`
+  #openFiles(): OpenFile[] {
+    return openStateFiles(this.#worn, this.#settings.rootDir, this.#parts.files)
   }
 
   async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {

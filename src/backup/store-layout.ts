@@ -5,7 +5,10 @@ import { runToEnd } from '../base/steps.ts'
 import { hasMetadata } from '../broker/metadata/metadata.ts'
 import { type Found, RaftFolder } from '../replication/raft/log/raft-folder.ts'
 import { isMemberStore, replicasIn } from '../replication/replica-folder.ts'
+import { TRUNCATION_FILE } from '../store/copy/log-cut.ts'
 import { hasLogOrQueues } from '../store/files/store-dirs.ts'
+import { JOURNAL_FOLDER } from '../store/files/store-layout.ts'
+import { POSITIONS_FILE } from '../store/recovery/recovery-positions.ts'
 import { allLogDirs, type StorePlace, type StoreSettings } from '../store/store-settings.ts'
 import type { BackupSettings } from './backup-settings.ts'
 import type { SavedStore } from './manifest.ts'
@@ -42,7 +45,7 @@ export function sourcesOf(disk: Disk, config: BackupSettings): Source[] {
 
 function hasBroker(disk: Disk, place: StorePlace): boolean {
   const { rootDir } = place
-  const signs = ['ternmq/positions', 'ternmq/journal', 'config/topics.json']
+  const signs = [POSITIONS_FILE.path, JOURNAL_FOLDER.path, 'config/topics.json']
   return hasLogOrQueues(disk, place) || signs.some((path) => disk.statSync(`${rootDir}/${path}`))
 }
 
@@ -90,7 +93,7 @@ function compareRanks(one: readonly number[], other: readonly number[]): number 
  * @throws MqError storeUnreadable
  */
 export function refuseIncomplete(disk: Disk, rootDir: string): void {
-  const isCut = disk.statSync(`${rootDir}/ternmq/log-cut.json`) !== undefined
+  const isCut = TRUNCATION_FILE.existsIn(disk, rootDir)
   if (!isCut && (!isMemberStore(disk, rootDir) || rankOf(disk, rootDir).length > 0)) return
   throw new MqError(
     'storeUnreadable',

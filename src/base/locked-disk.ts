@@ -1,5 +1,6 @@
 import type { Disk, DiskLock, DiskSpace, File, FileStat, Logger, OpenMode } from './host.ts'
 import { type LogPlace, logPlaceOf, takeLockFile, takeLog } from './log-locks.ts'
+import { StoreFile } from './store-file.ts'
 
 /** Directories of one store. */
 export interface StoreDirs {
@@ -9,6 +10,16 @@ export interface StoreDirs {
   /** Further folders of the commit log. */
   readonly moreLogDirs?: readonly string[]
 }
+
+export const LOCK_FILE = new StoreFile('lock', {
+  about: 'locked by the process that uses the store',
+  backup: 'leftOut',
+})
+
+export const LOCK_OWNER_FILES = new StoreFile('ternmq/lock-owner*', {
+  about: '[owner](../decisions/0018-a-store-has-one-owner.md) of the store',
+  backup: 'leftOut',
+})
 
 /**
  * Disk access for the process that owns a store directory. Every call first verifies that the
@@ -167,7 +178,7 @@ export class LockedDisk implements Disk {
 }
 
 function lockPathOf(rootDir: string): string {
-  return `${rootDir}/lock`
+  return LOCK_FILE.pathIn(rootDir)
 }
 
 class LockedFile implements File {

@@ -1,6 +1,7 @@
 import { MqError } from '../base/errors.ts'
 import type { Metric } from '../base/metric.ts'
 import { SparseLog } from '../base/sparse-log.ts'
+import type { StoreFile } from '../base/store-file.ts'
 import { Arrivals } from '../store/consume-queue/arrivals.ts'
 import { Deletions } from './admin/deletions.ts'
 import { MessageQuery } from './admin/message-query.ts'
@@ -71,6 +72,8 @@ import { QueueViews } from './view/queue-views.ts'
 /** Creates a feature that is not part of the core, such as the state of a protocol. */
 export interface FeatureFactory<Feature extends BrokerFeature = BrokerFeature> {
   readonly name: string
+  /** Its files besides tables. They are static, because backups and truncations run without a broker. */
+  readonly files?: readonly StoreFile[]
   /** Called when the core is complete, before the store opens. */
   create(broker: Broker): Feature
 }

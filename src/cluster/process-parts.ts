@@ -1,4 +1,5 @@
 import type { UserCopies } from '../auth/user-copies.ts'
+import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { Endpoint, Host } from '../base/host.ts'
 import type { Turn } from '../base/turn.ts'
 import type { LeaderHistory } from '../broker/audit/leader-history.ts'
@@ -36,6 +37,7 @@ export interface ProcessParts {
 export interface BrokerSetup {
   /** Those of all protocols. */
   readonly features: readonly FeatureFactory[]
+  readonly files: FileCatalogue
   /**
    * @param port the one that the broker listens on
    * @throws MqError badSetting

@@ -1,8 +1,9 @@
 import { dirname } from 'node:path'
-import { readNewest, replaceFile } from '../base/atomic-file.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import type { Disk } from '../base/host.ts'
 import { copiedString } from '../base/own-memory.ts'
+import type { SavedState } from '../base/saved-state.ts'
+import { StateFile } from '../base/store-file.ts'
 import { fastJsonBytes } from '../protocol/json/fastjson-writer.ts'
 import { JsonFields, readText } from '../protocol/json/json-fields.ts'
 import { checkName } from './routes/name-limits.ts'
@@ -33,13 +34,18 @@ export const KV_LIMITS: KvLimits = {
 
 type Namespaces = Map<string, Map<string, string>>
 
+export const KV_FILE = new StateFile<Namespaces>('namesrv/kvConfig.json', {
+  about: 'key-value configuration of the NameServer, unless `kvConfigPath` names another file',
+  codec: { encode: (configTable) => fastJsonBytes({ configTable }), decode: decodeNamespaces },
+})
+
 /**
  * Values by namespace and key, in the file of RocketMQ's NameServer (kvConfig.json). A change is
  * visible at once, and its promise resolves when it is on disk.
  */
 export class KvConfig {
   readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<Namespaces>
   readonly #limits: KvLimits
   readonly #namespaces: Namespaces
   #keyCount = 0
@@ -55,9 +61,9 @@ export class KvConfig {
    */
   constructor(disk: Disk, path: string, limits: KvLimits = KV_LIMITS) {
     this.#disk = disk
-    this.#path = path
+    this.#file = KV_FILE.at(disk, path)
     this.#limits = limits
-    this.#namespaces = readNewest(disk, path, decodeNamespaces)?.value ?? new Map()
+    this.#namespaces = this.#file.read() ?? new Map()
     for (const values of this.#namespaces.values()) {
       this.#keyCount += values.size
       for (const [key, value] of values) this.#charCount += key.length + value.length
@@ -163,10 +169,10 @@ export class KvConfig {
 
   async #write(): Promise<void> {
     try {
-      makeDirectory(this.#disk, dirname(this.#path))
-      await replaceFile(this.#disk, this.#path, fastJsonBytes({ configTable: this.#namespaces }))
+      makeDirectory(this.#disk, dirname(this.#file.path))
+      await this.#file.write(this.#namespaces)
     } catch (cause) {
-      throw new MqError('notWritable', `cannot write ${this.#path}: ${messageOf(cause)}`, { cause })
+      throw new MqError('notWritable', `cannot write ${this.#file.path}: ${messageOf(cause)}`, { cause })
     }
   }
 }

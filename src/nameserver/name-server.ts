@@ -1,9 +1,10 @@
 import { dirname } from 'node:path'
-import { readNewest, replaceFileSync } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Clock, Disk, Logger, Timer } from '../base/host.ts'
 import type { Peer } from '../base/peer.ts'
+import { INDENTED_JSON } from '../base/saved-state.ts'
 import { SparseLog } from '../base/sparse-log.ts'
+import { StateFile } from '../base/store-file.ts'
 import { WorkSlices } from '../base/work-slices.ts'
 import type { HandlerFamily } from '../protocol/frame/request.ts'
 import { configHandlers } from './config-handlers.ts'
@@ -43,6 +44,11 @@ export interface NameServerOptions {
   readonly settingsPath?: string
 }
 
+export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json', {
+  about: 'NameServer settings that were changed at run time',
+  codec: INDENTED_JSON,
+})
+
 /**
  * A NameServer without network code. A gateway passes requests to `handlers` and reports closed
  * connections. NameServers do not communicate with each other; brokers register with all of them.
@@ -65,7 +71,7 @@ export class NameServer {
     this.#options = options
     this.#config = new NamesrvConfig(settings, { kvConfigPath, ...facts })
     if (settingsPath !== undefined)
-      readNewest(host.disk, settingsPath, (content) => this.#config.restore(JSON.parse(content.toString())))
+      NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath).readInto((content) => this.#config.restore(content))
     this.#kv = new KvConfig(host.disk, kvConfigPath)
     this.#routes = new RouteTable(this.#config.values)
     this.#routes.onLeftovers = () => void this.#sweep()
@@ -132,7 +138,7 @@ export class NameServer {
     const { host, settingsPath } = this.#options
     if (settingsPath === undefined) return
     makeDirectory(host.disk, dirname(settingsPath))
-    replaceFileSync(host.disk, settingsPath, Buffer.from(`${JSON.stringify(content, undefined, 2)}\n`))
+    NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath).writeSync(content)
   }
 
   #isReady(): boolean {

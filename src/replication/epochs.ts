@@ -1,5 +1,6 @@
-import { readNewest, replaceFileSync } from '../base/atomic-file.ts'
 import type { Disk } from '../base/host.ts'
+import { jsonLine, type SavedState } from '../base/saved-state.ts'
+import { StateFile } from '../base/store-file.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 
 /** A period in which one master wrote the log. */
@@ -17,17 +18,21 @@ export interface Epoch {
  */
 const EPOCHS_MAX = 1000
 
+export const EPOCHS_FILE = new StateFile<readonly Epoch[]>('ternmq/epochs.json', {
+  about: 'periods in which one master wrote the log',
+  removedBy: 'logReset',
+  codec: { encode: encodeEpochs, decode: decodeEpochs },
+})
+
 /** The periods of a log, oldest first, in a file of the store. */
 export class Epochs {
   #list: readonly Epoch[]
-  readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<readonly Epoch[]>
 
   /** @throws MqError storeUnreadable when the file and its backup are damaged */
   constructor(disk: Disk, rootDir: string) {
-    this.#disk = disk
-    this.#path = `${rootDir}/ternmq/epochs.json`
-    this.#list = readNewest(disk, this.#path, decodeEpochs)?.value ?? []
+    this.#file = EPOCHS_FILE.in(disk, rootDir)
+    this.#list = this.#file.read() ?? []
   }
 
   get list(): readonly Epoch[] {
@@ -59,7 +64,7 @@ export class Epochs {
   /** Replaces all epochs, durably. */
   replace(epochs: readonly Epoch[]): void {
     this.#list = epochs.slice(-EPOCHS_MAX)
-    replaceFileSync(this.#disk, this.#path, encodeEpochs(this.#list))
+    this.#file.writeSync(this.#list)
   }
 }
 
@@ -109,7 +114,7 @@ export function commonEnd(one: LogHistory, other: LogHistory): number | undefine
 }
 
 export function encodeEpochs(epochs: readonly Epoch[]): Buffer {
-  return Buffer.from(`${JSON.stringify({ epochs })}\n`)
+  return jsonLine({ epochs })
 }
 
 export function decodeEpochs(content: Buffer): Epoch[] {

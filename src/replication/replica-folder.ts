@@ -1,4 +1,11 @@
 import type { Disk } from '../base/host.ts'
+import { StoreFile } from '../base/store-file.ts'
+
+export const RAFT_FOLDER = new StoreFile('ternmq/raft/', {
+  about:
+    '[Raft log](../internals/raft.md) of a member: its vote, a snapshot of the tables, and the entries since',
+  backup: 'leftOut',
+})
 
 /** Folder of a member of `--replicas` in a folder of the settings, or in that of its shard. */
 export function replicaFolder(dir: string, index: number): string {
@@ -14,11 +21,6 @@ export function replicasIn(disk: Disk, dir: string): number[] {
   return numbers.sort((one, other) => one - other)
 }
 
-/** The folder that only the store of a member of a Raft group has. */
-export function raftFolder(rootDir: string): string {
-  return `${rootDir}/ternmq/raft`
-}
-
 export function isMemberStore(disk: Disk, rootDir: string): boolean {
-  return disk.statSync(raftFolder(rootDir)) !== undefined
+  return RAFT_FOLDER.existsIn(disk, rootDir)
 }

@@ -4,6 +4,7 @@ import { readFile, replaceFile } from '../base/atomic-file.ts'
 import { messageOf } from '../base/errors.ts'
 import { isIP } from '../base/host/ip-version.ts'
 import type { Host, TlsCredentials } from '../base/host.ts'
+import { CERTIFICATE_FILE } from './security-files.ts'
 import { selfSigned } from './self-signed.ts'
 
 const DAY_MS = 86_400_000
@@ -37,7 +38,7 @@ export class OwnCertificate {
   /** @param advertised the host that clients connect to */
   constructor(host: Pick<Host, 'clock' | 'disk' | 'log' | 'random'>, storeDir: string, advertised: string) {
     this.#host = host
-    this.path = `${storeDir}/tls/self-signed.pem`
+    this.path = CERTIFICATE_FILE.pathIn(storeDir)
     // a certificate has no place for the zone of an IPv6 address
     this.#names = [...new Set([...OWN_NAMES, advertised.replace(/%.*/, '')])]
   }

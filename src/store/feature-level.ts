@@ -2,10 +2,11 @@ import { MqError } from '../base/errors.ts'
 import type { Host } from '../base/host.ts'
 import { type Feature, programOf, RELEASE, type Release } from '../base/release.ts'
 import { FIRST_LEVEL, type GroupFeatures, unsupportedBy } from '../protocol/model/group-features.ts'
+import { JOURNAL_FOLDER } from './files/store-layout.ts'
 import { writeStoreFormat } from './store-format.ts'
 
 /** A store without messages is not new if it has one of these. */
-const SIGNS_OF_USE = ['config/topics.json', 'ternmq/journal']
+const SIGNS_OF_USE = ['config/topics.json', JOURNAL_FOLDER.path]
 
 /**
  * The feature level of this store's group (docs/decisions/0027-feature-levels.md). The master or leader changes it, and

@@ -1,6 +1,7 @@
 import { MqError, messageOf } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, DiskLock, DiskSpace, Host } from '../base/host.ts'
+import { LOCK_FILE } from '../base/locked-disk.ts'
 import { runToEnd, type Steps } from '../base/steps.ts'
 import type { Turn } from '../base/turn.ts'
 import { WatchedClock } from '../base/watched-clock.ts'
@@ -40,6 +41,7 @@ import { FileSequence } from './files/file-sequence.ts'
 import { HandlePool } from './files/handle-pool.ts'
 import { QuickReads } from './files/quick-reads.ts'
 import { makeStoreDirs } from './files/store-dirs.ts'
+import { INDEX_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { IndexService } from './index/index-service.ts'
 import { AsyncLookup } from './read/async-lookup.ts'
 import { DamagedRecords } from './read/damaged-records.ts'
@@ -52,7 +54,8 @@ import { IndexCatchUp } from './recovery/index-catch-up.ts'
 import { LogGuard } from './recovery/log-guard.ts'
 import { MissingEntries } from './recovery/missing-entries.ts'
 import type { RecoveryReport } from './recovery/recovery.ts'
-import { settledDamage } from './recovery/settled-damage.ts'
+import { POSITIONS_FILE } from './recovery/recovery-positions.ts'
+import { SETTLED_DAMAGE_FILE } from './recovery/settled-damage.ts'
 import { StoreStart } from './recovery/store-start.ts'
 import { DiskWatch } from './retention/disk-watch.ts'
 import { Retention } from './retention/retention.ts'
@@ -174,7 +177,7 @@ export class MessageStore {
     this.log = new CommitLog(this.#logFiles(worn), settings.tailBytesMax, host.largeBuffers?.())
     const log = this.log
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
-    const holes = new LogHoles({ disk, path: `${rootDir}/ternmq/holes`, log: logger, files: log.files })
+    const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files })
     this.#holes = holes
     const logReader = new LogReader(log, cache, quickReads, settings.readLimits)
     this.#logReader = logReader
@@ -185,7 +188,7 @@ export class MessageStore {
     this.search = new AsyncLookup({ log, holes, reader: logReader, lookup: this.#lookup, quick: quickReads })
     this.queues = new ConsumeQueueTable({
       ...files,
-      dir: `${rootDir}/consumequeue`,
+      dir: QUEUES_FOLDER.pathIn(rootDir),
       fileBytes: settings.consumeQueueFileBytes,
       log: this.#queueLog(),
       cache,
@@ -194,7 +197,8 @@ export class MessageStore {
       onAccessFailed: (error) => this.#watch.accessFailed(error),
     })
     const queues = this.queues
-    this.index = shape && new IndexService({ disk: worn, clock, log: logger, dir: `${rootDir}/index`, shape })
+    this.index =
+      shape && new IndexService({ disk: worn, clock, log: logger, dir: INDEX_FOLDER.pathIn(rootDir), shape })
     const index = this.index
     this.delayLevels = new DelayLevels(settings.delayLevels)
     this.tagsCode = new TagsCode(this.delayLevels)
@@ -248,7 +252,7 @@ export class MessageStore {
         await inventory.expire(log.minOffset, new WorkSlices(clock))
       },
     })
-    this.#unsaved = new UnsavedCopy(disk, `${rootDir}/ternmq`)
+    this.#unsaved = new UnsavedCopy(disk, rootDir)
     this.#rewriter = new LogRewriter(host, log, this.#unsaved)
     this.#intake = this.#makeIntake()
     const onMark: MarkListener = (queue, queueOffset) => this.onMark(queue, queueOffset)
@@ -285,12 +289,12 @@ export class MessageStore {
     const format = checkStoreFormat(this.#host, rootDir)
     if (this.settings.endsAt !== undefined) this.#checkpointer.goBackTo(this.settings.endsAt)
     const lostLog = this.logGuard.check()
-    makeStoreDirs(this.#host, this.settings, !this.#abort.isThere)
-    this.#lock = disk.lockSync(`${rootDir}/lock`)
+    makeStoreDirs(this.#host, this.settings, !this.#abort.isThere && POSITIONS_FILE.existsIn(disk, rootDir))
+    this.#lock = disk.lockSync(LOCK_FILE.pathIn(rootDir))
     try {
       this.#watch.prepareStart()
       const report = yield* this.#start.recover(lostLog)
-      this.damaged.settled = settledDamage(disk, rootDir)
+      this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
       this.features.open(format, this.log.end)
       this.logGuard.noteFolders()
       if (ownerSteps) yield* ownerSteps

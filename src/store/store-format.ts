@@ -1,15 +1,27 @@
-import { backupOf, readNewest, replaceFileSync } from '../base/atomic-file.ts'
+import { backupOf } from '../base/atomic-file.ts'
 import { MqError } from '../base/errors.ts'
 import type { Disk, Host } from '../base/host.ts'
 import { FIRST_VERSIONS, programsSince, RELEASE } from '../base/release.ts'
+import { jsonLine } from '../base/saved-state.ts'
+import { StateFile } from '../base/store-file.ts'
 import { JsonFields } from '../protocol/json/json-fields.ts'
 import { type GroupFeatures, readGroupFeatures, unsupportedBy } from '../protocol/model/group-features.ts'
 
 /**
- * Has the format of a store, and the feature level of its group. TernMQ 0.2.0 reads `format` and `neededVersion`, and
+ * The format of a store, and the feature level of its group. TernMQ 0.2.0 reads `format` and `neededVersion`, and
  * never rewrites the file. So the other fields survive a rollback.
  */
-export const FORMAT_FILE = 'ternmq/format.json'
+interface Format {
+  readonly features: GroupFeatures
+  readonly neededVersion: string | undefined
+}
+
+export const FORMAT_FILE = new StateFile<Format>('ternmq/format.json', {
+  about:
+    'format of the store, the version that it requires, and the [feature level](../decisions/0027-feature-levels.md) of its group',
+  backup: 'restoredFirst',
+  codec: { encode, decode },
+})
 
 /**
  * Reads the format file, and refuses a store that this program would misread.
@@ -20,7 +32,7 @@ export function checkStoreFormat(
   { disk, release = RELEASE }: Pick<Host, 'disk' | 'release'>,
   rootDir: string,
 ): GroupFeatures | undefined {
-  const noted = readNewest(disk, `${rootDir}/${FORMAT_FILE}`, decode)?.value
+  const noted = FORMAT_FILE.in(disk, rootDir).read()
   if (!noted) return undefined
   const { features, neededVersion } = noted
   if (features.format > release.level)
@@ -38,17 +50,18 @@ export function checkStoreFormat(
  * @throws the disk's error
  */
 export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFeatures): void {
-  const path = `${rootDir}/${FORMAT_FILE}`
-  const { format, ...levels } = features
-  const content = Buffer.from(
-    `${JSON.stringify({ format, neededVersion: FIRST_VERSIONS[format], ...levels })}\n`,
-  )
-  replaceFileSync(disk, path, content)
+  const file = FORMAT_FILE.in(disk, rootDir)
+  const format = { features, neededVersion: FIRST_VERSIONS[features.format] }
+  file.writeSync(format)
   // an older program would open the store with the old backup file if the new file were damaged
-  if (disk.statSync(backupOf(path))) replaceFileSync(disk, path, content)
+  if (disk.statSync(backupOf(file.path))) file.writeSync(format)
 }
 
-function decode(content: Buffer): { features: GroupFeatures; neededVersion: string | undefined } {
+function encode({ features: { format, ...levels }, neededVersion }: Format): Buffer {
+  return jsonLine({ format, neededVersion, ...levels })
+}
+
+function decode(content: Buffer): Format {
   // an editor may have added a byte order mark
   const text = content.toString().trim()
   const { format, neededVersion } = Object(JSON.parse(text)) as Readonly<Record<string, unknown>>

@@ -1,11 +1,12 @@
 import { MqError } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
+import { LOCK_FILE } from '../base/locked-disk.ts'
 import { PropertyScan } from '../protocol/message/property-scan.ts'
 import type { RecordScan } from '../protocol/message/record-scan.ts'
 import { MessageSysFlag } from '../protocol/message/sys-flag.ts'
 import { SystemTopic } from '../protocol/model/names.ts'
-import { countRecords, endOfData } from './commit-log/cut-tail.ts'
+import { CUT_FOLDER, countRecords, endOfData } from './commit-log/cut-tail.ts'
 import { type LogGap, passAll } from './commit-log/log-gap.ts'
 import { LogWalk } from './commit-log/log-walk.ts'
 import { delaySecondsOf } from './consume-queue/delay-levels.ts'
@@ -18,10 +19,11 @@ import { explained, type QueueFolder, UnreadableQueueError } from './consume-que
 import { FileFolders, filesIn } from './files/file-folders.ts'
 import { FileSequence, offsetName } from './files/file-sequence.ts'
 import { HandlePool } from './files/handle-pool.ts'
+import { LOG_FOLDER, QUEUES_FOLDER } from './files/store-layout.ts'
 import { AbortFile } from './recovery/abort-file.ts'
 import { fittingPositions } from './recovery/foreign-log.ts'
 import { findLostLog } from './recovery/lost-log.ts'
-import { type Positions, PositionsFile } from './recovery/recovery-positions.ts'
+import { POSITIONS_FILE, type Positions, usablePositions } from './recovery/recovery-positions.ts'
 import { startGapRule } from './recovery/start-gap-rule.ts'
 import { checkStoreFormat } from './store-format.ts'
 import { allLogDirs, type LogPlace } from './store-settings.ts'
@@ -130,7 +132,7 @@ export class StoreInspector {
   constructor(
     { bootId, disk }: Pick<Host, 'bootId' | 'disk'>,
     rootDir: string,
-    log: LogPlace = { commitLogDir: `${rootDir}/commitlog` },
+    log: LogPlace = { commitLogDir: LOG_FOLDER.pathIn(rootDir) },
   ) {
     this.#disk = disk
     this.#abort = new AbortFile(disk, rootDir, bootId)
@@ -138,7 +140,7 @@ export class StoreInspector {
     this.#log = log
     this.#worn = new WornDisk(disk, SILENT)
     this.#handles = new HandlePool(this.#worn, HANDLES_MAX)
-    this.#folders = new TopicFolders(disk, `${rootDir}/consumequeue`)
+    this.#folders = new TopicFolders(disk, QUEUES_FOLDER.pathIn(rootDir))
   }
 
   /**
@@ -170,7 +172,7 @@ export class StoreInspector {
    */
   inspect(): StoreInspection {
     checkStoreFormat({ disk: this.#disk }, this.#rootDir)
-    const lock = this.#disk.lockSync(`${this.#rootDir}/lock`)
+    const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       return this.#inspect()
     } finally {
@@ -185,7 +187,7 @@ export class StoreInspector {
    */
   visit(from: number, visit: (record: RecordScan) => boolean): void {
     checkStoreFormat({ disk: this.#disk }, this.#rootDir)
-    const lock = this.#disk.lockSync(`${this.#rootDir}/lock`)
+    const lock = this.#disk.lockSync(LOCK_FILE.pathIn(this.#rootDir))
     try {
       const files = this.#logFiles()
       const walk = new LogWalk(
@@ -217,7 +219,7 @@ export class StoreInspector {
     const queueFileBytes = this.queueFileBytes
     const queues = new Map<string, InspectedQueue>()
     const windows = new Map<string, QueueWindow>()
-    const deletedTopics = deletedTopicsIn(this.#disk, `${this.#rootDir}/ternmq/queues`)
+    const deletedTopics = deletedTopicsIn(this.#disk, this.#rootDir)
     const wasKilled = this.#abort.isThere
     const gaps: LogGap[] = []
     const walk = this.#walk(files, !wasKilled, (gap) => gaps.push({ ...gap, record: undefined }))
@@ -292,7 +294,7 @@ export class StoreInspector {
   }
 
   get #noted(): Positions | undefined {
-    return new PositionsFile(this.#disk, `${this.#rootDir}/ternmq/positions`).read(SILENT)
+    return usablePositions(POSITIONS_FILE.in(this.#disk, this.#rootDir), SILENT)
   }
 
   #isSetAside(offset: number): boolean {
@@ -300,7 +302,7 @@ export class StoreInspector {
   }
 
   #findCopies(): string[] {
-    const dir = `${this.#rootDir}/ternmq/cut`
+    const dir = CUT_FOLDER.pathIn(this.#rootDir)
     return this.#disk.statSync(dir) ? this.#disk.listSync(dir) : []
   }
 
@@ -389,7 +391,7 @@ export class StoreInspector {
   }
 
   #queueDirs(): { topic: string; queueId: number }[] {
-    const root = `${this.#rootDir}/consumequeue`
+    const root = QUEUES_FOLDER.pathIn(this.#rootDir)
     this.#folders.load()
     const folders = this.#disk
       .listSync(root)

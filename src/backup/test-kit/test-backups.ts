@@ -1,13 +1,17 @@
 import assert from 'node:assert/strict'
+import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import { brokerFiles } from '../../broker/broker-files.ts'
 import {
   BrokerFixture,
   type StoreSettings,
   TEST_START_MS,
   testHost,
 } from '../../broker/test-kit/broker-fixture.ts'
+import { replicationFiles } from '../../replication/replication-files.ts'
+import { storeFiles } from '../../store/store-files.ts'
 import { testSettings } from '../../store/test-kit/test-store.ts'
 import { BackupFolder } from '../backup-folder.ts'
 import type { BackupSettings } from '../backup-settings.ts'
@@ -33,7 +37,15 @@ export function configOf(rootDir: string, others: Others = {}): BackupSettings {
     commitLogFileBytes: 1024 ** 3,
     retention: { ...testSettings().retention, cleanForciblyRatio },
   })
-  return { storePathRootDir: rootDir, storePathCommitLog, namedFiles: {}, storeAt: () => store, ...others }
+  const files = new FileCatalogue([...storeFiles, ...replicationFiles, ...brokerFiles])
+  return {
+    files,
+    storePathRootDir: rootDir,
+    storePathCommitLog,
+    namedFiles: {},
+    storeAt: () => store,
+    ...others,
+  }
 }
 
 /** A simulated machine with stores and a folder of backups. */

@@ -29,8 +29,8 @@ export class AlertTable extends KeyedTable<Alert, number> {
   constructor(scope: 'own' | 'shared') {
     const isOwn = scope === 'own'
     const name = isOwn
-      ? { fileName: 'ownAlerts.json', journalKind: 'w' }
-      : { fileName: 'alerts.json', journalKind: 'l' }
+      ? { fileName: 'ownAlerts.json', about: 'open alerts about this broker', journalKind: 'w' }
+      : { fileName: 'alerts.json', about: 'open alerts about groups and replicas', journalKind: 'l' }
     super({ ...name, isOwn, isVital: false, isAlwaysStored: true, codec })
     this.onLoaded = (number) => {
       this.#lastNumber = highestOf(

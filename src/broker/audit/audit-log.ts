@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import {
   type AuditEntry,
   type AuditEvent,
@@ -39,6 +40,10 @@ export interface AuditQuery extends AuditFilter {
   /** Removes what the reader may not see. The filter applies to the result, so that it reveals nothing else. */
   readonly shownOf?: (entry: AuditEntry) => AuditEntry
 }
+
+export const AUDIT_FOLDER = new StoreFile('ternmq/audit/', {
+  about: '[audit log](../tools/audit-log.md#files) of the broker, and leader changes',
+})
 
 /** Records the changes, reads and refusals of a server with their users (docs/tools/audit-log.md). */
 export class AuditLog {

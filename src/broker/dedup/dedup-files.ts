@@ -2,11 +2,17 @@ import { dirname } from 'node:path'
 import { readFile, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import type { DedupSegment } from './dedup-window.ts'
 
 const HEAD_BYTES = 32
 const ENTRY_BYTES = 16
+
+export const DEDUP_FOLDER = new StoreFile('ternmq/dedup/', {
+  about: 'keys of deduplication',
+  toFollowers: true,
+})
 
 /**
  * Stores closed segments on disk, so that a start does not have to read the log again. One file per

@@ -13,7 +13,7 @@ import type { BrokerSettings } from '../broker-settings.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
 import type { IncomingMessage } from '../message/incoming-message.ts'
 import type { StoredProperties } from '../message/stored-properties.ts'
-import { DedupFiles } from './dedup-files.ts'
+import { DEDUP_FOLDER, DedupFiles } from './dedup-files.ts'
 import { dedupHash, dedupScope, dedupScopeOf } from './dedup-scope.ts'
 import { DedupWindow } from './dedup-window.ts'
 import { type FirstMessage, PendingFirst, StoredFirst, type UniqueKeyPlace } from './first-message.ts'
@@ -75,7 +75,7 @@ export class Deduplication implements BrokerFeature {
     this.#scope = parts.scope
     this.#turn = parts.turn
     this.#log = parts.log
-    const dir = `${parts.store.settings.rootDir}/ternmq/dedup`
+    const dir = DEDUP_FOLDER.pathIn(parts.store.settings.rootDir)
     this.#files = new DedupFiles({ disk: parts.disk, dir, log: parts.log })
   }
 

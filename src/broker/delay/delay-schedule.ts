@@ -40,6 +40,7 @@ const SNAPSHOT_BYTES = 16 * 1024 * 1024
 export class DelaySchedule implements MetadataTable, BrokerFeature {
   readonly tables = [this]
   readonly fileName = 'delayOffset.json'
+  readonly about = 'progress of the delay levels'
   readonly journalKind = 'd'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined

@@ -59,6 +59,7 @@ interface Entry {
 export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   readonly tables = [this]
   readonly fileName = 'consumerFilter.json'
+  readonly about = 'SQL filters of groups'
   readonly journalKind = 'f'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined

@@ -37,7 +37,14 @@ export class PreviousLockHolders extends KeyedTable<Holding> {
   #untilMs = 0
 
   constructor() {
-    super({ fileName: 'queueHolders.json', journalKind: 'h', isVital: false, isAlwaysStored: true, codec })
+    super({
+      fileName: 'queueHolders.json',
+      about: 'clients that held the locks of queues',
+      journalKind: 'h',
+      isVital: false,
+      isAlwaysStored: true,
+      codec,
+    })
   }
 
   /** The clients that hold queues. Before `start`, those of the previous run. */

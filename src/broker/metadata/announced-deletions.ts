@@ -18,6 +18,7 @@ export class AnnouncedDeletions extends KeyedTable<number> {
   constructor() {
     super({
       fileName: 'announcedDeletions.json',
+      about: 'topics that a Raft leader is about to delete',
       journalKind: 'n',
       isVital: false,
       isAlwaysStored: true,

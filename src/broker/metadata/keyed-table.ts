@@ -11,6 +11,7 @@ type Owner<Value, Key> = ((key: Key, value: Value) => string) | (Key extends str
 /** Declares a table. `JournaledTable` describes the fields without a comment. */
 export interface TableSpec<Value, Key = string> {
   readonly fileName: string
+  readonly about?: string | undefined
   readonly journalKind: string
   readonly isVital: boolean
   readonly isOwn?: boolean
@@ -32,6 +33,7 @@ export interface TableSpec<Value, Key = string> {
  */
 export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   readonly fileName: string
+  readonly about: string | undefined
   readonly journalKind: string
   readonly isVital: boolean
   readonly isOwn: boolean
@@ -51,6 +53,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
 
   constructor(spec: TableSpec<Value, Key>) {
     this.fileName = spec.fileName
+    this.about = spec.about
     this.journalKind = spec.journalKind
     this.isVital = spec.isVital
     this.isOwn = spec.isOwn ?? false

@@ -20,7 +20,7 @@ export interface LogEnd {
   readonly hasCrashed: boolean
 }
 
-type TableName = Pick<StoredTable, 'fileName' | 'journalKind'>
+type TableName = Pick<StoredTable, 'fileName' | 'about' | 'journalKind'>
 
 export interface LoggedSpec<Value> extends StateLogSpec<Value> {
   readonly values: TableName

@@ -7,6 +7,7 @@ import type { Turn } from '../../base/turn.ts'
 import type { FastJsonObject } from '../../protocol/json/fastjson.ts'
 import { fastJsonBytes } from '../../protocol/json/fastjson-writer.ts'
 import { DATA_VERSION_ZERO, type DataVersion } from '../../protocol/model/data-version.ts'
+import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import type { FlushDiskType } from '../../store/store-settings.ts'
 import { encodeLine, MetadataJournal } from './metadata-journal.ts'
 import { type FiledTable, TableFiles } from './table-files.ts'
@@ -20,6 +21,8 @@ export interface DeletionListener {
 
 /** A table of the broker that is stored in one of RocketMQ's JSON files and in the journal. */
 interface JournaledTable extends FiledTable, DeletionListener {
+  /** The content, for docs/reference/store-files.md. That page requires it of all tables in `src/`. */
+  readonly about?: string | undefined
   /** First letter of its lines in the journal. */
   readonly journalKind: string
   /**
@@ -137,7 +140,7 @@ export class Metadata {
     for (const table of tables) this.add(table)
     this.#journal = new MetadataJournal({
       disk: host.disk,
-      dir: `${store.rootDir}/ternmq/journal`,
+      dir: JOURNAL_FOLDER.pathIn(store.rootDir),
       turn,
       isSyncFlush: store.flushDiskType === 'SYNC_FLUSH',
       onFailed: (error, isInDoubt) => {
@@ -387,7 +390,7 @@ export class Metadata {
     const { disk } = this.#host
     if (disk.statSync(this.#dir)) return
     disk.mkdirSync(this.#dir)
-    disk.mkdirSync(`${this.#rootDir}/ternmq/journal`)
+    disk.mkdirSync(JOURNAL_FOLDER.pathIn(this.#rootDir))
     disk.syncDirSync(`${this.#rootDir}/ternmq`)
     disk.syncDirSync(this.#rootDir)
   }
@@ -522,5 +525,5 @@ export function isLineOf(journalKind: string, line: Buffer): boolean {
 
 /** Whether a broker has used this folder before. */
 export function hasMetadata(disk: Disk, rootDir: string): boolean {
-  return [CONFIG_DIR, 'ternmq/journal'].some((dir) => disk.listSync(`${rootDir}/${dir}`).length > 0)
+  return [CONFIG_DIR, JOURNAL_FOLDER.path].some((dir) => disk.listSync(`${rootDir}/${dir}`).length > 0)
 }

@@ -45,6 +45,7 @@ const SYSTEM_GROUPS = [
  */
 export class SubscriptionGroupTable implements LargeMetadataTable {
   readonly fileName = 'subscriptionGroup.json'
+  readonly about = 'consumer groups'
   readonly journalKind = 'g'
   readonly isVital = true
   onChange: (text: string) => void = () => undefined

@@ -75,6 +75,7 @@ export interface TopicStore {
 /** All topics of a broker: RocketMQ's TopicConfigManager and topics.json. */
 export class TopicTable implements LargeMetadataTable {
   readonly fileName = 'topics.json'
+  readonly about = 'topics'
   readonly journalKind = 't'
   readonly isVital = true
   onChange: (text: string) => void = () => undefined

@@ -190,6 +190,7 @@ export class GroupTopicState {
  */
 export class ConsumerOffsets implements LargeMetadataTable {
   readonly fileName = 'consumerOffset.json'
+  readonly about = 'committed offsets'
   readonly journalKind = 'o'
   readonly isVital = false
   /** Set by a protocol whose commits have a text. */

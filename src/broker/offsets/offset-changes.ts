@@ -31,7 +31,14 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
   readonly #clock: Clock
 
   constructor(clock: Clock) {
-    super({ fileName: 'offsetChanges.json', journalKind: 'u', isVital: false, isAlwaysStored: true, codec })
+    super({
+      fileName: 'offsetChanges.json',
+      about: 'recent offset changes by admins, so that they can be undone',
+      journalKind: 'u',
+      isVital: false,
+      isAlwaysStored: true,
+      codec,
+    })
     this.#clock = clock
     this.onLoaded = () => this.#trim()
   }

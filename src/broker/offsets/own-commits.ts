@@ -17,6 +17,7 @@ const REMOVED = -1
  */
 export class OwnCommits implements MetadataTable {
   readonly fileName = 'slaveCommits.json'
+  readonly about = 'offsets that clients have committed at a slave, until its master has them'
   readonly journalKind = 'c'
   readonly isVital = false
   readonly isOwn = true

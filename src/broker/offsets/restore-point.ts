@@ -1,11 +1,7 @@
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { KeyedTable } from '../metadata/keyed-table.ts'
 import type { TableCodec } from '../metadata/table-codec.ts'
-
-/** The empty file that a restore leaves for the first broker that accepts messages in the store. */
-export function restoredSignOf(rootDir: string): string {
-  return `${rootDir}/ternmq/restored`
-}
 
 interface Point {
   readonly logEnd: number
@@ -28,6 +24,11 @@ const codec: TableCodec<Point> = {
   },
 }
 
+export const RESTORED_FILE = new StoreFile('ternmq/restored', {
+  about: 'left by a restore until a broker accepts messages',
+  backup: 'leftOut',
+})
+
 /**
  * Where the log ended after the last restore, and when a broker began to add to it. Consumers can have read
  * further before the loss (`ReadersAhead`). Replicas copy this, as a new Raft group often changes its leader
@@ -35,7 +36,13 @@ const codec: TableCodec<Point> = {
  */
 export class RestorePoint extends KeyedTable<Point> {
   constructor() {
-    super({ fileName: 'restorePoint.json', journalKind: 'r', isVital: false, codec })
+    super({
+      fileName: 'restorePoint.json',
+      about: 'end of the log after the last restore',
+      journalKind: 'r',
+      isVital: false,
+      codec,
+    })
   }
 
   /** Undefined if the store was never restored. */
@@ -49,7 +56,7 @@ export class RestorePoint extends KeyedTable<Point> {
    * @throws the disk's error
    */
   begin(disk: Disk, rootDir: string, { logEnd, nowMs }: { logEnd: number; nowMs: number }): boolean {
-    const sign = restoredSignOf(rootDir)
+    const sign = RESTORED_FILE.pathIn(rootDir)
     const isFirst = disk.statSync(sign) !== undefined
     if (!isFirst && logEnd !== this.point?.logEnd) return false
     this.set(KEY, { logEnd, beganMs: nowMs })

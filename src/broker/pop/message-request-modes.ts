@@ -45,6 +45,7 @@ const codec: TableCodec<MessageRequestModeSetting> = {
 export class MessageRequestModes implements BrokerFeature {
   readonly table = new KeyedTable<MessageRequestModeSetting>({
     fileName: 'messageRequestMode.json',
+    about: 'which groups use pop',
     journalKind: 'm',
     isVital: false,
     isAlwaysStored: true,

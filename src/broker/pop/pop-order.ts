@@ -41,6 +41,7 @@ const IDLE_MS_MAX = 24 * 3_600_000
  */
 export class PopOrder implements MetadataTable {
   readonly fileName = 'consumerOrderInfo.json'
+  readonly about = 'unacknowledged messages of ordered pops'
   readonly journalKind = 'p'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined

@@ -42,6 +42,7 @@ interface Row extends ProducerSnapshot {
  */
 export class ProducerTable implements LargeMetadataTable {
   readonly fileName = 'producers.json'
+  readonly about = 'sequence numbers and transactions of idempotent producers, by queue'
   readonly journalKind = 'P'
   readonly isOwn = true
   /** Only while a queue is added: a lost snapshot makes the replay longer, but a lost queue gets none. */

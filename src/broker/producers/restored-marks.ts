@@ -1,11 +1,19 @@
 // The file `ternmq/restored-marks`: the end of the log in its first line, then `topic queueId offset` in each.
+
 import { readFile, replaceFileSync } from '../../base/atomic-file.ts'
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 
 function pathOf({ settings }: MessageStore): string {
-  return `${settings.rootDir}/ternmq/restored-marks`
+  return RESTORED_MARKS_FILE.pathIn(settings.rootDir)
 }
+
+export const RESTORED_MARKS_FILE = new StoreFile('ternmq/restored-marks', {
+  about:
+    'left by a restore until the log has grown: the first record of an idempotent producer in each queue',
+  backup: 'leftOut',
+})
 
 /**
  * Notes the first mark of each queue while a restore builds the queues. The tables of a backup are older than the

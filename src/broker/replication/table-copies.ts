@@ -14,6 +14,7 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { ConsumerOffsets } from '../offsets/consumer-offsets.ts'
 import type { OffsetQueries } from '../offsets/offset-queries.ts'
 import { commitOf, type OwnCommits } from '../offsets/own-commits.ts'
+import { TIMER_CHECK_FILE } from '../timer/timer-rocketmq.ts'
 
 /** Name under which slaves get the deleted topics, and the names of the tables that follow. */
 const DELETED_TOPICS = 'deletedTopics'
@@ -237,7 +238,7 @@ export class TableCopies {
   }
 
   get #timerProgressPath(): string {
-    return `${this.#parts.store.settings.rootDir}/config/${TIMER_PROGRESS}`
+    return TIMER_CHECK_FILE.pathIn(this.#parts.store.settings.rootDir)
   }
 
   async #keepTimerProgress(content: Buffer): Promise<void> {

@@ -8,6 +8,7 @@ export class StartOffsets {
   /** By topic and queue id. */
   readonly table = new KeyedTable<ReadonlyMap<number, number>>({
     fileName: 'startOffsets.json',
+    about: 'offsets at which queues begin after a deletion of records',
     journalKind: 'S',
     isVital: false,
     topicOf: 'key',

@@ -49,6 +49,7 @@ export class TopicPolicies {
   /** Has only the topics with settings of their own. */
   readonly table = new KeyedTable<TopicPolicy>({
     fileName: 'topicPolicies.json',
+    about: 'retention and compaction of topics',
     journalKind: 'C',
     isVital: true,
     topicOf: 'key',

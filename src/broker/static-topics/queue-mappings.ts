@@ -24,6 +24,7 @@ import { StaticTopic } from './static-topic.ts'
 /** The static topics of a broker: RocketMQ's TopicQueueMappingManager and topicQueueMapping.json. */
 export class QueueMappings implements MetadataTable {
   readonly fileName = 'topicQueueMapping.json'
+  readonly about = 'queues of static topics'
   readonly journalKind = 'q'
   readonly isVital = true
   onChange: (text: string) => void = () => undefined

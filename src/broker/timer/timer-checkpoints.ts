@@ -1,8 +1,9 @@
 import { messageOf } from '../../base/errors.ts'
+import { SavedState } from '../../base/saved-state.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import { TIMER_BEGIN } from './index/timer-entry.ts'
 import type { TimerDelivery } from './timer-delivery.ts'
-import { readTimerSnapshot, type TimerSnapshot, writeTimerSnapshot } from './timer-snapshot.ts'
+import { SNAPSHOT_CODEC, type TimerSnapshot } from './timer-snapshot.ts'
 import type { TimerState } from './timer-state.ts'
 
 const SNAPSHOT_INTERVAL_MS = 5000
@@ -85,7 +86,7 @@ export class TimerCheckpoints {
     const { dir, disk, index, log, store } = this.#state
     let snapshot: TimerSnapshot | undefined
     try {
-      snapshot = readTimerSnapshot(disk, `${dir}/snapshot`)
+      snapshot = new SavedState(disk, `${dir}/snapshot`, SNAPSHOT_CODEC).read()
     } catch (error) {
       log.error({ error: messageOf(error) }, 'cannot read the timer snapshot')
     }
@@ -121,7 +122,7 @@ export class TimerCheckpoints {
     index.freeze(others)
     try {
       const runs = await index.save(state.done)
-      await writeTimerSnapshot(disk, `${dir}/snapshot`, { ...state, runs })
+      await new SavedState(disk, `${dir}/snapshot`, SNAPSHOT_CODEC).write({ ...state, runs })
       index.release(runs)
       if (!scope.isClosed && !this.#state.moving) this.#merge()
     } catch (error) {

@@ -1,6 +1,11 @@
 import { readFile } from '../../base/atomic-file.ts'
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
+
+export const TIMER_CHECK_FILE = new StoreFile('config/timercheck', {
+  about: "progress of RocketMQ's timers, from a RocketMQ store or master",
+})
 
 /**
  * Reads the progress of timers in a store that RocketMQ wrote (config/timercheck;
@@ -9,6 +14,6 @@ import { int64At } from '../../protocol/bytes/big-endian.ts'
  *   store had none
  */
 export function readRocketmqProgress(disk: Disk, rootDir: string): number | undefined {
-  const content = readFile(disk, `${rootDir}/config/timercheck`)
+  const content = readFile(disk, TIMER_CHECK_FILE.pathIn(rootDir))
   return content && content.length >= 8 ? int64At(content, 0) : undefined
 }

@@ -1,5 +1,5 @@
-import { readNewest, replaceFile } from '../../base/atomic-file.ts'
-import type { Disk } from '../../base/host.ts'
+import type { Codec } from '../../base/saved-state.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { TimerPosition } from './index/timer-entry.ts'
 import type { TimerRunName } from './index/timer-index.ts'
@@ -20,13 +20,16 @@ export interface TimerSnapshot {
   readonly counts: readonly TimerCount[]
 }
 
-/** @throws MqError badBody if neither the file nor its backup can be read */
-export function readTimerSnapshot(disk: Disk, path: string): TimerSnapshot | undefined {
-  return readNewest(disk, path, decode)?.value
-}
+export const TIMERS_FOLDER = new StoreFile('ternmq/timers/', {
+  about: 'index of timer messages',
+  // it can have removed messages, and is read from the log again
+  removedBy: 'truncation',
+  toFollowers: true,
+})
 
-/** @throws the disk's error */
-export async function writeTimerSnapshot(disk: Disk, path: string, snapshot: TimerSnapshot): Promise<void> {
+export const SNAPSHOT_CODEC: Codec<TimerSnapshot> = { encode, decode }
+
+function encode(snapshot: TimerSnapshot): Buffer {
   const { runs, indexed, done, logOffset, deleted, counts } = snapshot
   const text = JSON.stringify({
     runs: runs.map(({ name, count }) => `${name}:${count}`),
@@ -37,7 +40,7 @@ export async function writeTimerSnapshot(disk: Disk, path: string, snapshot: Tim
     deleted: deleted.flatMap(([outMs, keys]) => keys.map((key) => `${outMs}:${key}`)),
     counts: counts.map(({ topic, count, changedMs }) => `${count}:${changedMs}:${topic}`),
   })
-  await replaceFile(disk, path, Buffer.from(text))
+  return Buffer.from(text)
 }
 
 function decode(content: Buffer): TimerSnapshot {

@@ -12,6 +12,7 @@ import { TimerCopies } from './timer-copies.ts'
 import { TimerCounts } from './timer-counts.ts'
 import type { TimerFeed } from './timer-feed.ts'
 import { TimerFlights } from './timer-flights.ts'
+import { TIMERS_FOLDER } from './timer-snapshot.ts'
 
 /** Number of timers in memory above which they are written to a run. */
 export const HEAP_SIZE_MAX = 65_536
@@ -57,7 +58,7 @@ export class TimerState {
     this.scope = parts.scope
     this.disk = parts.disk
     this.log = parts.log
-    this.dir = `${parts.store.settings.rootDir}/ternmq/timers`
+    this.dir = TIMERS_FOLDER.pathIn(parts.store.settings.rootDir)
     this.index = new TimerIndex(parts.disk, this.dir)
     this.copies = new TimerCopies({ ...parts, counts: this.counts })
   }

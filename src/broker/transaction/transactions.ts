@@ -63,6 +63,7 @@ export interface TransactionParts {
 export class Transactions implements MetadataTable, BrokerFeature {
   readonly tables = [this]
   readonly fileName = 'transactionOffset.json'
+  readonly about = 'progress of the checks of RocketMQ transactions'
   readonly journalKind = 'x'
   readonly isVital = false
   onChange: (text: string) => void = () => undefined

@@ -1,5 +1,7 @@
-import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
+import { dirname } from 'node:path'
 import type { Disk } from '../../base/host.ts'
+import { jsonLine, type SavedState } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 
 /** Slaves that a master remembers, the last ones. */
@@ -30,13 +32,18 @@ interface Decision {
   readonly logEnd: number
 }
 
+export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
+  about: 'other brokers that have a copy of the log, such as former slaves',
+  codec: { encode: jsonLine, decode },
+})
+
 /**
  * What a master remembers of its group, in a file of its store. When it returns after a failure, it
  * asks its former slaves whether one of them is the master now.
  */
 export class GroupNote {
   readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<Content>
   #content: Content
   /** Slaves since the last start of the broker. */
   #present: readonly string[] = []
@@ -44,8 +51,8 @@ export class GroupNote {
   /** @throws MqError storeUnreadable */
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
-    this.#path = `${rootDir}/ternmq/group.json`
-    this.#content = readNewest(disk, this.#path, decode)?.value ?? {
+    this.#file = GROUP_FILE.in(disk, rootDir)
+    this.#content = this.#file.read() ?? {
       slaves: [],
       slaveIds: [],
       registered: [],
@@ -135,8 +142,8 @@ export class GroupNote {
   }
 
   #put(content: Content): void {
-    this.#disk.mkdirSync(this.#path.slice(0, this.#path.lastIndexOf('/')))
-    replaceFileSync(this.#disk, this.#path, Buffer.from(`${JSON.stringify(content)}\n`))
+    this.#disk.mkdirSync(dirname(this.#file.path))
+    this.#file.writeSync(content)
     this.#content = content
   }
 }

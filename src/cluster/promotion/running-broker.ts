@@ -17,7 +17,7 @@ import type { ProcessParts } from '../process-parts.ts'
 import { refuseMemberStore } from '../raft/member-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import type { NameClaim } from '../registration/name-claim.ts'
-import { forgetRefusal } from '../registration/refusal-note.ts'
+import { REFUSAL_FILE } from '../registration/refusal-note.ts'
 import { BrokerRoles } from './broker-roles.ts'
 import { MasterSearch } from './master-search.ts'
 import { NameContest } from './name-contest.ts'
@@ -96,12 +96,12 @@ export class RunningBroker {
     const search = known || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
     const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.rival
     const rival = other && this.#followsSettings(other, note) ? undefined : other
-    if (known && !rival) forgetRefusal(host.disk, values.storePathRootDir)
+    if (known && !rival) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
     const isSlave = values.brokerRole === 'SLAVE' || rival !== undefined
     const settings = setup.brokerSettings(advertised)
     const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogCut(host.disk, values.storePathRootDir)
-    await cut.finish(host, turn, storeSettings, this.recovery)
+    await cut.finish(host, turn, storeSettings, this.recovery, setup.files)
     const store = new MessageStore(host, turn, storeSettings)
     const broker = new Broker({ settings, role, host, turn, store, processId, features: setup.features })
     const replication = makeReplication(

@@ -4,6 +4,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { adviceForOnlyCopy } from '../../replication/master/admission.ts'
 import { findCommonEnd } from '../../replication/slave/common-part.ts'
+import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import type { LogCut } from '../../store/copy/log-cut.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
@@ -75,7 +76,7 @@ export class SlaveRebuild {
       )
     if (common === undefined)
       notes.push(
-        `The whole log of this slave is in ${rootDir}/ternmq/cut now, as no message of it was found on the master. Delete it when you do not need it.`,
+        `The whole log of this slave is in ${CUT_FOLDER.pathIn(rootDir)} now, as no message of it was found on the master. Delete it when you do not need it.`,
       )
     const isExpired = common !== undefined && endsAt === 0 && store.log.minOffset < Math.min(common, start)
     if (isExpired)

@@ -4,6 +4,7 @@ import type { MemberReport } from '../../replication/raft/links/member-report.ts
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
+import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { LogCut } from '../../store/copy/log-cut.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { MemberBroker } from './member-broker.ts'
@@ -70,7 +71,7 @@ export class Entrance {
     new LogCut(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
     if (isDamaged) folder.clear()
     const why = isDamaged
-      ? `its store is damaged. The old log is kept in ${rootDir}/ternmq/cut: delete it when this member is in sync`
+      ? `its store is damaged. The old log is kept in ${CUT_FOLDER.pathIn(rootDir)}: delete it when this member is in sync`
       : 'the messages after its own have expired at the leader'
     host.log.warn({}, `this member copies all messages of the group again, because ${why}`)
   }

@@ -73,7 +73,7 @@ export class MemberBroker {
       flushDiskType: 'ASYNC_FLUSH',
     })
     const cut = new LogCut(host.disk, values.storePathRootDir)
-    await cut.finish(host, turn, settings, recovery)
+    await cut.finish(host, turn, settings, recovery, setup.files)
     const found = await recovery.run(folder.read())
     const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
     const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }))
@@ -116,7 +116,7 @@ export class MemberBroker {
     }
     store.damaged.onNoted = ({ physicalOffset }) => parts.onDamage(physicalOffset)
     store.damaged.text = 'found a message that is damaged on the disk of this member'
-    this.#derived = new DerivedFiles(host, config.values.storePathRootDir)
+    this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
     this.#follower = store.followLog()
     this.#tables = new MemberTables(broker, users, config)
     const { direct, membership, signer } = parts

@@ -1,6 +1,12 @@
-import { readNewest, replaceFile } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
+import type { SavedState } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import type { Broker } from '../../broker/broker.ts'
+
+export const GROUP_NAME_FILE = new StateFile<string>('ternmq/group-name', {
+  about: 'name with which the broker last was a master or copied one',
+  codec: { encode: (name) => Buffer.from(`${name}\n`), decode: (content) => content.toString().trim() },
+})
 
 /**
  * The name of the group whose messages a store has: the brokerName with which its broker was last a
@@ -9,7 +15,7 @@ import type { Broker } from '../../broker/broker.ts'
  */
 export class GroupName {
   readonly #broker: Broker
-  readonly #path: string
+  readonly #file: SavedState<string>
   #name: string
   #writing: Promise<void> = Promise.resolve()
 
@@ -17,8 +23,8 @@ export class GroupName {
   constructor(broker: Broker) {
     const { host, store } = broker
     this.#broker = broker
-    this.#path = `${store.settings.rootDir}/ternmq/group-name`
-    this.#name = readNewest(host.disk, this.#path, (content) => content.toString().trim())?.value ?? ''
+    this.#file = GROUP_NAME_FILE.in(host.disk, store.settings.rootDir)
+    this.#name = this.#file.read() ?? ''
   }
 
   /** The group that this slave had before. Undefined if it has the same one, or copies a master. */
@@ -59,11 +65,11 @@ export class GroupName {
   }
 
   async #write(name: string): Promise<void> {
-    const { disk, log } = this.#broker.host
+    const { log } = this.#broker.host
     try {
-      await replaceFile(disk, this.#path, Buffer.from(`${name}\n`))
+      await this.#file.write(name)
     } catch (error) {
-      log.warn({ path: this.#path, error: messageOf(error) }, 'could not store the name of the group')
+      log.warn({ path: this.#file.path, error: messageOf(error) }, 'could not store the name of the group')
     }
   }
 }

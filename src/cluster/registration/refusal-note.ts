@@ -1,11 +1,17 @@
 import { dirname } from 'node:path'
-import { readNewest, replaceFile } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
-import type { Disk } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import type { Broker } from '../../broker/broker.ts'
 
 /** A broker that is started at the same time has registered by then. */
 const YIELD_MS = 30_000
+
+export const REFUSAL_FILE = new StateFile<string>('ternmq/name-refused', {
+  about: 'address of another broker that uses the name of this one',
+  backup: 'leftOut',
+  codec: { encode: (text) => Buffer.from(text), decode: (content) => content.toString() },
+})
 
 /**
  * Stores in the store's folder that another broker used the name of this one. After a restart of
@@ -14,7 +20,7 @@ const YIELD_MS = 30_000
  */
 export class RefusalNote {
   readonly #broker: Broker
-  readonly #path: string
+  readonly #file: SavedState<string>
   /** The broker that used the name when the store was last open. Undefined until it is read. */
   #before: { readonly holder: string | undefined; readonly untilMs: number } | undefined
   #isThere = false
@@ -23,7 +29,7 @@ export class RefusalNote {
 
   constructor(broker: Broker) {
     this.#broker = broker
-    this.#path = pathIn(broker.store.settings.rootDir)
+    this.#file = REFUSAL_FILE.in(broker.host.disk, broker.store.settings.rootDir)
   }
 
   /** Address of the broker that this one waits for. Undefined if it need not wait. */
@@ -58,11 +64,11 @@ export class RefusalNote {
   async #write(text: string): Promise<void> {
     const { disk, log } = this.#broker.host
     try {
-      disk.mkdirSync(dirname(this.#path))
-      await replaceFile(disk, this.#path, Buffer.from(text))
+      disk.mkdirSync(dirname(this.#file.path))
+      await this.#file.write(text)
     } catch (error) {
       log.warn(
-        { path: this.#path, error: messageOf(error) },
+        { path: this.#file.path, error: messageOf(error) },
         'could not store which broker uses the name of this one',
       )
     }
@@ -70,7 +76,7 @@ export class RefusalNote {
 
   #read(): { readonly holder: string | undefined; readonly untilMs: number } {
     const { host, role, settings } = this.#broker
-    const text = readNewest(host.disk, this.#path, (content) => content.toString())?.value ?? ''
+    const text = this.#file.read() ?? ''
     this.#isThere = text !== ''
     // a broker that is a slave now does not compete with its master
     const [name, holder, brokerId = '0'] = text.trim().split(' ')
@@ -78,15 +84,4 @@ export class RefusalNote {
     const isSame = name === settings.brokerName && brokerId === String(role.brokerId)
     return isSame ? { holder, untilMs } : { holder: undefined, untilMs }
   }
-}
-
-/** Called when it has been decided that the broker of this store may use its name. */
-export function forgetRefusal(disk: Disk, rootDir: string): void {
-  const path = pathIn(rootDir)
-  // the backup goes first, as it would be read if only the file were missing
-  for (const each of [`${path}.bak`, path]) if (disk.statSync(each)) disk.unlinkSync(each)
-}
-
-function pathIn(rootDir: string): string {
-  return `${rootDir}/ternmq/name-refused`
 }

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
+import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import { isMemberStore } from '../replica-folder.ts'
 
 interface StartSettings {
@@ -27,7 +28,7 @@ export function ledgerFolders(disk: Disk, rootDir: string): string[] {
 export function refuseLedgerStore(disk: Disk, config: StartSettings, ledgerLog: string | undefined): void {
   const { acceptLostLog, storePathCommitLog, storePathRootDir: rootDir } = config
   // next to TernMQ files, those of DLedger are outdated
-  if (acceptLostLog || disk.statSync(`${rootDir}/ternmq/journal`) || isMemberStore(disk, rootDir)) return
+  if (acceptLostLog || JOURNAL_FOLDER.existsIn(disk, rootDir) || isMemberStore(disk, rootDir)) return
   const isElsewhere = ledgerLog !== undefined && ledgerLog !== '' && hasFiles(disk, ledgerLog)
   const found = isElsewhere ? ledgerLog : ledgerFolders(disk, rootDir)[0]
   if (found === undefined) return

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { readFile } from '../../base/atomic-file.ts'
+import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { MemoryDisk } from '../../base/host/simulated/memory-disk.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
 import { DerivedFiles } from './derived-files.ts'
 import { FrameKind } from './links/frame-link.ts'
@@ -30,6 +32,7 @@ function memberWith(files: Readonly<Record<string, string>>) {
   const derived = new DerivedFiles(
     { disk, log: { debug: ignore, info: ignore, warn: ignore, error: ignore } },
     '/store',
+    new FileCatalogue([new StoreFile('ternmq/timers/', { about: '', toFollowers: true })]),
   )
   return { disk, put, contents, derived }
 }

@@ -1,5 +1,6 @@
 import { readFile } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
+import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Host } from '../../base/host.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
 import { writeAll } from '../../store/files/file-sequence.ts'
@@ -8,11 +9,9 @@ import { FrameKind } from './links/frame-link.ts'
 import type { Peer } from './links/peer.ts'
 import { ticksOf } from './timing.ts'
 
-/** Folders of the store with files that never change, and at most one that does and names the others. */
-const FOLDERS = ['ternmq/timers', 'ternmq/dedup']
+/** The only file of a folder that may change. It names the others. */
 const INDEX_NAME = 'snapshot'
 
-const PATH = new RegExp(`^(${FOLDERS.join('|')})/[\\w-]+$`)
 const PART_SUFFIX = '.part'
 const PART_BYTES = 256 * 1024
 
@@ -29,13 +28,14 @@ interface Listed {
 }
 
 /**
- * Copies the leader's index of timers and its deduplication keys to a follower. They are derived from
+ * Copies the leader's folders with `toFollowers`, such as the index of timers, to a follower. They are derived from
  * committed messages, so they need no consensus, and any older state is right. They save a new leader from
  * reading hours of its log before it can serve.
  */
 export class DerivedFiles {
   readonly #host: Pick<Host, 'disk' | 'log'>
   readonly #rootDir: string
+  readonly #folders: readonly string[]
   /** The leader whose files this store has, and their sizes. Another one has other files of the same names. */
   #term = 0
   #copied = new Map<string, string>()
@@ -45,9 +45,10 @@ export class DerivedFiles {
   #number = 0
   #onResponse: ((content: Buffer | undefined) => void) | undefined
 
-  constructor(host: Pick<Host, 'disk' | 'log'>, rootDir: string) {
+  constructor(host: Pick<Host, 'disk' | 'log'>, rootDir: string, files: FileCatalogue) {
     this.#host = host
     this.#rootDir = rootDir
+    this.#folders = files.toFollowers
   }
 
   /** @param leader undefined unless another member serves */
@@ -87,11 +88,11 @@ export class DerivedFiles {
 
   #list(): Listed[] {
     const { disk } = this.#host
-    return FOLDERS.flatMap((folder) => {
+    return this.#folders.flatMap((folder) => {
       const index = `${folder}/${INDEX_NAME}`
       const text = readFile(disk, this.#full(index))?.toString('latin1')
       const paths = disk.listSync(this.#full(folder)).map((name) => `${folder}/${name}`)
-      const others = paths.filter((path) => PATH.test(path) && path !== index)
+      const others = paths.filter((path) => this.#isDerived(path) && path !== index)
       const listed = others.map((path) => ({
         path,
         bytes: disk.statSync(this.#full(path))?.sizeBytes ?? 0,
@@ -103,7 +104,7 @@ export class DerivedFiles {
 
   async #read(path: string, from: number): Promise<Buffer> {
     if (path === '') return Buffer.from(JSON.stringify({ files: this.#list() }))
-    if (!PATH.test(path)) throw new MqError('notFound', 'this is no derived file')
+    if (!this.#isDerived(path)) throw new MqError('notFound', 'this is no derived file')
     const file = this.#host.disk.openSync(this.#full(path), 'read')
     try {
       const bytes = Buffer.allocUnsafe(Math.min(PART_BYTES, Math.max(file.sizeSync() - from, 0)))
@@ -123,7 +124,7 @@ export class DerivedFiles {
         bytes: each.integer('bytes'),
         text: each.text('text'),
       }))
-      const listed = all.filter(({ path }) => PATH.test(path))
+      const listed = all.filter(({ path }) => this.#isDerived(path))
       const missing = listed.filter(
         (each) => term !== this.#term || this.#copied.get(each.path) !== versionOf(each),
       )
@@ -163,7 +164,7 @@ export class DerivedFiles {
   #install(listed: readonly Listed[], missing: readonly Listed[], term: number): void {
     const isNewLeader = term !== this.#term
     this.#term = 0
-    for (const folder of FOLDERS) {
+    for (const folder of this.#folders) {
       if (isNewLeader) this.#delete(folder, (name) => name === INDEX_NAME || name === `${INDEX_NAME}.bak`)
       for (const each of missing) if (folderOf(each.path) === folder) this.#putInPlace(each, isNewLeader)
       this.#delete(folder, (name) => listed.every(({ path }) => path !== `${folder}/${name}`))
@@ -194,6 +195,10 @@ export class DerivedFiles {
       }
       leader.send(FrameKind.READ_FILE, [encodeOffsets(++this.#number, from), Buffer.from(path)])
     })
+  }
+
+  #isDerived(path: string): boolean {
+    return this.#folders.includes(folderOf(path)) && /\/[\w-]+$/.test(path)
   }
 
   #full(path: string): string {

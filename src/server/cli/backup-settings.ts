@@ -2,13 +2,16 @@ import type { BackupSettings } from '../../backup/backup-settings.ts'
 import type { Host } from '../../base/host.ts'
 import { storeSettingsOf } from '../config/broker-config.ts'
 import type { Config } from '../config/settings.ts'
+import { protocols } from '../protocols.ts'
 import { withStoreOf } from '../system/broker-plans.ts'
+import { catalogueOf } from '../system/catalogue.ts'
 
 export function backupSettingsOf({ disk, memoryBytes }: Host, config: Config): BackupSettings {
   const { aclEnable, kvConfigPath, plainAclFile, storePathCommitLog, storePathRootDir } = config
   return {
     storePathRootDir,
     storePathCommitLog,
+    files: catalogueOf(protocols),
     get namedFiles() {
       return {
         plainAclFile: aclEnable ? plainAclFile : '',

@@ -1,6 +1,7 @@
 import { replaceFileSync } from '../../base/atomic-file.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
+import { GIT_IGNORE_FILE } from '../config/server-files.ts'
 
 /**
  * Keeps `git add .` from adding a store that a start creates in a project, with its log of 1 GiB. A folder
@@ -12,7 +13,7 @@ export function prepareGitIgnore({ disk, log }: Host, rootDir: string): () => vo
   if (process.send || disk.statSync(rootDir)) return () => undefined
   return () => {
     try {
-      if (disk.statSync(rootDir)) replaceFileSync(disk, `${rootDir}/.gitignore`, Buffer.from('*\n'))
+      if (disk.statSync(rootDir)) replaceFileSync(disk, GIT_IGNORE_FILE.pathIn(rootDir), Buffer.from('*\n'))
     } catch (error) {
       log.debug({ error: messageOf(error) }, 'could not write .gitignore into the store')
     }

@@ -1,5 +1,7 @@
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import { QUEUES_FOLDER } from '../../store/files/store-layout.ts'
+import { ASIDE_FOLDER } from '../config/server-files.ts'
 
 /** Names of the folders of topics, of the folders of queues, and of the files in them. */
 const LEVELS = [/^[%|!a-zA-Z0-9_~-]+$/, /^\d+$/, /^\d{20}$/]
@@ -10,7 +12,7 @@ const LEVELS = [/^[%|!a-zA-Z0-9_~-]+$/, /^\d+$/, /^\d{20}$/]
  * cannot be read stay where they are.
  */
 export function moveMisplaced({ disk, log }: Pick<Host, 'disk' | 'log'>, storeDir: string): void {
-  const asideDir = `${storeDir}/ternmq/aside`
+  const asideDir = ASIDE_FOLDER.pathIn(storeDir)
   const check = (dir: string, level: number): void => {
     for (const name of namesIn(disk, dir).filter((each) => LEVELS[level]?.test(each))) {
       const path = `${dir}/${name}`
@@ -24,7 +26,7 @@ export function moveMisplaced({ disk, log }: Pick<Host, 'disk' | 'log'>, storeDi
       } else if (isFolder) check(path, level + 1)
     }
   }
-  check(`${storeDir}/consumequeue`, 0)
+  check(QUEUES_FOLDER.pathIn(storeDir), 0)
 }
 
 /** Empty if the disk cannot read the folder: the start reads it too, and reports the error. */

@@ -2,6 +2,7 @@ import type { SetAsideMessage } from '../../admin/store-tool.ts'
 import { WornDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File, Host } from '../../base/host.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
+import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
 import { passAll } from '../../store/commit-log/log-gap.ts'
 import { LogWalk } from '../../store/commit-log/log-walk.ts'
 import type { LogBytes } from '../../store/commit-log/whole-records.ts'
@@ -19,7 +20,7 @@ export function* setAsideMessages(
   { disk, log }: Pick<Host, 'disk' | 'log'>,
   storeDir: string,
 ): Generator<SetAsideMessage> {
-  const dir = `${storeDir}/ternmq/cut`
+  const dir = CUT_FOLDER.pathIn(storeDir)
   if (!disk.statSync(dir)) return
   const worn = new WornDisk(disk, log)
   for (const name of disk.listSync(dir).filter((each) => /^\d{20}-\d+$/.test(each))) {

@@ -8,13 +8,13 @@ import { Turn } from '../../base/turn.ts'
 import { decodeMessage } from '../../protocol/message/message-codec.ts'
 import { LedgerConversion, ledgerLogOf } from '../../replication/dledger/ledger-conversion.ts'
 import { ledgerFolders } from '../../replication/dledger/ledger-store.ts'
-import { isMemberStore, raftFolder } from '../../replication/replica-folder.ts'
+import { isMemberStore, RAFT_FOLDER } from '../../replication/replica-folder.ts'
 import { copyAccounts } from '../../security/foreign-accounts.ts'
 import { DELAY_LEVELS_DEFAULT, DelayLevels, withDelays } from '../../store/consume-queue/delay-levels.ts'
 import { UnreadableQueueError } from '../../store/consume-queue/unreadable-queues.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { MessageStore } from '../../store/message-store.ts'
-import { notedLogFolders } from '../../store/recovery/log-folders.ts'
+import { LOG_FOLDERS_FILE } from '../../store/recovery/log-folders.ts'
 import type { RecoveryReport } from '../../store/recovery/recovery.ts'
 import { type StoreInspection, StoreInspector } from '../../store/store-inspector.ts'
 import { allLogDirs, type LogPlace, type StoreSettings } from '../../store/store-settings.ts'
@@ -135,7 +135,7 @@ function notAStore(disk: Disk, dir: string, logDirs: readonly string[]): MqError
       'storeUnreadable',
       `${dir} has the DLedger format: copy it first with ternmq store convert ${dir} ${dir}-ternmq`,
     )
-  const noted = notedLogFolders(disk, dir).map((folder) => folder.dir)
+  const noted = (LOG_FOLDERS_FILE.in(disk, dir).read() ?? []).map((folder) => folder.dir)
   const what =
     noted.length > 0
       ? `add --store-path-commit-log ${noted.join(',')}, where its broker had the log`
@@ -157,7 +157,7 @@ function refuseMember(disk: Disk, dir: string): void {
     'notSupported',
     `${dir} is the store of a member of a Raft group, and the end of its log may not be committed. Nothing was changed. ` +
       `If the other members are intact, empty ${dir} and start this member: it copies the group again. ` +
-      `To leave the group and continue as a single broker, delete ${raftFolder(dir)}, and run this command again`,
+      `To leave the group and continue as a single broker, delete ${RAFT_FOLDER.pathIn(dir)}, and run this command again`,
   )
 }
 

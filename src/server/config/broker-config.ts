@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { BrokerSettings } from '../../broker/broker-settings.ts'
 import type { Advertised } from '../../cluster/process-parts.ts'
+import { LOG_FOLDER } from '../../store/files/store-layout.ts'
 import type { LogPlace, StoreSettings } from '../../store/store-settings.ts'
 import type { LiveConfig } from './live-config.ts'
 import { fileSharesOf } from './open-files.ts'
@@ -207,7 +208,9 @@ type LogSettings = Pick<
 export function logPlaceOf(config: LogSettings): LogPlace {
   const readOnly = foldersOf(config, config.readOnlyCommitLogStorePaths)
   const { storePathCommitLog, storePathRootDir } = config
-  const given = storePathCommitLog ? foldersOf(config, storePathCommitLog) : [`${storePathRootDir}/commitlog`]
+  const given = storePathCommitLog
+    ? foldersOf(config, storePathCommitLog)
+    : [LOG_FOLDER.pathIn(storePathRootDir)]
   const writable = given.filter((dir) => !readOnly.includes(dir))
   const [commitLogDir] = writable
   if (commitLogDir === undefined)

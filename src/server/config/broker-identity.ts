@@ -1,9 +1,11 @@
-import { readFile, readNewest, replaceFileSync } from '../../base/atomic-file.ts'
+import { readFile } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import { BROKER_NAME_FILE } from '../../broker/broker-name.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { replicaFolder, replicasIn } from '../../replication/replica-folder.ts'
+import { JOURNAL_FOLDER } from '../../store/files/store-layout.ts'
 import type { SettingSource } from './config.ts'
 import { type Config, settings } from './settings.ts'
 
@@ -97,7 +99,7 @@ export function noteBrokerName(
   rootDir: string,
   brokerName: string,
 ): void {
-  const before = readNewest(disk, pathIn(rootDir), nameOf)?.value
+  const before = BROKER_NAME_FILE.in(disk, rootDir).read()
   if (before === brokerName) return
   if (before !== undefined) {
     log.warn(
@@ -107,7 +109,7 @@ export function noteBrokerName(
     )
   }
   disk.mkdirSync(`${rootDir}/ternmq`)
-  replaceFileSync(disk, pathIn(rootDir), Buffer.from(`${brokerName}\n`))
+  BROKER_NAME_FILE.in(disk, rootDir).writeSync(brokerName)
 }
 
 /** The name in a store, or in those of the members of `--replicas` in this folder. */
@@ -118,10 +120,10 @@ function nameInGroup(disk: Disk, dir: string): string | undefined {
 
 /** The name that is written in a store. Undefined for a new store. */
 function nameInStore(disk: Disk, rootDir: string): string | undefined {
-  const noted = readNewest(disk, pathIn(rootDir), nameOf)?.value
+  const noted = BROKER_NAME_FILE.in(disk, rootDir).read()
   if (noted !== undefined) return noted
   // the first TernMQ versions wrote no name, and the default was broker-a
-  if (disk.statSync(`${rootDir}/ternmq/journal`)) return settings.brokerName.fallback
+  if (JOURNAL_FOLDER.existsIn(disk, rootDir)) return settings.brokerName.fallback
   return undefined
 }
 
@@ -131,13 +133,4 @@ function nameInStore(disk: Disk, rootDir: string): string | undefined {
  */
 function isOfRocketmq(disk: Disk, rootDir: string, hostName: string): boolean {
   return readFile(disk, `${rootDir}/config/topics.json`)?.includes(`"${hostName}"`) ?? false
-}
-
-/** @throws Error when it is not a valid name */
-function nameOf(content: Buffer): string {
-  return settings.brokerName.parse('the name of the broker', content.toString().trim())
-}
-
-function pathIn(rootDir: string): string {
-  return `${rootDir}/ternmq/broker-name`
 }

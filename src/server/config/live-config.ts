@@ -1,4 +1,3 @@
-import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Clock, Disk } from '../../base/host.ts'
 import type { Role } from '../../cluster/cluster-config.ts'
@@ -15,6 +14,7 @@ import {
 import { protocols } from '../protocols.ts'
 import type { SettingSource } from './config.ts'
 import { refuseForeign, refuseMisspelt } from './foreign-settings.ts'
+import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, namesOf, type SettingName, settingOf, settingsWith } from './settings.ts'
 import type { BrokerRole } from './stored-role.ts'
 
@@ -201,11 +201,7 @@ export class LiveConfig {
     unused: UnusedSettings,
     parsed: ReadonlyMap<SettingName, unknown>,
   ): void {
-    replaceFileSync(
-      this.#disk,
-      this.#path,
-      Buffer.from(`${JSON.stringify(storedSettings(changed, unused), undefined, 2)}\n`),
-    )
+    SETTINGS_FILE.at(this.#disk, this.#path).writeSync(storedSettings(changed, unused))
     this.#changed = changed
     this.#unused = unused
     const values: Partial<Record<SettingName, unknown>> = this.values
@@ -222,8 +218,7 @@ export function readDynamicSettings(
   path: string,
   table?: SettingTable,
 ): { changed: Record<string, string>; unused: UnusedSettings } {
-  const found = readNewest(disk, path, (content): unknown => JSON.parse(content.toString()))
-  const content: object = Object(found?.value)
+  const content: object = Object(SETTINGS_FILE.at(disk, path).read())
   return { changed: dynamicOf(content, table), unused: unusedIn(content) }
 }
 

@@ -12,8 +12,9 @@ import { areSeveralLogFolders, formerNullFolders, isOneLogFolder } from './forme
 import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { checkPorts, portDefaultsOf } from './ports.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
-import { readSettingsFile, type SettingsFile } from './settings-file.ts'
+import { SETTINGS_FILE } from './server-files.ts'
 import { type Config, isSettingName, settingsWith } from './settings.ts'
+import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
 
 /** Settings and options of the command line. */
@@ -74,7 +75,7 @@ export async function loadConfig(host: Host, line: CommandLine): Promise<LiveCon
   const rootDir = readSetting('storePathRootDir', given).value
   // files there may have the format of a newer version
   checkStoreFormat(host, rootDir)
-  const path = `${rootDir}/config/dynamic.json`
+  const path = SETTINGS_FILE.pathIn(rootDir)
   const { changed: runTime, unused } = readDynamicSettings(disk, path, table)
   const paths = { ...given.paths, 'run time': path }
   const { config, sources } = readConfig({ ...given, runTime, paths }, host.log)

@@ -1,7 +1,18 @@
 import { alertSettings } from '../../alerts/alert-settings.ts'
 import { MqError } from '../../base/errors.ts'
-import { addresses, dynamic, flag, integer, path, secret, type Setting, text, word } from '../../base/setting.ts'
+import {
+  addresses,
+  dynamic,
+  flag,
+  integer,
+  path,
+  type Setting,
+  secret,
+  text,
+  word,
+} from '../../base/setting.ts'
 import { HOST } from '../../base/written/address.ts'
+import { BROKER_NAME_RULE } from '../../broker/broker-name.ts'
 import { parseColdLimits } from '../../broker/quotas/cold-limits.ts'
 import { parseQuotaRules } from '../../broker/quotas/quota-rules.ts'
 import type { Protocol, SettingTable } from '../../gateways/contract/protocol.ts'
@@ -21,12 +32,7 @@ const name = {
   pattern: /^[%|a-zA-Z0-9_.-]{1,127}$/,
   expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . -',
 }
-/** Consumers can choose brokers by the part of their names before an @. */
-const brokerName = {
-  pattern: /^[%|@a-zA-Z0-9_.-]{1,127}$/,
-  expected: '1 to 127 characters of a-z A-Z 0-9 % | _ . - @',
-}
-const optionalName = { ...brokerName, pattern: /^[%|@a-zA-Z0-9_.-]{0,127}$/ }
+const optionalName = { ...BROKER_NAME_RULE, pattern: /^[%|@a-zA-Z0-9_.-]{0,127}$/ }
 const member = { pattern: /^([a-zA-Z]\d{1,5})?$/, expected: 'a letter and a number, such as n0' }
 const members = { pattern: /^(\s*[a-zA-Z]\d{1,5}\s*(;|$))*\s*$/, expected: 'names such as n0, joined by ";"' }
 const peers = {
@@ -62,7 +68,7 @@ export const settings = {
   brokerName: text(
     'broker-a',
     'name of the broker, kept by its store. In a new store, ternmq broker uses the host name',
-    brokerName,
+    BROKER_NAME_RULE,
   ),
   brokerRole: word(
     'ASYNC_MASTER',

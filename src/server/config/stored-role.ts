@@ -1,6 +1,7 @@
-import { readNewest } from '../../base/atomic-file.ts'
+import { dirname } from 'node:path'
 import type { Disk, Logger } from '../../base/host.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
+import { jsonLine } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import type { Role } from '../../cluster/cluster-config.ts'
 import { isShardFolder } from '../../cluster/shard-folder.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
@@ -13,6 +14,11 @@ interface StoredRole {
   /** Wall clock time of the change, in ms since 1970. */
   readonly changedMs: number
 }
+
+export const ROLE_FILE = new StateFile<StoredRole>('ternmq/role.json', {
+  about: 'role that an operator gave to the running broker',
+  codec: { encode: jsonLine, decode },
+})
 
 /**
  * The role of a broker from its settings, or from a change at run time (`ternmq broker promote`).
@@ -27,16 +33,16 @@ export class BrokerRole {
   /** The role of the settings. */
   readonly #given: Role
   #disk: Disk
-  readonly #path: string
+  readonly #rootDir: string
   #isOutdated = false
 
   /** @throws MqError storeUnreadable */
   constructor(disk: Disk, rootDir: string, { brokerId, brokerRole }: Role, log: Logger) {
     const given = { brokerRole, brokerId }
     this.#disk = disk
-    this.#path = `${rootDir}/ternmq/role.json`
+    this.#rootDir = rootDir
     this.#given = given
-    const stored = readNewest(disk, this.#path, decode)?.value
+    const stored = ROLE_FILE.in(disk, rootDir).read()
     this.#isOutdated = stored !== undefined && !isSame(stored.insteadOf, given)
     this.#present = stored && !this.#isOutdated ? stored.role : given
     // an operator has followed the advice below
@@ -55,7 +61,7 @@ export class BrokerRole {
       log.warn(
         { ...stored.role, settings: given },
         `brokerRole is ${stored.role.brokerRole} since ternmq broker promote on ${changed}, although the settings still say ${given.brokerRole}. ` +
-          `${advice}. To return to the settings unchanged, delete ${this.#path} and restart`,
+          `${advice}. To return to the settings unchanged, delete ${ROLE_FILE.pathIn(rootDir)} and restart`,
       )
     }
   }
@@ -86,17 +92,15 @@ export class BrokerRole {
     if (isMaster || isSame(role, this.#given)) this.#forget()
     else {
       const stored: StoredRole = { role, insteadOf: this.#given, changedMs: nowMs }
-      this.#disk.mkdirSync(this.#path.slice(0, this.#path.lastIndexOf('/')))
-      replaceAloneSync(this.#disk, this.#path, Buffer.from(`${JSON.stringify(stored)}\n`))
+      this.#disk.mkdirSync(dirname(ROLE_FILE.pathIn(this.#rootDir)))
+      ROLE_FILE.in(this.#disk, this.#rootDir).writeAloneSync(stored)
     }
     this.#present = role
   }
 
-  /** The backup goes first, as a start would read it if only the file were missing. */
   #forget(): void {
-    for (const path of [`${this.#path}.bak`, this.#path])
-      if (this.#disk.statSync(path)) this.#disk.unlinkSync(path)
-    const dir = this.#path.slice(0, this.#path.lastIndexOf('/'))
+    ROLE_FILE.deleteIn(this.#disk, this.#rootDir)
+    const dir = dirname(ROLE_FILE.pathIn(this.#rootDir))
     if (this.#disk.statSync(dir)) this.#disk.syncDirSync(dir)
   }
 }

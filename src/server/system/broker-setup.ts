@@ -6,6 +6,7 @@ import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broke
 import { noteBrokerName } from '../config/broker-identity.ts'
 import { listenFor } from '../config/listening.ts'
 import type { LiveConfig } from '../config/live-config.ts'
+import { catalogueOf } from './catalogue.ts'
 
 interface Parts {
   readonly host: Host
@@ -22,6 +23,7 @@ export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }
   const history = { wasAccepted: false }
   return {
     features: config.protocols.flatMap(({ features = [] }) => features),
+    files: catalogueOf(config.protocols),
     advertised: (port) => advertisedOf(host, values, port),
     storeSettings: () => storeSettingsOf(values, { memoryBytes: host.memoryBytes, processId }),
     brokerSettings: (advertised) => brokerSettingsOf(values, advertised),

@@ -1,7 +1,8 @@
 import type { Host } from '../../base/host.ts'
 import type { Turn } from '../../base/turn.ts'
-import { AuditLog } from '../../broker/audit/audit-log.ts'
+import { AUDIT_FOLDER, AuditLog } from '../../broker/audit/audit-log.ts'
 import { LeaderHistory } from '../../broker/audit/leader-history.ts'
+import { NAMESRV_AUDIT_FOLDER } from '../config/server-files.ts'
 import type { Config } from '../config/settings.ts'
 
 /**
@@ -15,9 +16,14 @@ export class Histories {
   readonly leaders: LeaderHistory
 
   constructor(host: Host, turn: Turn, { auditLogBytesMax: bytesMax, storePathRootDir }: Config) {
-    const dir = `${storePathRootDir}/ternmq/audit`
+    const dir = AUDIT_FOLDER.pathIn(storePathRootDir)
     this.brokerAudit = new AuditLog({ host, turn, bytesMax, dir })
-    this.namesrvAudit = new AuditLog({ host, turn, bytesMax, dir: `${storePathRootDir}/namesrv/audit` })
+    this.namesrvAudit = new AuditLog({
+      host,
+      turn,
+      bytesMax,
+      dir: NAMESRV_AUDIT_FOLDER.pathIn(storePathRootDir),
+    })
     this.leaders = new LeaderHistory({ host, turn, dir })
   }
 

@@ -2,7 +2,8 @@ import { AccessControl } from '../../access/access-control.ts'
 import type { Host } from '../../base/host.ts'
 import { Sources } from '../../gateways/rocketmq/guard/sources.ts'
 import { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
-import { NameServer } from '../../nameserver/name-server.ts'
+import { KV_FILE } from '../../nameserver/kv-config.ts'
+import { NAMESRV_SETTINGS_FILE, NameServer } from '../../nameserver/name-server.ts'
 import { namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { OWN_USERS_SETTING } from '../../protocol/body/cluster-info.ts'
 import { type Config, settingNames, settingOf } from '../config/settings.ts'
@@ -29,7 +30,7 @@ export function makeNamesrvGateway({
     hasOwnBrokers,
     directPort: namesrvDirectPort,
     kvConfigPath: kvConfigPathOf(host, config.values),
-    settingsPath: `${config.values.storePathRootDir}/namesrv/dynamic.json`,
+    settingsPath: NAMESRV_SETTINGS_FILE.pathIn(config.values.storePathRootDir),
     settings: namesrvValuesOf(config.otherKeys),
     mayChangeConfig: mayChangeSettings,
     startOnly: settingNames.filter((name) => !settingOf(name).isDynamic),
@@ -58,7 +59,7 @@ export function makeNamesrvGateway({
 
 /** Keys that the store has already are not left behind. */
 function kvConfigPathOf({ disk, log }: Host, { kvConfigPath, storePathRootDir }: Config): string {
-  const inStore = `${storePathRootDir}/namesrv/kvConfig.json`
+  const inStore = KV_FILE.pathIn(storePathRootDir)
   if (kvConfigPath === '') return inStore
   if (disk.statSync(kvConfigPath) || !disk.statSync(inStore)) return kvConfigPath
   log.warn(

@@ -2,6 +2,7 @@ import { dirname } from 'node:path'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
 import { hasFiles } from '../../store/files/file-folders.ts'
+import { LOG_FOLDER, QUEUES_FOLDER } from '../../store/files/store-layout.ts'
 import type { SettingSource } from '../config/config.ts'
 import type { Config } from '../config/settings.ts'
 import { shardCount } from './broker-plans.ts'
@@ -65,7 +66,8 @@ export function checkForLogAtHome(disk: Disk, config: Config, homeDir: string): 
   const home = `${homeDir}/store/commitlog`
   if (storePathCommitLog !== '' || acceptLostLog) return
   if (!isReadable(disk, homeDir) || !hasFiles(disk, home)) return
-  if (hasFiles(disk, `${rootDir}/commitlog`) || disk.listSync(`${rootDir}/consumequeue`).length === 0) return
+  if (hasFiles(disk, LOG_FOLDER.pathIn(rootDir)) || disk.listSync(QUEUES_FOLDER.pathIn(rootDir)).length === 0)
+    return
   throw new MqError(
     'badSetting',
     `${rootDir} has queues, but no log. Without storePathCommitLog, RocketMQ up to 4.9.3 stores the log in ${home}, which exists. ` +

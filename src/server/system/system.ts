@@ -19,6 +19,7 @@ import type { NamesrvGateway } from '../../gateways/rocketmq/namesrv-gateway.ts'
 import { DirectAddresses, type HomeBroker } from '../../remoting/direct-addresses.ts'
 import { Auth } from '../../security/auth.ts'
 import { securedNet } from '../../security/secured-net.ts'
+import { AUTH_FOLDER, NAMESRV_AUTH_FOLDER } from '../../security/security-files.ts'
 import { TlsFiles } from '../../security/tls-files.ts'
 import { startReserveOf } from '../../store/retention/reserve-file.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
@@ -301,7 +302,7 @@ export class System {
   async #openAuth(): Promise<Auth> {
     const { host, config, hasBroker } = this.#options
     const rootDir = config.values.storePathRootDir
-    const dir = hasBroker ? `${rootDir}/auth` : `${rootDir}/namesrv/auth`
+    const dir = hasBroker ? AUTH_FOLDER.pathIn(rootDir) : NAMESRV_AUTH_FOLDER.pathIn(rootDir)
     this.#auth = await Auth.open(host, this.#turn, config.values, dir)
     return this.#auth
   }

@@ -1,4 +1,5 @@
 import type { Clock, Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { type FileSequence, offsetName, writeAll } from '../files/file-sequence.ts'
 import { passAll } from './log-gap.ts'
 import { LogWalk } from './log-walk.ts'
@@ -26,6 +27,11 @@ export interface CutReport {
   /** Path of the copy. */
   readonly copiedTo: string
 }
+
+export const CUT_FOLDER = new StoreFile('ternmq/cut/', {
+  about: 'copies of bytes that were removed from the log',
+  backup: 'restoredFirst',
+})
 
 /**
  * Copies what the log's files have after its end, and reports what it was, so that nothing is lost

@@ -1,9 +1,17 @@
-import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { putInt32 } from '../../protocol/bytes/big-endian.ts'
 import { BLANK_BYTES, RecordMagic } from '../../protocol/message/record-draft.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
+
+export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
+  about: 'log files that an operator has accepted as lost',
+  backup: 'restoredFirst',
+  removedBy: 'logReset',
+  codec: { encode: (starts) => Buffer.from(starts.join('\n')), decode },
+})
 
 /**
  * Lost files of the log that an operator has accepted as lost (`acceptHole`; R17). Each is replaced
@@ -12,15 +20,13 @@ import { type FileSequence, writeAll } from '../files/file-sequence.ts'
  * served.
  */
 export class LogHoles {
-  readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<readonly number[]>
   readonly #log: Logger
   readonly #files: FileSequence
   #starts: readonly number[] = []
 
-  constructor(parts: { disk: Disk; path: string; log: Logger; files: FileSequence }) {
-    this.#disk = parts.disk
-    this.#path = parts.path
+  constructor(parts: { disk: Disk; rootDir: string; log: Logger; files: FileSequence }) {
+    this.#file = HOLES_FILE.in(parts.disk, parts.rootDir)
     this.#log = parts.log
     this.#files = parts.files
   }
@@ -58,7 +64,7 @@ export class LogHoles {
    * @throws MqError storeUnreadable
    */
   load(repairsFrom: number | undefined, accepts: boolean): void {
-    this.#starts = readNewest(this.#disk, this.#path, decode)?.value ?? []
+    this.#starts = this.#file.read() ?? []
     this.#files.load(repairsFrom, {
       has: (start) => this.#starts.includes(start),
       accepts: (start) => accepts && this.#accept(start),
@@ -83,7 +89,7 @@ export class LogHoles {
 
   #save(starts: readonly number[]): void {
     this.#starts = starts
-    replaceFileSync(this.#disk, this.#path, Buffer.from(starts.join('\n')))
+    this.#file.writeSync(starts)
   }
 
   /** Whether the lost file was restored. */

@@ -1,6 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { writeAll } from '../files/file-sequence.ts'
+
+export const SYNC_FAILED_FILE = new StoreFile('ternmq/sync-failed', {
+  about: 'present after a [failed sync](../decisions/0020-after-a-failed-datasync-the-log-is-cut-first.md)',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
 
 /**
  * File that marks a failed datasync whose data was not written again yet. Needed if the process

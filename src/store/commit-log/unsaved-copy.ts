@@ -1,5 +1,7 @@
+import { dirname } from 'node:path'
 import { errnoOf } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { type FileSequence, writeAll } from '../files/file-sequence.ts'
@@ -17,6 +19,13 @@ export interface LogPart {
   readonly bytes: Buffer
 }
 
+export const UNSAVED_FILE = new StoreFile('ternmq/unsaved', {
+  about:
+    'copy of the end of the log after a [failed sync](../decisions/0020-after-a-failed-datasync-the-log-is-cut-first.md)',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
+
 /**
  * Copy of the end of the log, in `<store>/ternmq/unsaved`, made after a failed datasync. The copy
  * is durable before the log's own files are cut and written again. If the process is killed in
@@ -27,12 +36,11 @@ export interface LogPart {
  */
 export class UnsavedCopy {
   readonly #disk: Disk
-  readonly #dir: string
+  readonly #path: string
 
-  /** @param dir TernMQ's folder in the store */
-  constructor(disk: Disk, dir: string) {
+  constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
-    this.#dir = dir
+    this.#path = UNSAVED_FILE.pathIn(rootDir)
   }
 
   /**
@@ -81,7 +89,7 @@ export class UnsavedCopy {
   remove(): void {
     const paths = [this.#path, this.#temporaryPath].filter((path) => this.#disk.statSync(path))
     for (const path of paths) this.#disk.unlinkSync(path)
-    if (paths.length > 0) this.#disk.syncDirSync(this.#dir)
+    if (paths.length > 0) this.#disk.syncDirSync(dirname(this.#path))
   }
 
   /**
@@ -158,11 +166,7 @@ export class UnsavedCopy {
 
   #putInPlace(): void {
     this.#disk.renameSync(this.#temporaryPath, this.#path)
-    this.#disk.syncDirSync(this.#dir)
-  }
-
-  get #path(): string {
-    return `${this.#dir}/unsaved`
+    this.#disk.syncDirSync(dirname(this.#path))
   }
 
   get #temporaryPath(): string {

@@ -1,7 +1,8 @@
-import { readNewest, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 
@@ -35,6 +36,13 @@ const QUEUES_PER_STEP = 256
 /** Queues are sorted in parts, by the highest bits of their topic's CRC. */
 const PART_BITS = 10
 
+export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
+  about: 'ends of the queues at the last clean stop, or when the disk lost a page of one',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+  codec: { encode: withCrc, decode: checked },
+})
+
 /**
  * Ends of all queues at the last clean stop, or when the disk lost a page of one. If the disk replaces entries with zeros, the queue
  * seems to end earlier; this file shows that there were more, and where their records are in the
@@ -47,15 +55,13 @@ const PART_BITS = 10
  * is protected.
  */
 export class QueueEnds {
-  readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<Buffer>
   #rows: Buffer = Buffer.alloc(0)
   /** Rows in the file. */
   #savedRows = this.#rows
 
   constructor(disk: Disk, path: string) {
-    this.#disk = disk
-    this.#path = path
+    this.#file = QUEUE_ENDS_FILE.at(disk, path)
   }
 
   /**
@@ -65,10 +71,10 @@ export class QueueEnds {
    */
   load(log: Logger, deletedTopics: ReadonlyMap<string, number>): void {
     try {
-      this.#savedRows = readNewest(this.#disk, this.#path, checked)?.value ?? Buffer.alloc(0)
+      this.#savedRows = this.#file.read() ?? Buffer.alloc(0)
     } catch (error) {
       log.warn(
-        { path: this.#path, error: messageOf(error) },
+        { path: this.#file.path, error: messageOf(error) },
         'the saved ends of queues are unreadable; continuing without them',
       )
     }
@@ -122,7 +128,7 @@ export class QueueEnds {
   async save(): Promise<void> {
     const newest = this.#rows
     if (newest.equals(this.#savedRows)) return
-    await replaceFile(this.#disk, this.#path, withCrc(newest))
+    await this.#file.write(newest)
     this.#savedRows = newest
   }
 
@@ -145,7 +151,7 @@ export class QueueEnds {
   #saveSync(log: Logger): void {
     const newest = this.#rows
     try {
-      replaceFileSync(this.#disk, this.#path, withCrc(newest))
+      this.#file.writeSync(newest)
       this.#savedRows = newest
     } catch (error) {
       log.warn({ error: messageOf(error) }, 'could not save the ends of queues')

@@ -1,6 +1,13 @@
 import { messageOf } from '../../base/errors.ts'
 import type { Disk, Logger } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import type { ConsumeQueueTable } from './consume-queue-table.ts'
+
+export const QUEUE_SIZE_FILE = new StoreFile('ternmq/queue-file-size', {
+  about: 'size of the queue files',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
 
 /**
  * Sets the size of new queue files to that of existing ones, even if another is configured:
@@ -14,7 +21,7 @@ export function adoptQueueFileSize(
   setBytes: number,
 ): void {
   const { disk, log, rootDir } = store
-  const path = `${rootDir}/ternmq/queue-file-size`
+  const path = QUEUE_SIZE_FILE.pathIn(rootDir)
   const noted = notedBytes(disk, path)
   if (noted === setBytes) return
   const fileBytes = queues.folders.adoptFileBytes()

@@ -1,9 +1,11 @@
 import { dirname } from 'node:path'
-import { readFile, readNewest, replaceFileSync } from '../../base/atomic-file.ts'
+import { readFile } from '../../base/atomic-file.ts'
 import { isDiskFull, MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { copiedString } from '../../base/own-memory.ts'
+import type { SavedState } from '../../base/saved-state.ts'
 import type { Steps } from '../../base/steps.ts'
+import { StateFile } from '../../base/store-file.ts'
 import type { WorkSlices } from '../../base/work-slices.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import type { ConsumeQueue } from './consume-queue.ts'
@@ -19,15 +21,20 @@ const LINES_PER_STEP = 1024
 /** Minimum size from which on a running broker shortens the file. */
 const BYTES_MIN = 16 * 1024
 
+export const INVENTORY_FILE = new StateFile<Buffer>('ternmq/queues', {
+  about: 'existing queues and deleted topics',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+  codec: { encode: (lines) => lines, decode: (content) => content },
+})
+
 /**
  * Returns the topics that a store has saved as deleted, with the end of its log at that time.
  * Changes nothing.
  */
-export function deletedTopicsIn(disk: Disk, path: string): ReadonlyMap<string, number> {
+export function deletedTopicsIn(disk: Disk, rootDir: string): ReadonlyMap<string, number> {
   const deleted = new Map<string, number>()
-  for (const line of readNewest(disk, path, (content) => content)
-    ?.value.toString()
-    .split('\n') ?? []) {
+  for (const line of INVENTORY_FILE.in(disk, rootDir).read()?.toString().split('\n') ?? []) {
     const [, topic = '', logEnd] = line.split(' ')
     if (logEnd !== undefined) deleted.set(topic, Number(logEnd))
   }
@@ -46,7 +53,7 @@ export class QueueInventory {
   /** Deleted topics whose records can still be in the log, with the end of the log at that time. */
   readonly deletedTopics = new Map<string, number>()
   readonly #disk: Disk
-  readonly #path: string
+  readonly #file: SavedState<Buffer>
   /** Ids of each topic's queues, during the start. */
   #idsByTopic: Map<string, Set<number>> | undefined
   /** Queues found to have no files. */
@@ -62,7 +69,7 @@ export class QueueInventory {
 
   constructor(disk: Disk, path: string) {
     this.#disk = disk
-    this.#path = path
+    this.#file = INVENTORY_FILE.at(disk, path)
   }
 
   /**
@@ -73,7 +80,7 @@ export class QueueInventory {
   *load(queues: ConsumeQueueTable, isCrash: boolean): Steps {
     this.#idsByTopic = new Map()
     this.deletedTopics.clear()
-    const newest = readNewest(this.#disk, this.#path, (content) => content)
+    const newest = this.#file.newest()
     if (!newest) {
       queues.folders.load([])
       for (const topic of queues.folders.topicsOnDisk()) {
@@ -176,23 +183,23 @@ export class QueueInventory {
     this.#unwritten = shorter
     if (tryToWrite(() => this.#writeUnwritten())) return
     // if the long file is still there, further lines need not wait for space
-    if (this.#disk.statSync(this.#path)?.sizeBytes === this.#end && shorter.length < this.#end)
+    if (this.#disk.statSync(this.#file.path)?.sizeBytes === this.#end && shorter.length < this.#end)
       this.#unwritten = undefined
   }
 
   /** @throws the disk's error; MqError storeUnreadable if lines are missing */
   #content(): Buffer {
-    const content = readFile(this.#disk, this.#path)
+    const content = readFile(this.#disk, this.#file.path)
     if (content && content.length >= this.#end) return content
     throw new MqError(
       'storeUnreadable',
-      `${this.#path} has fewer than the ${this.#end} bytes that were written`,
+      `${this.#file.path} has fewer than the ${this.#end} bytes that were written`,
     )
   }
 
   #writeUnwritten(): void {
     if (!this.#unwritten) return
-    replaceFileSync(this.#disk, this.#path, this.#unwritten)
+    this.#file.writeSync(this.#unwritten)
     this.#end = this.#unwritten.length
     this.#shortEnd = this.#end
     this.#hasMore = false
@@ -231,7 +238,7 @@ export class QueueInventory {
     if (this.#hasMore) this.#removeFailedAppend()
     if (lines.length === 0) return
     const bytes = Buffer.from(lines.join(''))
-    const file = this.#disk.openSync(this.#path, 'write')
+    const file = this.#disk.openSync(this.#file.path, 'write')
     try {
       this.#hasMore = true
       writeAll(file, bytes, this.#end)
@@ -250,9 +257,8 @@ export class QueueInventory {
    * @throws the disk's error
    */
   #removeFailedAppend(): void {
-    const content = readFile(this.#disk, this.#path) ?? Buffer.alloc(0)
-    if (!tryToWrite(() => replaceFileSync(this.#disk, this.#path, content.subarray(0, this.#end))))
-      this.#writeInPlace()
+    const content = readFile(this.#disk, this.#file.path) ?? Buffer.alloc(0)
+    if (!tryToWrite(() => this.#file.writeSync(content.subarray(0, this.#end)))) this.#writeInPlace()
     this.#hasMore = false
   }
 
@@ -263,7 +269,7 @@ export class QueueInventory {
    */
   #writeInPlace(): void {
     const lines = this.#content().subarray(0, this.#end)
-    const file = this.#disk.openSync(this.#path, 'write')
+    const file = this.#disk.openSync(this.#file.path, 'write')
     try {
       file.truncateSync(lines.length)
       writeAll(file, lines, 0)
@@ -271,7 +277,7 @@ export class QueueInventory {
     } finally {
       file.closeSync()
     }
-    this.#disk.syncDirSync(dirname(this.#path))
+    this.#disk.syncDirSync(dirname(this.#file.path))
   }
 
   #tryToRemoveFailedAppend(): void {
@@ -287,7 +293,7 @@ export class QueueInventory {
     for (const [topic, offset] of this.deletedTopics) lines.push(`- ${topic} ${offset}\n`)
     for (const [topic, ids] of this.#idsByTopic ?? []) for (const id of ids) lines.push(`${topic} ${id}\n`)
     const content = Buffer.from(lines.join(''))
-    replaceFileSync(this.#disk, this.#path, content)
+    this.#file.writeSync(content)
     this.#end = content.length
   }
 }

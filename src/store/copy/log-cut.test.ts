@@ -1,15 +1,24 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
+import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import { StepRunner } from '../../base/steps.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { Turn } from '../../base/turn.ts'
 import { endOfData } from '../commit-log/cut-tail.ts'
+import { storeFiles } from '../store-files.ts'
 import { imageOf, type Outcome } from '../test-kit/test-crash.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
 import { LogCut } from './log-cut.ts'
 
 const QUEUES = [0, 1, 2]
+
+const FEATURE_FILES = [
+  new StoreFile('ternmq/feature/cache', { about: '', removedBy: 'truncation' }),
+  new StoreFile('ternmq/feature/ends', { about: '', removedBy: 'logReset' }),
+  new StoreFile('ternmq/feature/name', { about: '' }),
+]
 
 async function closed(test: TestStore): Promise<void> {
   const closing = test.store.close()
@@ -36,6 +45,7 @@ async function finish(disk: FaultyDisk): Promise<void> {
       new Turn(host.clock),
       testSettings(),
       new StepRunner(host.clock),
+      new FileCatalogue([...storeFiles, ...FEATURE_FILES]),
     )
     finishing.catch(() => undefined)
     await host.clock.advance(20_000)
@@ -72,6 +82,19 @@ async function opened(disk: FaultyDisk): Promise<TestStore> {
 }
 
 describe('LogCut', () => {
+  it('removes the files of a feature as they are declared, and no unknown file', async () => {
+    const [dir, left] = ['/store/ternmq/feature', new Map<string, string>()]
+    for (const endsAt of ['common', 'nothing'] as const) {
+      const { disk } = await prepared(endsAt)
+      disk.mkdirSync(dir)
+      for (const name of ['cache', 'cache.bak', 'ends', 'name', 'unknown'])
+        disk.openSync(`${dir}/${name}`, 'create').closeSync()
+      await finish(disk)
+      left.set(endsAt, disk.listSync(dir).join())
+    }
+    assert.deepEqual(Object.fromEntries(left), { common: 'ends,name,unknown', nothing: 'name,unknown' })
+  })
+
   it('ends the log and its queues at an offset, and survives a kill or a power loss at any point [sweep]', async () => {
     const { common, disk, end } = await prepared('common')
     let points = 0

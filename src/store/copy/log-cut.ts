@@ -1,24 +1,21 @@
-import { readNewest } from '../../base/atomic-file.ts'
+import { dirname } from 'node:path'
 import { errnoOf, MqError } from '../../base/errors.ts'
+import type { FileCatalogue } from '../../base/file-catalogue.ts'
 import type { Disk, Host } from '../../base/host.ts'
-import { replaceAloneSync } from '../../base/lone-file.ts'
+import { jsonLine } from '../../base/saved-state.ts'
 import type { StepRunner } from '../../base/steps.ts'
+import { StateFile, StoreFile } from '../../base/store-file.ts'
 import type { Turn } from '../../base/turn.ts'
 import { JsonFields } from '../../protocol/json/json-fields.ts'
-import { type CutReport, copyTail } from '../commit-log/cut-tail.ts'
+import { CUT_FOLDER, type CutReport, copyTail } from '../commit-log/cut-tail.ts'
 import { deleteBelow } from '../files/delete-below.ts'
 import { filesIn } from '../files/file-folders.ts'
 import { writeAll } from '../files/file-sequence.ts'
 import { MessageStore } from '../message-store.ts'
+import { ABORT_FILE } from '../recovery/abort-file.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 
 const READ_BYTES = 4 * 1024 * 1024
-
-/** What `ternmq` has about a log, in addition to tables and settings. */
-const ABOUT_LOG = [
-  ...['positions', 'queues', 'queue-ends', 'queue-file-size', 'holes', 'log-folders', 'settled-damage'],
-  ...['unsaved', 'sync-failed', 'epochs.json'],
-]
 
 interface Plan {
   /** Offset at which the log must end; 0 to begin again with an empty one. */
@@ -31,6 +28,16 @@ interface Plan {
   /** End of the master's log. Before this slave has reached it, it lacks messages that it had. */
   readonly completeAt: number
 }
+
+export const TRUNCATION_FILE = new StateFile<Plan>('ternmq/log-cut.json', {
+  about: 'what a rebuild of a replica still has to do',
+  codec: { encode: jsonLine, decode },
+})
+
+export const EXPIRED_FOLDER = new StoreFile('ternmq/expired/', {
+  about: 'old log of a slave that was rebuilt because it was too far behind',
+  backup: 'leftOut',
+})
 
 /**
  * Removes the end of a slave's log, or all of it, so that it can copy its master again. The plan is
@@ -45,11 +52,11 @@ export class LogCut {
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
     this.#rootDir = rootDir
-    this.#plan = readNewest(disk, this.path, decode)?.value
+    this.#plan = TRUNCATION_FILE.in(disk, rootDir).read()
   }
 
   get path(): string {
-    return `${this.#rootDir}/ternmq/log-cut.json`
+    return TRUNCATION_FILE.pathIn(this.#rootDir)
   }
 
   /** Offset up to which this slave must copy its master before it may replace it. */
@@ -75,8 +82,7 @@ export class LogCut {
   /** Called when the slave is complete, or an operator accepts that it is not. */
   forget(): void {
     this.#plan = undefined
-    for (const path of [`${this.path}.bak`, this.path])
-      if (this.#disk.statSync(path)) this.#disk.unlinkSync(path)
+    TRUNCATION_FILE.deleteIn(this.#disk, this.#rootDir)
     this.#disk.syncDirSync(`${this.#rootDir}/ternmq`)
   }
 
@@ -84,18 +90,25 @@ export class LogCut {
    * Carries out the plan, if there is one. The store must be closed.
    * @throws MqError storeUnreadable; the disk's error. The next start tries again
    */
-  async finish(host: Host, turn: Turn, settings: StoreSettings, recovery: StepRunner): Promise<void> {
+  async finish(
+    host: Host,
+    turn: Turn,
+    settings: StoreSettings,
+    recovery: StepRunner,
+    files: FileCatalogue,
+  ): Promise<void> {
     const plan = this.#plan
     if (!plan || plan.isCut) return
-    // the index of timers can have messages that are removed. It is read from the log again
-    this.#empty(`${this.#rootDir}/ternmq/timers`)
-    if (plan.endsAt === 0) this.#beginAgain(host, settings, this.#keptIn(plan))
-    else {
+    this.#remove(files.removedBy('truncation'))
+    if (plan.endsAt === 0) {
+      this.#removeLog(host, settings, this.#keptIn(plan))
+      this.#remove(files.removedBy('logReset'))
+    } else {
       const store = new MessageStore(host, turn, { ...settings, endsAt: plan.endsAt })
       await recovery.run(store.opening())
       await store.close()
       // queues and positions must be durable before the plan is forgotten
-      if (this.#disk.statSync(`${this.#rootDir}/abort`))
+      if (ABORT_FILE.existsIn(this.#disk, this.#rootDir))
         throw new MqError(
           'storeUnreadable',
           'the log was cut, but its queues could not be saved: start again',
@@ -111,12 +124,12 @@ export class LogCut {
   }
 
   get #cutDir(): string {
-    return `${this.#rootDir}/ternmq/cut`
+    return CUT_FOLDER.pathIn(this.#rootDir)
   }
 
   /** Folder for the files of a log whose master has deleted its own. `ternmq store restore` ignores it. */
   get expiredDir(): string {
-    return `${this.#rootDir}/ternmq/expired`
+    return EXPIRED_FOLDER.pathIn(this.#rootDir)
   }
 
   #keptIn({ isExpired, isKept }: Plan): string | undefined {
@@ -124,11 +137,8 @@ export class LogCut {
     return isExpired ? this.expiredDir : undefined
   }
 
-  /**
-   * Removes the log, and everything that was derived from it.
-   * @param keptIn folder that gets the files of the log
-   */
-  #beginAgain({ clock }: Host, settings: StoreSettings, keptIn: string | undefined): void {
+  /** @param keptIn folder that gets the files of the log */
+  #removeLog({ clock }: Host, settings: StoreSettings, keptIn: string | undefined): void {
     const disk = this.#disk
     // an operator can move expired files to the folder of cuts
     if (keptIn) for (const dir of [keptIn, this.#cutDir]) disk.mkdirSync(dir)
@@ -140,11 +150,20 @@ export class LogCut {
       if (keptIn) disk.syncDirSync(keptIn)
       disk.syncDirSync(dir)
     }
-    for (const name of ['consumequeue', 'index']) this.#empty(`${this.#rootDir}/${name}`)
-    const paths = ABOUT_LOG.map((name) => `${this.#rootDir}/ternmq/${name}`)
-    for (const path of paths.flatMap((each) => [`${each}.bak`, each]))
-      if (disk.statSync(path)) disk.unlinkSync(path)
-    disk.syncDirSync(`${this.#rootDir}/ternmq`)
+  }
+
+  /** Empties the folders and deletes the single files, durably. */
+  #remove(files: readonly StoreFile[]): void {
+    const dirs = new Set<string>()
+    for (const file of files) {
+      const path = file.pathIn(this.#rootDir)
+      if (file.isFolder) this.#empty(path)
+      else {
+        file.deleteIn(this.#disk, this.#rootDir)
+        dirs.add(dirname(path))
+      }
+    }
+    for (const dir of dirs) if (this.#disk.statSync(dir)) this.#disk.syncDirSync(dir)
   }
 
   #empty(dir: string): void {
@@ -155,7 +174,7 @@ export class LogCut {
 
   #put(plan: Plan): void {
     this.#plan = plan
-    replaceAloneSync(this.#disk, this.path, Buffer.from(`${JSON.stringify(plan)}\n`))
+    TRUNCATION_FILE.in(this.#disk, this.#rootDir).writeAloneSync(plan)
   }
 }
 

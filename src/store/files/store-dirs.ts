@@ -3,20 +3,20 @@ import { messageOf } from '../../base/errors.ts'
 import type { Disk, Host } from '../../base/host.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
 import { hasFiles } from './file-folders.ts'
+import { INDEX_FOLDER, QUEUES_FOLDER } from './store-layout.ts'
 
 /**
  * Creates the folders of a store and makes their names durable. Without the names, files in the
  * folders would be lost.
- * @param wasCleanStop whether the last process stopped cleanly; existing folders are durable then
+ * @param wasCleanStop whether TernMQ has stopped cleanly here; existing folders are durable then
  * @throws the disk's error
  */
 export function makeStoreDirs({ disk, log }: Host, place: StorePlace, wasCleanStop: boolean): void {
   const { rootDir } = place
   const logDirs = allLogDirs(place)
-  const dirs = [`${rootDir}/ternmq`, `${rootDir}/consumequeue`, `${rootDir}/index`, ...logDirs]
+  const dirs = [`${rootDir}/ternmq`, QUEUES_FOLDER.pathIn(rootDir), INDEX_FOLDER.pathIn(rootDir), ...logDirs]
   const missing = dirs.filter((dir) => !disk.statSync(dir))
-  const isKnown = disk.statSync(`${rootDir}/ternmq/positions`) !== undefined
-  if (missing.length === 0 && isKnown && wasCleanStop) return
+  if (missing.length === 0 && wasCleanStop) return
   for (const dir of missing) disk.mkdirSync(dir)
   disk.syncDirSync(rootDir)
   for (const dir of new Set([rootDir, ...logDirs].map((each) => dirname(each))))
@@ -35,5 +35,5 @@ export function syncOuterDir({ disk, log }: Pick<Host, 'disk' | 'log'>, dir: str
 /** Whether a store has a log, or queues. */
 export function hasLogOrQueues(disk: Disk, place: StorePlace): boolean {
   const isLogThere = allLogDirs(place).some((dir) => hasFiles(disk, dir))
-  return isLogThere || disk.listSync(`${place.rootDir}/consumequeue`).length > 0
+  return isLogThere || disk.listSync(QUEUES_FOLDER.pathIn(place.rootDir)).length > 0
 }

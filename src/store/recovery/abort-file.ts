@@ -1,5 +1,11 @@
 import { readFile } from '../../base/atomic-file.ts'
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
+
+export const ABORT_FILE = new StoreFile('abort', {
+  about: 'present until a clean stop',
+  backup: 'leftOut',
+})
 
 /**
  * RocketMQ's `abort` file. If it exists at a start, the previous process did not stop cleanly.
@@ -52,6 +58,6 @@ export class AbortFile {
   }
 
   get #path(): string {
-    return `${this.#rootDir}/abort`
+    return ABORT_FILE.pathIn(this.#rootDir)
   }
 }

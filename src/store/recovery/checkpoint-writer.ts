@@ -1,19 +1,20 @@
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
 import { StepRunner, type Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
-import { SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
+import { SYNC_FAILED_FILE, SyncFailureMark } from '../commit-log/sync-failure-mark.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
-import { QueueEnds } from '../consume-queue/queue-ends.ts'
-import { QueueInventory } from '../consume-queue/queue-inventory.ts'
+import { QUEUE_ENDS_FILE, QueueEnds } from '../consume-queue/queue-ends.ts'
+import { INVENTORY_FILE, QueueInventory } from '../consume-queue/queue-inventory.ts'
 import type { IndexPosition, IndexService } from '../index/index-service.ts'
 import type { DiskWatch } from '../retention/disk-watch.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { fittingPositions } from './foreign-log.ts'
-import { type Positions, PositionsFile } from './recovery-positions.ts'
-import { writeCheckpoint } from './rocketmq-checkpoint.ts'
+import { POSITIONS_FILE, type Positions, usablePositions } from './recovery-positions.ts'
+import { CHECKPOINT_FILE, writeCheckpoint } from './rocketmq-checkpoint.ts'
 
 /** How often to check whether a checkpoint is due early. */
 const CHECK_INTERVAL_MS = 1000
@@ -78,7 +79,7 @@ export class CheckpointWriter {
   readonly #pipeline: AppendPipeline
   readonly #watch: DiskWatch
   readonly #settings: StoreSettings
-  readonly #positions: PositionsFile
+  readonly #positions: SavedState<Positions>
   readonly #beforePositions: () => void
   #checkTimer: Timer | undefined
   #checkpointTimer: Timer | undefined
@@ -111,11 +112,11 @@ export class CheckpointWriter {
     this.#watch = parts.watch
     this.#settings = parts.settings
     const { disk, log } = parts.host
-    const ownDir = `${parts.settings.rootDir}/ternmq`
-    this.inventory = new QueueInventory(disk, `${ownDir}/queues`)
-    this.queueEnds = new QueueEnds(disk, `${ownDir}/queue-ends`)
-    this.#positions = new PositionsFile(disk, `${ownDir}/positions`)
-    this.mark = new SyncFailureMark(disk, log, `${ownDir}/sync-failed`)
+    const { rootDir } = parts.settings
+    this.inventory = new QueueInventory(disk, INVENTORY_FILE.pathIn(rootDir))
+    this.queueEnds = new QueueEnds(disk, QUEUE_ENDS_FILE.pathIn(rootDir))
+    this.#positions = POSITIONS_FILE.in(disk, rootDir)
+    this.mark = new SyncFailureMark(disk, log, SYNC_FAILED_FILE.pathIn(rootDir))
   }
 
   /**
@@ -135,7 +136,7 @@ export class CheckpointWriter {
 
   /** The last saved positions; undefined when there are none, or when they are damaged. */
   readPositions(): Positions | undefined {
-    return this.#positions.read(this.#host.log)
+    return usablePositions(this.#positions, this.#host.log)
   }
 
   /** Returns the positions if they belong to this log. */
@@ -164,7 +165,9 @@ export class CheckpointWriter {
 
   /** Saves positions durably and replaces all earlier ones. */
   replacePositions(positions: Positions): void {
-    this.#positions.invalidate(positions)
+    // twice, to replace the `.bak` too
+    this.#positions.writeSync(positions)
+    this.#positions.writeSync(positions)
   }
 
   /**
@@ -397,7 +400,7 @@ export class CheckpointWriter {
   }
 
   #writeRocketMqCheckpoint(storeMs: number): void {
-    writeCheckpoint(this.#host.disk, `${this.#settings.rootDir}/checkpoint`, {
+    writeCheckpoint(this.#host.disk, CHECKPOINT_FILE.pathIn(this.#settings.rootDir), {
       physicMsgTimestamp: storeMs,
       logicsMsgTimestamp: storeMs,
       indexMsgTimestamp: this.#index?.fullEndMs ?? 0,

@@ -4,6 +4,7 @@ import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { CQ_ENTRY_BYTES, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import { filesIn } from '../files/file-folders.ts'
 import type { FileSequence } from '../files/file-sequence.ts'
+import { QUEUES_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
 import { bytesAt } from './lost-log.ts'
 import { fitsLog, mayLackEnd, type Positions } from './recovery-positions.ts'
@@ -37,7 +38,7 @@ export function refuseForeignLog(disk: Disk, place: StorePlace, isKnown: () => b
  */
 function pointsTo(disk: Disk, { rootDir }: StorePlace, files: FileSequence): boolean | undefined {
   let isOther = false
-  for (const dir of someQueues(disk, `${rootDir}/consumequeue`)) {
+  for (const dir of someQueues(disk, QUEUES_FOLDER.pathIn(rootDir))) {
     for (const { index, bytes, physicalOffset } of someEntries(disk, dir)) {
       if (!files.has(physicalOffset) || !files.has(physicalOffset + bytes - 1)) continue
       if (hasRecord(files, { physicalOffset, bytes, queueOffset: index })) return true

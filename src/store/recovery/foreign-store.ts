@@ -2,6 +2,7 @@ import { MqError } from '../../base/errors.ts'
 import type { Disk } from '../../base/host.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { filesIn, hasFiles } from '../files/file-folders.ts'
+import { QUEUES_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 
 /**
@@ -17,7 +18,7 @@ const LEDGER_MAGIC = 1
 const databases = [
   {
     dir: 'consumequeue',
-    isElsewhere: (disk: Disk, rootDir: string) => hasFolders(disk, `${rootDir}/consumequeue`),
+    isElsewhere: (disk: Disk, rootDir: string) => hasFolders(disk, QUEUES_FOLDER.pathIn(rootDir)),
   },
   { dir: 'config/topics', isElsewhere: hasTopicFile },
   { dir: 'config/rdb', isElsewhere: hasTopicFile },

@@ -1,6 +1,7 @@
-import { readNewest, replaceFileSync } from '../../base/atomic-file.ts'
 import type { Disk } from '../../base/host.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { type FileSequence, offsetName } from '../files/file-sequence.ts'
+import { LOG_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StoreSettings } from '../store-settings.ts'
 
 /** Replaces the name of the oldest file for an empty folder. */
@@ -13,21 +14,12 @@ export interface NotedFolder {
   readonly oldest: string | undefined
 }
 
-function pathIn(rootDir: string): string {
-  return `${rootDir}/ternmq/log-folders`
-}
-
-/**
- * Reads `<store>/ternmq/log-folders`. Each line has the name of a folder's oldest file, then the
- * folder. A store without this file has none.
- */
-export function notedLogFolders(disk: Disk, rootDir: string): readonly NotedFolder[] {
-  const lines = readNewest(disk, pathIn(rootDir), (content) => content.toString().split('\n'))?.value ?? []
-  return lines.flatMap((line) => {
-    const [, name, dir] = /^(\S+) (.+)$/.exec(line) ?? []
-    return dir === undefined ? [] : [{ dir, oldest: name === NO_FILE ? undefined : name }]
-  })
-}
+export const LOG_FOLDERS_FILE = new StateFile<readonly NotedFolder[]>('ternmq/log-folders', {
+  about: 'folders of the log at the last start, unless it was always in `commitlog/`',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+  codec: { encode, decode },
+})
 
 /**
  * Saves the folders of the log, unless the log was always in the default folder.
@@ -42,9 +34,22 @@ export function noteLogFolders(disk: Disk, settings: StoreSettings, files: FileS
       if (start >= from) oldest.set(files.dirOf(start), offsetName(start))
     }
   }
-  const former = notedLogFolders(disk, rootDir)
-  if (former.length === 0 && !commitLogDirs && commitLogDir === `${rootDir}/commitlog`) return
-  const text = [...oldest].map(([dir, name]) => `${name} ${dir}`).join('\n')
-  const formerText = former.map(({ dir, oldest: name }) => `${name ?? NO_FILE} ${dir}`).join('\n')
-  if (formerText !== text) replaceFileSync(disk, pathIn(rootDir), Buffer.from(text))
+  const file = LOG_FOLDERS_FILE.in(disk, rootDir)
+  const former = file.read() ?? []
+  if (former.length === 0 && !commitLogDirs && commitLogDir === LOG_FOLDER.pathIn(rootDir)) return
+  const present = [...oldest].map(([dir, name]) => ({ dir, oldest: name }))
+  if (!encode(former).equals(encode(present))) file.writeSync(present)
+}
+
+/** Each line has the name of a folder's oldest file, then the folder. */
+function encode(folders: readonly NotedFolder[]): Buffer {
+  return Buffer.from(folders.map(({ dir, oldest }) => `${oldest ?? NO_FILE} ${dir}`).join('\n'))
+}
+
+function decode(content: Buffer): NotedFolder[] {
+  const lines = content.toString().split('\n')
+  return lines.flatMap((line) => {
+    const [, name, dir] = /^(\S+) (.+)$/.exec(line) ?? []
+    return dir === undefined ? [] : [{ dir, oldest: name === NO_FILE ? undefined : name }]
+  })
 }

@@ -4,8 +4,9 @@ import { highestOf } from '../../base/lists.ts'
 import { int64At } from '../../protocol/bytes/big-endian.ts'
 import { CQ_ENTRY_BYTES, EXPIRED_SIZE, entryAt, FILLER_SIZE } from '../consume-queue/queue-entry.ts'
 import { filesIn } from '../files/file-folders.ts'
+import { INDEX_FOLDER, LOG_FOLDER, QUEUES_FOLDER } from '../files/store-layout.ts'
 import { allLogDirs, type StorePlace } from '../store-settings.ts'
-import { type NotedFolder, notedLogFolders } from './log-folders.ts'
+import { LOG_FOLDERS_FILE, type NotedFolder } from './log-folders.ts'
 
 /**
  * Position of the last message's offset in the header of an index file
@@ -51,19 +52,24 @@ export function findLostLog(
 ): LostLog | undefined {
   const { rootDir } = place
   const logDirs = allLogDirs(place)
-  const known: KnownLog = { rootDir, logDirs, noted: notedLogFolders(disk, rootDir), notedEnd }
+  const known: KnownLog = {
+    rootDir,
+    logDirs,
+    noted: LOG_FOLDERS_FILE.in(disk, rootDir).read() ?? [],
+    notedEnd,
+  }
   const foundEnd = highestOf(logDirs.map((dir) => endOfLog(disk, dir)))
   return foundEnd > 0 ? findLostPart(worn, known, foundEnd) : findWholeLog(worn, known)
 }
 
 function findWholeLog(disk: Disk, { rootDir, logDirs, noted, notedEnd }: KnownLog): LostLog | undefined {
-  const queues = queuesIn(disk, `${rootDir}/consumequeue`)
-  const others = [`${rootDir}/commitlog`, ...noted.map(({ dir }) => dir)]
+  const queues = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir))
+  const others = [LOG_FOLDER.pathIn(rootDir), ...noted.map(({ dir }) => dir)]
   const found = [...new Set(others)]
     .filter((dir) => !logDirs.includes(dir))
     .map((dir) => ({ dir, end: endOfLog(disk, dir) }))
     .filter((each) => each.end > 0)
-  const indexedEnd = indexEnd(disk, `${rootDir}/index`)
+  const indexedEnd = indexEnd(disk, INDEX_FOLDER.pathIn(rootDir))
   const end = Math.max(notedEnd ?? 0, queues.end, indexedEnd, highestOf(found.map((each) => each.end)))
   if (end === 0) return undefined
   const signs = [
@@ -94,7 +100,7 @@ function findLostPart(disk: Disk, known: KnownLog, foundEnd: number): LostLog | 
   }
   if (notedEnd !== undefined && notedEnd <= foundEnd) return undefined
   // if another program has cut the log, no queue points beyond its end either
-  const queuesEnd = queuesIn(disk, `${rootDir}/consumequeue`).end
+  const queuesEnd = queuesIn(disk, QUEUES_FOLDER.pathIn(rootDir)).end
   if (queuesEnd <= foundEnd) return undefined
   const end = Math.max(notedEnd ?? 0, queuesEnd)
   return { sign: `it ended at offset ${end}, and these files end before that`, end, isPart: true }

@@ -1,6 +1,7 @@
-import { readNewest, replaceFile, replaceFileSync } from '../../base/atomic-file.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Disk, Logger } from '../../base/host.ts'
+import type { Logger } from '../../base/host.ts'
+import type { SavedState } from '../../base/saved-state.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { crc32Of } from '../../protocol/bytes/crc32.ts'
 import { endOfWholeBefore, nextWhole, wholeBytesAt } from '../commit-log/whole-records.ts'
@@ -24,45 +25,24 @@ export interface Positions {
 /** Bytes of a record up to and including its physical offset. */
 const HEAD_BYTES = 36
 
-/**
- * File with the saved positions of a store: a line of JSON and its CRC-32. Written after the
- * datasync of the data that it describes. A store without it (from RocketMQ, or an older copy) is
- * scanned.
- */
-export class PositionsFile {
-  readonly #disk: Disk
-  readonly #path: string
+/** A line of JSON and its CRC-32. Written after the datasync of the data that it describes. */
+export const POSITIONS_FILE = new StateFile<Positions>('ternmq/positions', {
+  about: 'up to where log, queues and key index are durable',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+  codec: { encode, decode },
+})
 
-  constructor(disk: Disk, path: string) {
-    this.#disk = disk
-    this.#path = path
-  }
-
-  /** @returns undefined when there are none, or when they are damaged */
-  read(log: Logger): Positions | undefined {
-    try {
-      return readNewest(this.#disk, this.#path, decode)?.value
-    } catch (error) {
-      log.warn(
-        { path: this.#path, error: messageOf(error) },
-        'the saved positions are unreadable; scanning the store',
-      )
-      return undefined
-    }
-  }
-
-  async write(positions: Positions): Promise<void> {
-    await replaceFile(this.#disk, this.#path, encode(positions))
-  }
-
-  writeSync(positions: Positions): void {
-    replaceFileSync(this.#disk, this.#path, encode(positions))
-  }
-
-  /** Replaces the current file and its backup. */
-  invalidate(positions: Positions): void {
-    this.writeSync(positions)
-    this.writeSync(positions)
+/** @returns undefined when there are none, or when they are damaged. A start scans the store then */
+export function usablePositions(file: SavedState<Positions>, log: Logger): Positions | undefined {
+  try {
+    return file.read()
+  } catch (error) {
+    log.warn(
+      { path: file.path, error: messageOf(error) },
+      'the saved positions are unreadable; scanning the store',
+    )
+    return undefined
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { putInt64 } from '../../protocol/bytes/big-endian.ts'
 
 const CHECKPOINT_BYTES = 4096
@@ -12,6 +13,11 @@ export interface CheckpointTimes {
   /** End time of the newest index file that is full. */
   readonly indexMsgTimestamp: number
 }
+
+export const CHECKPOINT_FILE = new StoreFile('checkpoint', {
+  about: 'times of the last sync, for RocketMQ',
+  backup: 'leftOut',
+})
 
 /**
  * Writes RocketMQ's `checkpoint` file, in case a RocketMQ broker opens this store: after a crash,

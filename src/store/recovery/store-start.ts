@@ -2,6 +2,7 @@ import type { Host } from '../../base/host.ts'
 import type { Steps } from '../../base/steps.ts'
 import type { AppendPipeline } from '../append/append-pipeline.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
+import { CUT_FOLDER } from '../commit-log/cut-tail.ts'
 import type { LogHoles } from '../commit-log/log-holes.ts'
 import type { UnsavedCopy } from '../commit-log/unsaved-copy.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
@@ -16,7 +17,7 @@ import type { LogGuard } from './log-guard.ts'
 import type { LostLog } from './lost-log.ts'
 import { type RecoveryReport, recover } from './recovery.ts'
 import type { Positions } from './recovery-positions.ts'
-import { settleDamage } from './settled-damage.ts'
+import { SETTLED_DAMAGE_FILE } from './settled-damage.ts'
 
 interface Parts {
   readonly host: Host
@@ -67,11 +68,13 @@ export class StoreStart {
       mark: checkpointer.mark,
       onMark: this.#parts.onMark,
       copy: this.#parts.unsaved,
-      cutDir: `${rootDir}/ternmq/cut`,
+      cutDir: CUT_FOLDER.pathIn(rootDir),
       isRebuild: settings.isRebuild ?? false,
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
-      settle: (places) => settleDamage(disk, rootDir, places),
+      settle: (places) => {
+        if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).writeSync(places)
+      },
       confirm: (end, last) => {
         pipeline.confirmedEnd = end
         pipeline.confirmedMs = last.storeMs

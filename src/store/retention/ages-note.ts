@@ -1,6 +1,4 @@
-import { readNewest, replaceFile } from '../../base/atomic-file.ts'
-import { messageOf } from '../../base/errors.ts'
-import type { Disk, Logger } from '../../base/host.ts'
+import { StateFile } from '../../base/store-file.ts'
 import { JsonFields, readInteger } from '../../protocol/json/json-fields.ts'
 
 /**
@@ -21,23 +19,13 @@ export interface AgesNote {
   readonly forwardMs: ReadonlyMap<number, number>
 }
 
-/** @returns undefined when there is no readable note: files are kept longer then */
-export function readAgesNote(disk: Disk, rootDir: string, log: Logger): AgesNote | undefined {
-  try {
-    return readNewest(disk, pathIn(rootDir), decode)?.value
-  } catch (error) {
-    log.warn(
-      { error: messageOf(error) },
-      'could not read whether the clock was set; old messages are kept longer',
-    )
-    return undefined
-  }
-}
+export const AGES_FILE = new StateFile<AgesNote>('ternmq/clock', {
+  about: 'state of the clock, for the ages of log files',
+  codec: { encode, decode },
+})
 
-/** @throws the disk's error */
-export async function writeAgesNote(disk: Disk, rootDir: string, note: AgesNote): Promise<void> {
-  const text = JSON.stringify({ ...note, forwardMs: Object.fromEntries(note.forwardMs) })
-  await replaceFile(disk, pathIn(rootDir), Buffer.from(text))
+function encode(note: AgesNote): Buffer {
+  return Buffer.from(JSON.stringify({ ...note, forwardMs: Object.fromEntries(note.forwardMs) }))
 }
 
 function decode(content: Buffer): AgesNote {
@@ -48,8 +36,4 @@ function decode(content: Buffer): AgesNote {
     aheadMs: fields.integer('aheadMs'),
     forwardMs: fields.numberedTable('forwardMs', readInteger),
   }
-}
-
-function pathIn(rootDir: string): string {
-  return `${rootDir}/ternmq/clock`
 }

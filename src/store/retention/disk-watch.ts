@@ -3,7 +3,7 @@ import type { DiskSpace, Host, Timer } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { StoreSettings } from '../store-settings.ts'
 import { growthProblem } from './growth-check.ts'
-import { ReserveFile, startReserveOf } from './reserve-file.ts'
+import { RESERVE_FILE, ReserveFile, startReserveOf } from './reserve-file.ts'
 import {
   DiskGate,
   type FolderSpace,
@@ -65,7 +65,7 @@ export class DiskWatch {
     this.#host = parts.host
     this.#settings = parts.settings
     this.#gate = new DiskGate(retention)
-    this.#reserve = new ReserveFile(parts.host.disk, `${rootDir}/ternmq/reserve`)
+    this.#reserve = new ReserveFile(parts.host.disk, RESERVE_FILE.pathIn(rootDir))
     this.#startReserve = startReserveOf(parts.host.disk, rootDir)
     this.#log = parts.log
     this.#onChange = parts.onChange

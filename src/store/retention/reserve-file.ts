@@ -1,15 +1,26 @@
 import type { Disk } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
 import { writeAll } from '../files/file-sequence.ts'
 
 /** Shared, because each large buffer brings a full garbage collection closer. Nothing writes to it. */
 let zeros = Buffer.alloc(0)
+
+export const RESERVE_FILE = new StoreFile('ternmq/reserve', {
+  about: 'space for the tables on a full disk',
+  backup: 'leftOut',
+})
+
+export const START_RESERVE_FILE = new StoreFile('ternmq/reserve-start', {
+  about: 'space for a start on a full disk',
+  backup: 'leftOut',
+})
 
 /**
  * The reserve for the lock and the first files of a start. Checkpoints can use up the one for metadata, so
  * only a start frees this one.
  */
 export function startReserveOf(disk: Disk, rootDir: string): ReserveFile {
-  return new ReserveFile(disk, `${rootDir}/ternmq/reserve-start`)
+  return new ReserveFile(disk, START_RESERVE_FILE.pathIn(rootDir))
 }
 
 /**

@@ -5,7 +5,7 @@ import type { CommitLog } from '../commit-log/commit-log.ts'
 import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
 import type { IndexService } from '../index/index-service.ts'
 import type { RetentionSettings, StoreSettings } from '../store-settings.ts'
-import { type AgesNote, readAgesNote, writeAgesNote } from './ages-note.ts'
+import { AGES_FILE, type AgesNote } from './ages-note.ts'
 import { FileAges } from './file-ages.ts'
 import {
   type FileState,
@@ -205,7 +205,14 @@ export class Retention {
     const { bootId, clock, disk, log: logger } = this.#host
     const { retention, rootDir } = this.#settings
     if (!this.#ages) {
-      this.#noted = readAgesNote(disk, rootDir, logger)
+      try {
+        this.#noted = AGES_FILE.in(disk, rootDir).read()
+      } catch (error) {
+        logger.warn(
+          { error: messageOf(error) },
+          'could not read whether the clock was set; old messages are kept longer',
+        )
+      }
       this.#ages = new FileAges(bootId, this.#noted)
     }
     const files = starts.map((start) => ({ start, modifiedMs: this.#log.files.modifiedMs(start) }))
@@ -218,7 +225,7 @@ export class Retention {
     const note = this.#ages?.note
     if (!note || note === this.#noted || this.#log.files.isEmpty) return
     try {
-      await writeAgesNote(this.#host.disk, this.#settings.rootDir, note)
+      await AGES_FILE.in(this.#host.disk, this.#settings.rootDir).write(note)
       this.#noted = note
     } catch (error) {
       // a full disk has no space for it until files are deleted

@@ -4,6 +4,7 @@ import type { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
 import type { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Host, Logger } from '#ternmq/base/host.ts'
+import { noteNewPath } from '../declared-files.ts'
 import { ProcessClock } from './process-clock.ts'
 import { ProcessNet } from './process-net.ts'
 import { SimulatedProcess } from './simulated-process.ts'
@@ -74,7 +75,7 @@ export class Machine {
 
   #newDisk(): FaultyDisk {
     const clock = { nowMs: () => this.clock.nowMs() }
-    return new FaultyDisk({ clock, capacityBytes: this.capacityBytes })
+    return new FaultyDisk({ clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath })
   }
 
   #newProcess(): SimulatedProcess {

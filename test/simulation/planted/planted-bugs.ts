@@ -15,6 +15,14 @@ export interface PlantedBug {
 /** Bugs that a change could introduce, or that existed before. */
 export const plantedBugs: readonly PlantedBug[] = [
   {
+    name: 'a file of the broker is undeclared',
+    part: 'cluster',
+    seed: 0,
+    file: 'broker/broker-files.js',
+    find: '    BROKER_NAME_FILE,',
+    replace: '',
+  },
+  {
     name: 'a message is acknowledged before it is written',
     part: 'store',
     seed: 5,

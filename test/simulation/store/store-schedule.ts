@@ -7,10 +7,11 @@ import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
 import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { type Logger, PAGE_BYTES, type Random } from '#ternmq/base/host.ts'
-import { PositionsFile } from '#ternmq/store/recovery/recovery-positions.ts'
+import { POSITIONS_FILE, usablePositions } from '#ternmq/store/recovery/recovery-positions.ts'
 import type { StoreSettings } from '#ternmq/store/store-settings.ts'
 import { keyOffsets } from '#ternmq/store/test-kit/test-history.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '#ternmq/store/test-kit/test-store.ts'
+import { noteNewPath } from '../declared-files.ts'
 import { draw } from '../draw.ts'
 import type { Notes } from '../schedule-kind.ts'
 import type { Tally } from '../tally.ts'
@@ -128,6 +129,7 @@ export class StoreSchedule {
     this.#disk = new FaultyDisk({
       clock: { nowMs: () => this.#clock.nowMs() },
       capacityBytes: CAPACITY_BYTES,
+      onNewPath: noteNewPath,
     })
     this.#test = this.#process(clock)
   }
@@ -310,7 +312,7 @@ export class StoreSchedule {
    */
   #oldPages(): number[] {
     const { files } = this.#test.store.log
-    const positions = new PositionsFile(this.#disk, '/store/ternmq/positions').read(this.#log)
+    const positions = usablePositions(POSITIONS_FILE.in(this.#disk, '/store'), this.#log)
     const count = Math.floor(((positions?.dispatched ?? 0) - files.firstOffset) / PAGE_BYTES)
     return Array.from({ length: Math.max(count, 0) }, (_, page) => files.firstOffset + page * PAGE_BYTES)
   }

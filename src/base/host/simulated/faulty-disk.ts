@@ -36,6 +36,8 @@ export interface FaultyDiskOptions {
   readonly record?: boolean | undefined
   /** What a failed datasync does to the file. Default: `spoiled`. */
   readonly failedSync?: FailedSync | undefined
+  /** Called before a file is created with this path, or renamed to it. */
+  readonly onNewPath?: ((path: string) => void) | undefined
 }
 
 /** Initial content of a faulty disk. */
@@ -275,6 +277,7 @@ export class FaultyDisk implements Disk {
   }
 
   renameSync(from: string, to: string): void {
+    this.#options.onNewPath?.(to)
     this.#faults.perform({ kind: 'rename', path: from, to }, () => {
       const source = this.#live.tree.place(from, 'rename')
       const target = this.#live.tree.place(to, 'rename')
@@ -355,6 +358,7 @@ export class FaultyDisk implements Disk {
   }
 
   #create(path: string): MemoryFile {
+    this.#options.onNewPath?.(path)
     return this.#faults.perform({ kind: 'create', path }, () => {
       const { directory, name } = this.#live.tree.place(path, 'open')
       this.#unsynced.watchDirectory(directory)

@@ -5,7 +5,7 @@ import type { Principal } from '../../../auth/authority.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
 import { OffsetReset } from '../../../broker/admin/offset-reset.ts'
-import { restoredSignOf } from '../../../broker/offsets/restore-point.ts'
+import { RESTORED_FILE } from '../../../broker/offsets/restore-point.ts'
 import { GroupReports } from '../../../broker/reports/group-reports.ts'
 import { BrokerFixture } from '../../../broker/test-kit/broker-fixture.ts'
 import { TestPops } from '../../../broker/test-kit/test-pops.ts'
@@ -170,7 +170,7 @@ describe('groups of Kafka clients', () => {
     await commit(before, claim, 2)
     await before.close()
     const { host, broker } = before.test
-    host.disk.openSync(restoredSignOf(broker.store.settings.rootDir), 'create').closeSync()
+    host.disk.openSync(RESTORED_FILE.pathIn(broker.store.settings.rootDir), 'create').closeSync()
     const kafka = await TestKafka.open(t, { host })
     assert.equal(await heartbeat(kafka, claim), ErrorCode.UNKNOWN_MEMBER_ID)
     assert.equal(await commit(kafka, claim, 3), ErrorCode.UNKNOWN_MEMBER_ID)

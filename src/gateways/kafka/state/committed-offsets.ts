@@ -47,6 +47,7 @@ export interface CommittedOffsetsParts {
 export class CommittedOffsets implements LoggedEffects<TransactionState> {
   readonly table = new KeyedTable<Run>({
     fileName: 'transactionOffsets.json',
+    about: 'offsets that Kafka transactions have committed',
     journalKind: 'U',
     isVital: false,
     codec: jsonEntries({

@@ -32,6 +32,7 @@ export class KafkaGroups implements GroupHolder {
   /** By the name of the group. A group has its entry before it has a member. */
   readonly table = new KeyedTable<StoredKafkaGroup>({
     fileName: 'kafkaGroups.json',
+    about: 'members and assignments of Kafka groups',
     journalKind: 'G',
     // an older generation would let a former member commit a transaction again
     isVital: true,

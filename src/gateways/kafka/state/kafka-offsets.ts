@@ -39,6 +39,7 @@ interface Parts {
 export class KafkaOffsets implements OffsetMetadata {
   readonly table = new KeyedTable<Note>({
     fileName: 'kafkaOffsets.json',
+    about: 'metadata of the offsets of Kafka groups',
     journalKind: 'O',
     isVital: false,
     topicOf: (key) => key.slice(0, key.indexOf('@')),

@@ -30,6 +30,7 @@ interface Reservation {
 export class ProducerIds {
   readonly table = new KeyedTable<Reservation>({
     fileName: 'producerIds.json',
+    about: 'ids that were given to Kafka producers',
     journalKind: 'I',
     isVital: true,
     codec: jsonEntries({

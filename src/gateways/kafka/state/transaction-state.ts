@@ -53,8 +53,16 @@ const STATE_BYTES_MAX = 1024 * 1024
 
 export const TRANSACTION_TABLE: LoggedSpec<TransactionState> = {
   topic: PRODUCER_TRANSACTION_TOPIC,
-  values: { fileName: 'transactionalIds.json', journalKind: 'T' },
-  progress: { fileName: 'transactionProgress.json', journalKind: 'V' },
+  values: {
+    fileName: 'transactionalIds.json',
+    about: 'state of each Kafka transactional id',
+    journalKind: 'T',
+  },
+  progress: {
+    fileName: 'transactionProgress.json',
+    about: 'how much of the log `transactionalIds.json` includes',
+    journalKind: 'V',
+  },
   read: readState,
   write: stateJson,
   keyOf: ({ id }) => id,

@@ -2,6 +2,7 @@ import { readFile } from '../../../base/atomic-file.ts'
 import type { Disk } from '../../../base/host.ts'
 import { replaceAloneSync } from '../../../base/lone-file.ts'
 import { runToEnd, type Steps } from '../../../base/steps.ts'
+import { RAFT_FOLDER } from '../../replica-folder.ts'
 import { withRange } from './entry.ts'
 import {
   beginningRecords,
@@ -30,7 +31,7 @@ export class RaftFolder {
   constructor(disk: Disk, rootDir: string) {
     this.#disk = disk
     this.#rootDir = rootDir
-    this.dir = `${rootDir}/ternmq/raft`
+    this.dir = RAFT_FOLDER.pathIn(rootDir)
   }
 
   /** Whether the store is that of a member. */

@@ -1,0 +1,89 @@
+import { backupOf } from './atomic-file.ts'
+import type { Disk } from './host.ts'
+import { type Codec, SavedState } from './saved-state.ts'
+
+/**
+ * - `copied`: backups have the file.
+ * - `restoredFirst`: the same, but a restore needs it to build the queues, which would change other files.
+ * - `leftOut`: it belongs to one process, machine or Raft member, or a restore builds it again.
+ * - `log`: the CommitLog, which is copied record by record.
+ */
+export type BackupFate = 'copied' | 'restoredFirst' | 'leftOut' | 'log'
+
+/** `truncation`: a replica removes any part of its log. `logReset`: it removes the whole log. */
+export type LogRemoval = 'truncation' | 'logReset'
+
+/** What happens to a file. The defaults also apply to files that this program does not know. */
+export interface FileRules {
+  /** The content, for docs/reference/store-files.md. */
+  readonly about: string
+  /** Default: `copied`. */
+  readonly backup?: BackupFate
+  /** Default: the file stays. */
+  readonly removedBy?: LogRemoval
+  /**
+   * Whether Raft followers copy this folder from their leader, without consensus. Its files must follow from
+   * committed messages, have names of letters, digits, `_` and `-`, and never change, except for one named
+   * `snapshot`. Default: false.
+   */
+  readonly toFollowers?: boolean
+}
+
+/** The declaration of a file or folder of a store. It takes effect as a part of a `FileCatalogue`. */
+export class StoreFile {
+  /** The path below the store. That of a folder ends with `/`, and a `*` at the end stands for any text. */
+  readonly pattern: string
+  /** The pattern without such an end. */
+  readonly path: string
+  readonly rules: FileRules
+
+  constructor(pattern: string, rules: FileRules) {
+    this.pattern = pattern
+    this.path = pattern.replace(/[/*]$/, '')
+    this.rules = rules
+  }
+
+  get isFolder(): boolean {
+    return this.pattern.endsWith('/')
+  }
+
+  /** Whether a path below the store is this file or its `.bak`, or is in this folder. */
+  covers(path: string): boolean {
+    if (!path.startsWith(this.path)) return false
+    if (path === this.path || path === backupOf(this.path)) return true
+    return this.isFolder ? path.startsWith(this.pattern) : this.pattern.endsWith('*')
+  }
+
+  pathIn(rootDir: string): string {
+    return `${rootDir}/${this.path}`
+  }
+
+  existsIn(disk: Disk, rootDir: string): boolean {
+    return disk.statSync(this.pathIn(rootDir)) !== undefined
+  }
+
+  /** Deletes a single file, without a sync. Its `.bak` goes first, because a start would read that instead. */
+  deleteIn(disk: Disk, rootDir: string): void {
+    const path = this.pathIn(rootDir)
+    for (const each of [backupOf(path), path]) if (disk.statSync(each)) disk.unlinkSync(each)
+  }
+}
+
+/** The declaration of a small file that has one value. */
+export class StateFile<Value> extends StoreFile {
+  readonly #codec: Codec<Value>
+
+  constructor(path: string, rules: FileRules & { readonly codec: Codec<Value> }) {
+    super(path, rules)
+    this.#codec = rules.codec
+  }
+
+  in(disk: Disk, rootDir: string): SavedState<Value> {
+    return this.at(disk, this.pathIn(rootDir))
+  }
+
+  /** Like `in`, with the whole path. */
+  at(disk: Disk, path: string): SavedState<Value> {
+    return new SavedState(disk, path, this.#codec)
+  }
+}

@@ -1,0 +1,6 @@
+import type { StoreFile } from '../base/store-file.ts'
+import { KV_FILE } from './kv-config.ts'
+import { NAMESRV_SETTINGS_FILE } from './name-server.ts'
+
+/** The files of this layer. */
+export const nameServerFiles: readonly StoreFile[] = [KV_FILE, NAMESRV_SETTINGS_FILE]

@@ -1,0 +1,17 @@
+import { StoreFile } from '../base/store-file.ts'
+
+export const AUTH_FOLDER = new StoreFile('auth/', {
+  about: 'users and permissions, with their journal and the key of their passwords',
+})
+
+export const NAMESRV_AUTH_FOLDER = new StoreFile('namesrv/auth/', {
+  about: 'as `auth/`, for a NameServer without a broker',
+})
+
+export const CERTIFICATE_FILE = new StoreFile('tls/self-signed.pem', {
+  about:
+    'certificate and key [for gRPC](../operations/security.md#the-port-for-grpc), if none is set. It may be deleted',
+})
+
+/** The files of this layer. */
+export const securityFiles: readonly StoreFile[] = [AUTH_FOLDER, NAMESRV_AUTH_FOLDER, CERTIFICATE_FILE]

@@ -1,0 +1,31 @@
+import { INDENTED_JSON } from '../../base/saved-state.ts'
+import { StateFile, StoreFile } from '../../base/store-file.ts'
+import { ROLE_FILE } from './stored-role.ts'
+
+export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
+  about: 'broker settings that were changed at run time',
+  codec: INDENTED_JSON,
+})
+
+export const NAMESRV_AUDIT_FOLDER = new StoreFile('namesrv/audit/', {
+  about: '[audit log](../tools/audit-log.md#files) of the NameServer',
+})
+
+export const ASIDE_FOLDER = new StoreFile('ternmq/aside/', {
+  about: 'misplaced files that `ternmq store rebuild` has moved out of `consumequeue/`',
+  backup: 'leftOut',
+})
+
+export const GIT_IGNORE_FILE = new StoreFile('.gitignore', {
+  about: 'keeps a new store out of git',
+  backup: 'leftOut',
+})
+
+/** The files of this layer. */
+export const serverFiles: readonly StoreFile[] = [
+  ROLE_FILE,
+  SETTINGS_FILE,
+  NAMESRV_AUDIT_FOLDER,
+  ASIDE_FOLDER,
+  GIT_IGNORE_FILE,
+]

@@ -1,0 +1,23 @@
+// The files that several parts of the store use. docs/protocol/storage.md has RocketMQ's formats.
+import { StoreFile } from '../../base/store-file.ts'
+
+export const LOG_FOLDER = new StoreFile('commitlog/', {
+  about: 'records of all messages, unless `storePathCommitLog` names other folders',
+  backup: 'log',
+})
+
+export const QUEUES_FOLDER = new StoreFile('consumequeue/', {
+  about: 'queue entries',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
+
+export const INDEX_FOLDER = new StoreFile('index/', {
+  about: 'key index',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
+
+export const JOURNAL_FOLDER = new StoreFile('ternmq/journal/', {
+  about: 'changes of the tables since their files were written',
+})
