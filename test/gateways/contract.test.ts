@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
 import { USED_LABELS } from '#ternmq/monitoring/metrics-settings.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
+import { until } from '../harness/eventually.ts'
 import type { TestCli } from '../harness/test-cli.ts'
 import { CLOSED, type Client, type Driver, Refused } from './drivers/driver.ts'
 import { drivers } from './drivers/drivers.ts'
@@ -89,8 +90,13 @@ function continues(driver: Driver): Case {
   return async (t, site) => {
     await createTopic(site.cli, topic)
     const old = await clientAt(t, site.leader(), driver)
-    for (const text of ['acknowledged', 'unread']) await old.send(topic, text)
-    await consume(old, 'acknowledged')
+    await old.send(topic, 'acknowledged')
+    const consumer = await clientAt(t, site.leader(), driver)
+    await consume(consumer, 'acknowledged')
+    await consumer.close()
+    // a queue lock would survive the crash for a minute
+    await until(() => !site.leader().broker?.locks.holder(group, { topic, queueId: 0 }, Date.now()))
+    await old.send(topic, 'unread')
     return async () => {
       await assert.rejects(old.send(topic, 'at the former leader'), Refused)
       const client = await clientAt(t, site.leader(), driver)

@@ -1,14 +1,29 @@
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { firstFew } from '../../base/written/first-few.ts'
-import { hasJoinedLine, ODD_PATH_USED, oddityOf, plainPath, unquoted, windowsPath, withSlashes } from '../../base/written/odd-text.ts'
+import {
+  hasJoinedLine,
+  ODD_PATH_USED,
+  oddityOf,
+  plainPath,
+  unquoted,
+  windowsPath,
+  withSlashes,
+} from '../../base/written/odd-text.ts'
 import { MISREAD, SAVE_AS_UTF8 } from '../../base/written/text.ts'
 import type { SettingTable } from '../../gateways/contract/protocol.ts'
 import { isNamesrvSetting, namesrvValuesOf } from '../../nameserver/namesrv-config.ts'
 import { clientVariables } from './client-variables.ts'
 import { meantSetting, presentNameOf, refuseForeign, refuseMisspelt } from './foreign-settings.ts'
 import { isOfKubernetes } from './kubernetes-variables.ts'
-import { type Config, isSettingName, namesOf, securityNames, type SettingName, settingOf } from './settings.ts'
+import {
+  type Config,
+  isSettingName,
+  namesOf,
+  type SettingName,
+  securityNames,
+  settingOf,
+} from './settings.ts'
 
 /** Where a value was given, for docs and errors. */
 export type SettingSource = 'flag' | 'environment' | 'run time' | 'file' | 'default'

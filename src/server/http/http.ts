@@ -1,5 +1,5 @@
-import type { Endpoint } from '../../base/host.ts'
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
+import type { Endpoint } from '../../base/host.ts'
 import { Scrapers } from '../../monitoring/scrapers.ts'
 import type { PortUse } from '../config/listening.ts'
 import { openHttpPort } from './http-port.ts'

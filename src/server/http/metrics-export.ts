@@ -1,5 +1,5 @@
-import type { Host } from '../../base/host.ts'
 import type { TlsHandshakes } from '../../base/host/real/tls-handshakes.ts'
+import type { Host } from '../../base/host.ts'
 import type { PortUse } from '../config/listening.ts'
 import type { Config } from '../config/settings.ts'
 import { startHttp } from './http.ts'

@@ -3,7 +3,12 @@ import { Readable } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import { messageOf } from '../../base/errors.ts'
 import { isDashboardRoute, targetOf } from '../../dashboard/routes.ts'
-import { exporterParts, METRICS_CONTENT_TYPE, metricsParts, type MetricsSource } from '../../monitoring/metrics-page.ts'
+import {
+  exporterParts,
+  METRICS_CONTENT_TYPE,
+  type MetricsSource,
+  metricsParts,
+} from '../../monitoring/metrics-page.ts'
 import type { Scrapers } from '../../monitoring/scrapers.ts'
 import { syncProblem } from '../../monitoring/sync-problem.ts'
 import type { ServedDashboard } from './served-dashboard.ts'
