@@ -3,6 +3,7 @@ import { FileCatalogue } from '../../base/file-catalogue.ts'
 import { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk, Host } from '../../base/host.ts'
+import type { FeatureFactory } from '../../broker/broker.ts'
 import { brokerFiles } from '../../broker/broker-files.ts'
 import {
   BrokerFixture,
@@ -54,6 +55,11 @@ export class TestMachine {
   disk = new FaultyDisk({ clock: this.clock })
   /** Runs wherever a backup lets other work run. */
   meanwhile: () => Promise<void> = () => Promise.resolve()
+  readonly #features: readonly FeatureFactory[]
+
+  constructor(features: readonly FeatureFactory[] = []) {
+    this.#features = features
+  }
 
   get host(): Host & { clock: VirtualClock } {
     return testHost(this.disk, this.clock)
@@ -74,6 +80,7 @@ export class TestMachine {
     const place = { rootDir, commitLogDir: `${rootDir}/commitlog` }
     return BrokerFixture.open({
       host: this.host,
+      features: this.#features,
       store: { ...place, ...store },
       settings: { dedupWindowMs: 3_600_000 },
     })

@@ -1,14 +1,15 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { TEST_TOPIC, TestProducers } from '../broker/test-kit/test-producers.ts'
-import { sendSome, TestMachine } from './test-kit/test-backups.ts'
+import { sendSome, TestMachine } from '#ternmq/backup/test-kit/test-backups.ts'
+import { TEST_TOPIC, TestProducers } from '#ternmq/broker/test-kit/test-producers.ts'
+import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 
 /**
  * Backs up a broker that gets its first transactions at one of the pauses of the backup.
  * @returns undefined if the backup has fewer pauses
  */
 async function backedUpWithTransactionsAt(pause: number): Promise<TestMachine | undefined> {
-  const machine = new TestMachine()
+  const machine = new TestMachine([kafkaState])
   const test = machine.broker()
   test.topic(TEST_TOPIC, 1)
   await sendSome(test, 'old', 2)
@@ -58,7 +59,7 @@ describe('a backup during the creation of a compacted topic', () => {
   it('has its settings if it has its records, wherever its cut is [sweep]', async () => {
     let restoredCount = 0
     for (let pause = 0, count = 1; count > pause - 1; pause++) {
-      const machine = new TestMachine()
+      const machine = new TestMachine([kafkaState])
       const test = machine.broker()
       await sendSome(test, 'old', 2)
       count = 0
