@@ -3,7 +3,7 @@ import { it, type TestContext } from 'node:test'
 import { RealClock } from '#ternmq/base/host/real/real-clock.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-kept.ts'
+import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { TestSource } from '#ternmq/broker/test-kit/test-source.ts'
 import { TestGrpcClient } from '#ternmq/gateways/grpc/test-kit/test-client.ts'
 import {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-kept.ts'
+import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { type GroupBroker, groupOf } from '../harness/broker-group.ts'
 import { until } from '../harness/eventually.ts'
 import { RaftGroup } from '../harness/raft-group.ts'

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { INDENTED_JSON } from '#ternmq/base/saved-state.ts'
 import { StateFile } from '#ternmq/base/store-file.ts'
-import { LogCut } from '#ternmq/store/copy/log-cut.ts'
+import { LogCut } from '#ternmq/store/copy/log-truncation.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { lineProtocol } from './line-protocol.ts'
 

@@ -10,7 +10,7 @@ import type { Topic } from '../metadata/topic-table.ts'
 import type { GroupTopicState } from '../offsets/consumer-offsets.ts'
 import { storedMsAt } from '../offsets/stored-time.ts'
 import { isSubscribed } from '../offsets/unread.ts'
-import { hasOwnRetention, ownRetentionMs } from '../retention/kept-records.ts'
+import { hasOwnRetention, ownRetentionMs } from '../retention/retained-records.ts'
 
 /**
  * Higher than all offsets. Means that a group needs no correction (RocketMQ returns Java's

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import { FILE_BYTES, queueOf, TestKept } from '../test-kit/test-kept.ts'
+import { FILE_BYTES, queueOf, TestKept } from '../test-kit/test-retention.ts'
 import { CommittedRecords } from './committed-records.ts'
 
 const COUNT = 40

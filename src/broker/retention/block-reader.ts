@@ -7,7 +7,7 @@ import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageReader, ReadRequest } from '../../store/read/message-reader.ts'
 import { shuttingDown } from '../shutting-down.ts'
-import { type BlockHead, decodePiece, KeptQueue, type Part, type Piece, type Reach } from './kept-format.ts'
+import { type BlockHead, decodePiece, KeptQueue, type Part, type Piece, type Reach } from './retained-format.ts'
 
 /** Limits of one read of a queue. */
 const READ_COUNT_MAX = 512

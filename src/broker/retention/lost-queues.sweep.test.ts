@@ -16,8 +16,8 @@ import {
   restart,
   STOPS,
 } from '../test-kit/queue-losses.ts'
-import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-kept.ts'
-import { encodeSeal, KeptQueue } from './kept-format.ts'
+import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-retention.ts'
+import { encodeSeal, KeptQueue } from './retained-format.ts'
 
 /** A broker whose last clean stop has saved the end of T, before all records of T expired. */
 async function expired(): Promise<{ kept: TestKept; sent: TestRecord[] }> {

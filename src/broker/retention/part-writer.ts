@@ -6,7 +6,7 @@ import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { encodePiece, encodeSeal, KeptQueue, type Seal } from './kept-format.ts'
+import { encodePiece, encodeSeal, KeptQueue, type Seal } from './retained-format.ts'
 
 /** A block ends when it has this size. A fetch reads whole blocks. */
 const BLOCK_BYTES = 64 * 1024

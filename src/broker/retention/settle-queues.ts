@@ -6,8 +6,8 @@ import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { ExpiredEnd } from '../../store/copy/expired-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { KeptQueue } from './kept-format.ts'
-import type { KeptRecords } from './kept-records.ts'
+import { KeptQueue } from './retained-format.ts'
+import type { KeptRecords } from './retained-records.ts'
 
 interface Parts {
   readonly store: MessageStore

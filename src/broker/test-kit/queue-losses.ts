@@ -2,7 +2,7 @@ import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
 import type { Disk } from '../../base/host.ts'
 import { deleteBelow } from '../../store/files/delete-below.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
-import { queueOf, TestKept, type TestRecord } from './test-kept.ts'
+import { queueOf, TestKept, type TestRecord } from './test-retention.ts'
 
 export const COMPACT = { 'cleanup.policy': 'compact' }
 export const QUEUES = '/store/consumequeue'

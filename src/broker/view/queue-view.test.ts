@@ -5,7 +5,7 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { popRetryTopicOf } from '../../protocol/model/names.ts'
 import { messagesOf } from '../pull/pulls.ts'
-import { TestKept } from '../test-kit/test-kept.ts'
+import { TestKept } from '../test-kit/test-retention.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
 import { TestSource } from '../test-kit/test-source.ts'
 

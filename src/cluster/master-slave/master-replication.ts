@@ -18,9 +18,9 @@ import { LagReader } from '../replicas/lag-reader.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
-import { PlainCopies } from './plain-copies.ts'
+import { PlainCopies } from './rocketmq-copies.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
-import type { Rival } from './rival.ts'
+import type { Rival } from './competitor.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 
 /** A slave is in sync if it has all messages that are older than this. */

@@ -1,6 +1,6 @@
 import { MasterReplication, type MasterStart } from './master-replication.ts'
 import type { ReplicationParts } from './replication-parts.ts'
-import type { Rival } from './rival.ts'
+import type { Rival } from './competitor.ts'
 import { SlaveReplication } from './slave-replication.ts'
 import { StandbyReplication } from './standby-replication.ts'
 

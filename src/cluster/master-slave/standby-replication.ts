@@ -7,7 +7,7 @@ import type { GroupRequests } from '../registration/group-requests.ts'
 import { noteForShards } from '../shard-folder.ts'
 import { ownStatus } from './own-status.ts'
 import type { ReplicationParts } from './replication-parts.ts'
-import type { Rival, RivalHas } from './rival.ts'
+import type { Rival, RivalHas } from './competitor.ts'
 
 /** How often it looks whether the other broker has another role now. */
 const LOOK_MS = 5000

@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import type { GroupNote } from '../master-slave/group-note.ts'
-import { type Rival, rivalMaster } from '../master-slave/rival.ts'
+import { type Rival, rivalMaster } from '../master-slave/competitor.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** How long a former master may take to notice that it was replaced. */

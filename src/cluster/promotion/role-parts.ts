@@ -1,10 +1,10 @@
 import type { Host } from '../../base/host.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import type { LogCut } from '../../store/copy/log-cut.ts'
+import type { LogCut } from '../../store/copy/log-truncation.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { ClusterConfig, Role } from '../cluster-config.ts'
 import type { BrokerReplication } from '../master-slave/replication.ts'
-import type { Rival } from '../master-slave/rival.ts'
+import type { Rival } from '../master-slave/competitor.ts'
 
 /** How to start the broker again. */
 export interface Restart {

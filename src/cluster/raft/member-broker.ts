@@ -18,7 +18,7 @@ import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.
 import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
-import { LogCut } from '../../store/copy/log-cut.ts'
+import { LogCut } from '../../store/copy/log-truncation.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { Cluster, type Membership } from '../cluster.ts'

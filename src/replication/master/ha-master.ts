@@ -19,9 +19,9 @@ import {
 } from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
 import { CopyWait } from './copy-wait.ts'
-import { type Greeted, MasterGreeting } from './master-greeting.ts'
+import { type Greeted, MasterGreeting } from './master-handshake.ts'
 import { Newcomers } from './newcomers.ts'
-import { type PlainRefusal, PlainSlaves } from './plain-slaves.ts'
+import { type PlainRefusal, PlainSlaves } from './rocketmq-slaves.ts'
 import { Refusals, type RefusedSlave } from './refusals.ts'
 import { SlaveLink } from './slave-link.ts'
 

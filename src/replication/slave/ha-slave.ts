@@ -10,7 +10,7 @@ import type { ReplicationSettings } from '../replication-settings.ts'
 import type { Member, Refusal } from '../stream/handshake.ts'
 import { MasterLink } from './master-link.ts'
 import { PlainStart } from './plain-start.ts'
-import { SlaveGreeting } from './slave-greeting.ts'
+import { SlaveGreeting } from './slave-handshake.ts'
 import { SlicedConfirms } from './sliced-confirms.ts'
 
 const CONNECT_TIMEOUT_MS = 3000

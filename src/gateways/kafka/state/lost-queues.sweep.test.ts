@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ALL, COMPACT, lossesOf, putSome, restart, STOPS } from '../../../broker/test-kit/queue-losses.ts'
-import { queueOf, TestKept } from '../../../broker/test-kit/test-kept.ts'
+import { queueOf, TestKept } from '../../../broker/test-kit/test-retention.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import { kafkaState } from './kafka-state.ts'
 import { NOTHING_OPEN } from './transaction-state.ts'

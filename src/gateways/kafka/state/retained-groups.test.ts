@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
-import { putMany, restart, TestKept } from '../../../broker/test-kit/test-kept.ts'
+import { putMany, restart, TestKept } from '../../../broker/test-kit/test-retention.ts'
 import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
 import { kafkaState } from './kafka-state.ts'
 

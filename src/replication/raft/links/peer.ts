@@ -3,7 +3,7 @@ import { lowestOf } from '../../../base/lists.ts'
 import type { Release } from '../../../base/release.ts'
 import { ticksOf } from '../timing.ts'
 import { FrameKind, type FrameLink } from './frame-link.ts'
-import type { Identity } from './greeting.ts'
+import type { Identity } from './handshake.ts'
 import type { MemberReport } from './member-report.ts'
 
 /** A connection without a report for this long is closed. */

@@ -5,7 +5,7 @@ import { KEPT_TOPIC } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { decodeSeal, KeptQueue, type Part } from './kept-format.ts'
+import { decodeSeal, KeptQueue, type Part } from './retained-format.ts'
 
 const NONE: readonly Part[] = []
 

@@ -11,7 +11,7 @@ import {
   restart,
   TestKept,
   type TestRecord,
-} from '../test-kit/test-kept.ts'
+} from '../test-kit/test-retention.ts'
 import { TestProducers } from '../test-kit/test-producers.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }

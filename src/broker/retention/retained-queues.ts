@@ -1,7 +1,7 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import type { KeptRecords } from './kept-records.ts'
+import type { KeptRecords } from './retained-records.ts'
 
 interface Parts {
   readonly store: MessageStore

@@ -7,7 +7,7 @@ import {
   queueOf,
   readRecords,
   type TestRecord,
-} from '#ternmq/broker/test-kit/test-kept.ts'
+} from '#ternmq/broker/test-kit/test-retention.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { NOTHING_OPEN } from '#ternmq/gateways/kafka/state/transaction-state.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'

@@ -9,7 +9,7 @@ import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { isReplaced } from '../../replication/epochs.ts'
 import { silentLog } from '../../store/test-kit/test-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
-import { leaveMaster, slaveAhead } from './rival.ts'
+import { leaveMaster, slaveAhead } from './competitor.ts'
 
 /** A broker of RocketMQ whose log ends at 1200; undefined for one that does not respond. */
 function requestsTo(end: number | undefined): GroupRequests {

@@ -10,7 +10,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
 import { readLog } from '../../replication/stream/record-mark.ts'
 import { silentLog, TestStore } from '../../store/test-kit/test-store.ts'
-import { PlainCopies } from './plain-copies.ts'
+import { PlainCopies } from './rocketmq-copies.ts'
 
 const SLAVE = '10.0.0.2:10911'
 const NAMESRV = '10.0.0.9:9876'

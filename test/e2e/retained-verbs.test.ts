@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import type { Broker } from '#ternmq/broker/broker.ts'
-import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-kept.ts'
+import { putRecord, queueOf } from '#ternmq/broker/test-kit/test-retention.ts'
 import { kafkaState } from '#ternmq/gateways/kafka/state/kafka-state.ts'
 import { lagsOf } from '#ternmq/monitoring/consumer-lags.ts'
 import { topicConfig } from '#ternmq/protocol/model/topic-config.ts'

@@ -5,7 +5,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
-import { LogCut } from '../../store/copy/log-cut.ts'
+import { LogCut } from '../../store/copy/log-truncation.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { MemberBroker } from './member-broker.ts'
 

@@ -10,7 +10,7 @@ import { endOfData } from '../commit-log/cut-tail.ts'
 import { storeFiles } from '../store-files.ts'
 import { imageOf, type Outcome } from '../test-kit/test-crash.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
-import { LogCut } from './log-cut.ts'
+import { LogCut } from './log-truncation.ts'
 
 const QUEUES = [0, 1, 2]
 
