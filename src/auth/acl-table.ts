@@ -40,7 +40,7 @@ export function usernameOf(subject: string): string {
 export class AclTable {
   readonly fileName = 'acls.json'
   readonly journalKind = 'a'
-  readonly isVital = true
+  readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
   readonly #acls = new Map<string, Policies>()
 

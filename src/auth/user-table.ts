@@ -16,7 +16,7 @@ const USERS_MAX = 10_000
 export class UserTable {
   readonly fileName = 'users.json'
   readonly journalKind = 'u'
-  readonly isVital = true
+  readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
   readonly #box: SecretBox
   readonly #users = new Map<string, User>()

@@ -50,8 +50,8 @@ import { Quotas } from './quotas/quotas.ts'
 import { LogHistory } from './replication/log-history.ts'
 import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
-import { Carrier } from './retention/compactor.ts'
-import { KeptRecords } from './retention/retained-records.ts'
+import { Compactor } from './retention/compactor.ts'
+import { RetainedRecords } from './retention/retained-records.ts'
 import { StartMover } from './retention/start-mover.ts'
 import { TopicPolicies } from './retention/topic-policies.ts'
 import { MessageRetry } from './retry/message-retry.ts'
@@ -108,7 +108,7 @@ export class Broker extends Lifecycle {
   readonly deletions: Deletions = new Deletions(this)
   readonly stats: BrokerStats
   readonly producers: Producers
-  readonly kept: KeptRecords
+  readonly retained: RetainedRecords
   readonly views: QueueViews
   readonly sender: MessageSender
   readonly dedup: Deduplication
@@ -162,16 +162,16 @@ export class Broker extends Lifecycle {
     const copiedCount = (): number => store.copied.count
     this.stats = new BrokerStats({ ...base, clusterName: settings.brokerClusterName, copiedCount })
     this.producers = new Producers({ ...base, storeHost: () => this.sender.storeHost })
-    this.kept = new KeptRecords({ ...base, log: new SparseLog(log, clock) })
-    const { kept, producers, stats } = this
+    this.retained = new RetainedRecords({ ...base, log: new SparseLog(log, clock) })
+    const { retained, producers, stats } = this
     this.views = new QueueViews({
       store,
       transactions: producers,
-      topicStarts: kept.starts,
-      sources: [kept],
+      topicStarts: retained.starts,
+      sources: [retained],
       scopeOf: (group) => claims.scopeOf(group),
     })
-    const core = { ...base, kept, producers, stats, views: this.views }
+    const core = { ...base, retained, producers, stats, views: this.views }
 
     this.sender = new MessageSender({ ...core, random: random.fork('sender'), processId: parts.processId })
     this.dedup = new Deduplication(core)
@@ -216,13 +216,13 @@ export class Broker extends Lifecycle {
     this.requestModes = new MessageRequestModes(core)
     this.history = new LogHistory(reading)
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
-    const carrier = new Carrier({ ...copying, random: random.fork('kept') })
-    this.#followRetention(carrier, new DeletedUnread(core))
+    const compactor = new Compactor({ ...copying, random: random.fork('kept') })
+    this.#followRetention(compactor, new DeletedUnread(core))
 
     // replicas get the tables in this order, and features start and stop in it
-    this.register({ tables: [topics, policies.table, kept.starts.table, mappings, groups, offsets] })
+    this.register({ tables: [topics, policies.table, retained.starts.table, mappings, groups, offsets] })
     this.register({ tables: [this.offsetChanges] }, new Leftovers({ ...core, pops: this.pops }))
-    this.register(this.tableCopies.feature, new StartMover(core), carrier, offsetsAhead(core))
+    this.register(this.tableCopies.feature, new StartMover(core), compactor, offsetsAhead(core))
     this.register(systemNames(core), this.closingQueues, this.stats)
     this.register(this.delays, this.timers, this.transactions, this.dedup, consumerFilters)
     this.register(this.pulls, this.pops, this.popRequests, this.popNotifications, this.requestModes)
@@ -258,7 +258,7 @@ export class Broker extends Lifecycle {
       : undefined
   }
 
-  #followRetention(carrier: Carrier, deletedUnread: DeletedUnread): void {
+  #followRetention(compactor: Compactor, deletedUnread: DeletedUnread): void {
     const neededFrom = async (minOffset: number): Promise<number> => {
       // a slave does not know which messages wait, so it keeps what its master has
       if (this.role.isSlave) return (await this.replication?.masterLogStart?.()) ?? 0
@@ -266,7 +266,7 @@ export class Broker extends Lifecycle {
     }
     // a full disk could not store the messages again that wait for their delivery
     this.store.waitingFrom = async (minOffset, isForced) =>
-      carrier.waitingFrom(isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset)), isForced)
+      compactor.waitingFrom(isForced ? minOffset : Math.min(minOffset, await neededFrom(minOffset)), isForced)
     this.store.onDeleted = async () => {
       // the offsets of a slave are behind those of its master
       if (this.role.isSlave) return

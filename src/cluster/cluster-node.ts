@@ -17,7 +17,7 @@ export interface ClusterNode {
   /** Whether the contact has ended without a closed connection, so that clients would wait for it. */
   readonly hasFallenSilent: boolean
   /** Whether the roster of the Raft group has it. True for masters and slaves. */
-  readonly hasSeat: boolean
+  readonly isInRoster: boolean
   readonly isRemoved: boolean
   /** By protocol. Undefined if it has not reported them: only the members of a Raft group do. */
   readonly ports: ReportedPorts | undefined
@@ -33,7 +33,7 @@ export function replicaNodesOf({ masterAddress, role, self, slaves }: Replicatio
     isInSync,
     isHeard,
     hasFallenSilent: false,
-    hasSeat: true,
+    isInRoster: true,
     isRemoved: false,
     ports: undefined,
   })

@@ -195,7 +195,7 @@ describe('doctor', () => {
     const keep = (name: string, value: string) =>
       system.broker?.policies.set('orders', new Map([[name, value]]))
     keep('retention.ms', '-1')
-    assert.match(await texts(), /deleted in 22 h$/, "RocketMQ's consumers get no kept records")
+    assert.match(await texts(), /deleted in 22 h$/, "RocketMQ's consumers get no retained records")
     system.broker?.feature(kafkaState).kafkaGroups.adopt('g')
     assert.equal(await texts(), '')
     keep('cleanup.policy', 'compact')

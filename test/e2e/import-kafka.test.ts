@@ -171,7 +171,7 @@ describe('the import of Kafka topics (TERN_GET_COMMITTED_RANGES, TERN_READ_COMMI
     assert.deepEqual(target.side.offsets('billing'), [3])
   })
 
-  it('copies the kept records of a compacted topic, with its settings', async (t) => {
+  it('copies the retained records of a compacted topic, with its settings', async (t) => {
     const [source, target] = [await KafkaSide.start(t, EXPIRING), await KafkaSide.start(t)]
     await source.create({ 'cleanup.policy': 'compact' })
     const headers = [

@@ -57,7 +57,7 @@ function read(broker: Broker): Promise<TestRecord[]> {
   return readRecords(broker, queueOf(broker, 'state'))
 }
 
-describe('kept records', () => {
+describe('retained records', () => {
   it('are at each member of a Raft group, also at one that begins empty, and after changes of leader [sweep]', async (t) => {
     const group = await RaftGroup.start(t, 3, EXPIRING)
     createTopics(brokerOf(await group.settled()))
@@ -126,7 +126,7 @@ describe('a copy that has lost the folder of its queues', () => {
   }
 
   for (const stop of ['stop', 'crash'] as const)
-    it(`has the kept records when it leads its Raft group after a ${stop} [sweep]`, async (t) => {
+    it(`has the retained records when it leads its Raft group after a ${stop} [sweep]`, async (t) => {
       const group = await RaftGroup.start(t, 3, EXPIRING)
       createTopics(brokerOf(await group.settled()))
       const sent = send(brokerOf(await group.settled()), 100, 30)

@@ -11,7 +11,7 @@ import { TestSystem } from '../harness/test-system.ts'
 
 const QUEUE = { topic: 'events', queueId: 1 }
 
-it('commands count kept records for the groups of Kafka clients', async (t) => {
+it('commands count retained records for the groups of Kafka clients', async (t) => {
   const settings = { mappedFileSizeCommitLog: '65536', fileReservedTime: '0' }
   const test = await TestSystem.start(t, { settings })
   const cli = new TestCli(test)
@@ -68,7 +68,7 @@ it('commands count kept records for the groups of Kafka clients', async (t) => {
   await t.test('before a deletion', async () => {
     cli.isTerminal = true
     await cli.run('topic', 'delete', 'events')
-    assert.match(cli.question, /Lost: 0 messages, and up to 10 kept records .*Unread: 7 by kafka\./)
+    assert.match(cli.question, /Lost: 0 messages, and up to 10 retained records .*Unread: 7 by kafka\./)
     await cli.run('group', 'delete', 'kafka')
     assert.match(cli.question, /Left in its topics: 7 unread messages/)
     cli.isTerminal = false
@@ -78,7 +78,7 @@ it('commands count kept records for the groups of Kafka clients', async (t) => {
     for (const flags of [['--dry-run'], []]) {
       const { error, exitCode } = await cli.run('group', 'rescue', 'kafka', 'events', ...flags)
       assert.notEqual(exitCode, 0)
-      assert.match(error, /has not read the kept records of events in queue 1 .* up to offset 10/)
+      assert.match(error, /has not read the retained records of events in queue 1 .* up to offset 10/)
     }
     assert.equal(broker().offsets.find('kafka', 'events')?.get(1), 3)
     const { error, exitCode } = await cli.run('group', 'rescue', 'rocket', 'events', '--dry-run')
@@ -94,7 +94,7 @@ it('commands count kept records for the groups of Kafka clients', async (t) => {
       await cli.json('group', 'create', group)
       await cli.json(...words)
       assert.equal((await lagsOf(broker())).find((each) => each.group === group)?.behind, lag)
-      assert.match((await cli.run('group', 'rescue', group, 'events')).error, /has not read the kept records/)
+      assert.match((await cli.run('group', 'rescue', group, 'events')).error, /has not read the retained records/)
       await cli.json('offset', 'reset', group, 'events', '--to', 'latest')
     }
   })
@@ -149,7 +149,7 @@ it('a reset moves a Kafka group no further back than its partition begins', asyn
   await until(() => broker.queries.max(QUEUE) === 10)
   for (const group of ['kafka', 'rocket']) await cli.json('group', 'create', group)
   broker.feature(kafkaState).kafkaOffsets.commit('kafka', QUEUE, { offset: 10, metadata: '' })
-  broker.kept.starts.raise('events', new Map([[1, 4]]))
+  broker.retained.starts.raise('events', new Map([[1, 4]]))
 
   for (const [group, now, to] of [
     ['kafka', 4, 'earliest'],

@@ -10,7 +10,7 @@ export class BindingState implements BrokerFeature {
   readonly bindings = new KeyedTable<{ topic: string; group: string }>({
     fileName: 'bindings.json',
     journalKind: 'B',
-    isVital: true,
+    syncsAtOnce: true,
     topicOf: (_, { topic }) => topic,
     groupOf: (_, { group }) => group,
     codec: jsonEntries({

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { INDENTED_JSON } from '#ternmq/base/saved-state.ts'
 import { StateFile } from '#ternmq/base/store-file.ts'
-import { LogCut } from '#ternmq/store/copy/log-truncation.ts'
+import { LogTruncation } from '#ternmq/store/copy/log-truncation.ts'
 import { TestSystem } from '../harness/test-system.ts'
 import { lineProtocol } from './line-protocol.ts'
 
@@ -16,7 +16,7 @@ it('files that src/ does not know have their declared fates, also while their pr
   const test = await TestSystem.start(t, { moreProtocols: [{ ...lineProtocol, features }] })
   const disk = () => test.broker?.host.disk ?? assert.fail('the broker does not run')
   for (const file of files) file.in(disk(), '/store').writeSync({ count: 1 })
-  new LogCut(disk(), '/store').plan({ endsAt: 0, isKept: false, completeAt: 0 })
+  new LogTruncation(disk(), '/store').plan({ endsAt: 0, isKept: false, completeAt: 0 })
   await test.stopBroker()
   await test.startBroker()
   assert.deepEqual(

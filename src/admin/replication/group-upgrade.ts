@@ -1,7 +1,7 @@
 import { highestOf } from '../../base/lists.ts'
 import { RELEASE, ROCKETMQ } from '../../base/release.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { hasSeat, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
+import { isInRoster, type ReplicationStatus } from '../../protocol/body/replication-status.ts'
 import { type Upgrade, upgradeObstacles } from '../../protocol/body/upgrade-obstacles.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { awaitChange } from '../cluster/awaited-change.ts'
@@ -73,7 +73,7 @@ export async function upgradeGroup(context: VerbContext, plan: UpgradePlan): Pro
     if (!status) return false
     const slaves = status.slaves.filter(({ problem }) => problem === '')
     const replicas =
-      status.raft?.members.filter(hasSeat) ??
+      status.raft?.members.filter(isInRoster) ??
       (await Promise.all(slaves.map(async (slave) => (await statusAt(cluster, slave.address))?.self)))
     return replicas.every((replica) => (replica?.features?.levelMin ?? 0) >= level)
   }

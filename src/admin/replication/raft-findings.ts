@@ -1,4 +1,4 @@
-import { hasSeat, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import { isInRoster, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { counted } from '../output/rows.ts'
@@ -53,7 +53,7 @@ function memberFinding(group: RaftGroup, member: MemberStatus): RaftFinding {
     const todo = `start it, or open ${raftAddress} for the other members${ifLost}`
     return { what, finding: `${at} is down${reason}`, todo }
   }
-  if (!hasSeat(member)) {
+  if (!isInRoster(member)) {
     const todo = advice ?? 'wait if it was started lately. Otherwise check its log and its dLegerPeers'
     return { what, finding: `${at} runs, but is not part of the group${reason}`, todo }
   }

@@ -43,14 +43,14 @@ export function groupLosses(
   })
 }
 
-/** Empty for a topic without kept records. */
+/** Empty for a topic without retained records. */
 async function keptText(survey: Survey, scope: Scope): Promise<string> {
   const wanted = { topic: scope.topic, withSystem: true }
   const parts = await survey.collect(scope, (broker) => topicReportsAt(survey, broker, wanted))
   const count = parts
     .flatMap(({ reports }) => reports)
     .reduce((sum, { keptOffsets = 0 }) => sum + keptOffsets, 0)
-  return count === 0 ? '' : `, and up to ${counted(count, 'kept record')} for Kafka consumers`
+  return count === 0 ? '' : `, and up to ${counted(count, 'retained record')} for Kafka consumers`
 }
 
 function amountOf(count: number | undefined, what: string): string {

@@ -66,7 +66,7 @@ interface Backlog extends QueuePlace {
 /**
  * Finds the unread messages of a group in the queues that these brokers have of a topic. Warns of those that an open
  * Kafka transaction holds up, and leaves them out.
- * @throws ClientError invalidParameter if the group has unread kept records
+ * @throws ClientError invalidParameter if the group has unread retained records
  */
 export async function backlogsOf(
   { cluster, warn }: VerbContext,
@@ -114,7 +114,7 @@ async function refuseKept(
   if (next === undefined || next >= min || (await statusAt(cluster, address)) === undefined) return
   throw new ClientError(
     'invalidParameter',
-    `Group ${group} has not read the kept records of ${topic} in queue ${queueId} of ${brokerName}, and a rescue cannot move them. ` +
+    `Group ${group} has not read the retained records of ${topic} in queue ${queueId} of ${brokerName}, and a rescue cannot move them. ` +
       `Let its Kafka consumers read up to offset ${min} first.`,
   )
 }

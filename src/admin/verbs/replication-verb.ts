@@ -1,5 +1,5 @@
 import { ClientError } from '../../client/client-error.ts'
-import { hasSeat, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import { isInRoster, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
@@ -91,7 +91,7 @@ function leaderAdvice(group: RaftGroup): string[] {
 function memberRow(group: RaftGroup, member: MemberStatus): Row {
   const isUp = isMemberUp(member)
   // only a leader knows what a member lacks
-  const hasLag = isUp && hasLeader(group) && hasSeat(member)
+  const hasLag = isUp && hasLeader(group) && isInRoster(member)
   return {
     broker: group.brokerName,
     member: member.name,

@@ -31,7 +31,7 @@ export class AlertTable extends KeyedTable<Alert, number> {
     const name = isOwn
       ? { fileName: 'ownAlerts.json', about: 'open alerts about this broker', journalKind: 'w' }
       : { fileName: 'alerts.json', about: 'open alerts about groups and replicas', journalKind: 'l' }
-    super({ ...name, isOwn, isVital: false, isAlwaysStored: true, codec })
+    super({ ...name, isOwn, syncsAtOnce: false, isAlwaysStored: true, codec })
     this.onLoaded = (number) => {
       this.#lastNumber = highestOf(
         number === undefined ? [...this.all.keys()] : [number, this.#lastNumber],

@@ -42,7 +42,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
   readonly fileName = 'delayOffset.json'
   readonly about = 'progress of the delay levels'
   readonly journalKind = 'd'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #store: MessageStore

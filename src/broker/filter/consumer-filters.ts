@@ -61,7 +61,7 @@ export class ConsumerFilters implements LargeMetadataTable, BrokerFeature {
   readonly fileName = 'consumerFilter.json'
   readonly about = 'SQL filters of groups'
   readonly journalKind = 'f'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
   readonly #role: Role | undefined
   readonly #clock: Clock

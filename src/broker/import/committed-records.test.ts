@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import { FILE_BYTES, queueOf, TestKept } from '../test-kit/test-retention.ts'
+import { FILE_BYTES, queueOf, TestRetention } from '../test-kit/test-retention.ts'
 import { CommittedRecords } from './committed-records.ts'
 
 const COUNT = 40
 const ALL = Array.from({ length: COUNT }, (_, offset) => offset)
 
-async function compactedTopic(): Promise<TestKept> {
-  const kept = new TestKept()
+async function compactedTopic(): Promise<TestRetention> {
+  const kept = new TestRetention()
   const queue = kept.topic('T', { 'cleanup.policy': 'compact' })
   for (const offset of ALL) kept.put(queue, `k${offset}`, 'x'.repeat(300))
   await kept.clock.settle()
@@ -17,13 +17,13 @@ async function compactedTopic(): Promise<TestKept> {
 
 /** Damages a record of the log, and reads the queue after a restart. */
 async function readAfterDamage(
-  kept: TestKept,
+  kept: TestRetention,
   recordAt: number,
 ): Promise<{ found: number[]; lost: number[] }> {
   await kept.test.close()
   const start = recordAt - (recordAt % FILE_BYTES)
   kept.disk.corrupt(`/store/commitlog/${String(start).padStart(20, '0')}`, recordAt - start + 200, 1)
-  const { broker, clock } = new TestKept({ disk: kept.disk, clock: kept.clock })
+  const { broker, clock } = new TestRetention({ disk: kept.disk, clock: kept.clock })
   const committed = new CommittedRecords(broker)
   const [found, lost]: [number[], number[]] = [[], []]
   for (let offset = 0; offset < COUNT; ) {
@@ -47,11 +47,12 @@ describe('the source of an import', () => {
     }
   })
 
-  it('names the offsets of a damaged block of kept records', async () => {
+  it('names the offsets of a damaged block of retained records', async () => {
     for (const place of ['first', 'second', 'last'] as const) {
       const kept = await compactedTopic()
       await kept.expire()
-      const { endPiece, firstPiece } = kept.broker.kept.partsOf(queueOf(kept.broker, 'T'))[0] ?? assert.fail()
+      const { endPiece, firstPiece } =
+        kept.broker.retained.partsOf(queueOf(kept.broker, 'T'))[0] ?? assert.fail()
       const piece = { first: firstPiece, second: firstPiece + 1, last: endPiece - 1 }[place]
       const at = queueOf(kept.broker, 'rmq_sys_kept').entrySync(piece)?.physicalOffset ?? assert.fail()
       const { found, lost } = await readAfterDamage(kept, at)

@@ -23,7 +23,7 @@ const NONE = Buffer.alloc(0)
 
 /**
  * What the source of an import has: each record that a RocketMQ consumer, or a Kafka consumer with
- * `read_committed`, can get. Unlike a pull, a read has kept records too, and tells losses from other gaps.
+ * `read_committed`, can get. Unlike a pull, a read has retained records too, and tells losses from other gaps.
  */
 export class CommittedRecords {
   readonly #broker: Broker

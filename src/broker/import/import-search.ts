@@ -125,12 +125,12 @@ export class ImportSearch {
 
   /** Hides the imported messages from Kafka clients that the source hides from them. */
   async moveStart(entry: ImportedOffset): Promise<OffsetOutcome> {
-    const { kept, store } = this.#broker
+    const { retained, store } = this.#broker
     const queue = store.queues.existing(entry.topic, entry.queueId)
     if (!queue) return 'same'
     const offset = await this.#translated(queue, entry)
     const isBlocked = offset === entry.firstOwn && (await this.#hasPassed(queue, entry))
-    if (!queue.isDeleted) kept.starts.raise(entry.topic, new Map([[entry.queueId, offset]]))
+    if (!queue.isDeleted) retained.starts.raise(entry.topic, new Map([[entry.queueId, offset]]))
     return isBlocked ? 'blocked' : 'same'
   }
 

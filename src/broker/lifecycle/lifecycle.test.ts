@@ -94,7 +94,7 @@ describe('the lifecycle of features', () => {
       return new KeyedTable({
         fileName: `${more}.json`,
         journalKind: `${more}`,
-        isVital: false,
+        syncsAtOnce: false,
         codec,
         requires,
       })
@@ -115,7 +115,7 @@ describe('the lifecycle of features', () => {
     ['deletedTopics', 'N', /must have the form/],
   ] as const)
     it(`refuses the table ${fileName} with the key ${journalKind}`, () => {
-      const tables = [new KeyedTable({ fileName, journalKind, isVital: false, codec })]
+      const tables = [new KeyedTable({ fileName, journalKind, syncsAtOnce: false, codec })]
       assert.throws(() => open(ROLES[1], () => ({ tables })), { message })
     })
 })

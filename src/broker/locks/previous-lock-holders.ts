@@ -41,7 +41,7 @@ export class PreviousLockHolders extends KeyedTable<Holding> {
       fileName: 'queueHolders.json',
       about: 'clients that held the locks of queues',
       journalKind: 'h',
-      isVital: false,
+      syncsAtOnce: false,
       isAlwaysStored: true,
       codec,
     })

@@ -20,7 +20,7 @@ export class AnnouncedDeletions extends KeyedTable<number> {
       fileName: 'announcedDeletions.json',
       about: 'topics that a Raft leader is about to delete',
       journalKind: 'n',
-      isVital: false,
+      syncsAtOnce: false,
       isAlwaysStored: true,
       codec,
     })

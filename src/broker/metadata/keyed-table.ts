@@ -13,7 +13,7 @@ export interface TableSpec<Value, Key = string> {
   readonly fileName: string
   readonly about?: string | undefined
   readonly journalKind: string
-  readonly isVital: boolean
+  readonly syncsAtOnce: boolean
   readonly isOwn?: boolean
   readonly logTopic?: string
   readonly codec: TableCodec<Value, Key>
@@ -35,7 +35,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
   readonly fileName: string
   readonly about: string | undefined
   readonly journalKind: string
-  readonly isVital: boolean
+  readonly syncsAtOnce: boolean
   readonly isOwn: boolean
   readonly logTopic: string | undefined
   readonly requires: Feature | undefined
@@ -55,7 +55,7 @@ export class KeyedTable<Value, Key = string> implements LargeMetadataTable {
     this.fileName = spec.fileName
     this.about = spec.about
     this.journalKind = spec.journalKind
-    this.isVital = spec.isVital
+    this.syncsAtOnce = spec.syncsAtOnce
     this.isOwn = spec.isOwn ?? false
     this.logTopic = spec.logTopic
     this.requires = spec.requires

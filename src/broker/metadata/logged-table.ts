@@ -102,7 +102,7 @@ export class LoggedTable<Value extends object> {
       read: (fields) => Object.assign(spec.read(fields), { at: fields.integer('at') }),
       write: (value) => ({ ...spec.write(value), at: value.at }),
     })
-    const common = { isVital: false, logTopic: spec.topic, requires: spec.requires }
+    const common = { syncsAtOnce: false, logTopic: spec.topic, requires: spec.requires }
     this.#values = new KeyedTable({ ...spec.values, ...common, codec })
     this.#progressTable = new KeyedTable({ ...spec.progress, ...common, codec: PROGRESS })
     this.#progressTable.onLoaded = (key) => {

@@ -15,7 +15,7 @@ const CRC_DIGITS = 8
 const LINES_BYTES = 16 * 1024
 
 /**
- * Number of attempts to sync vital changes, each in a new journal, before the JSON files have to
+ * Number of attempts to sync urgent changes, each in a new journal, before the JSON files have to
  * store them.
  */
 const ATTEMPTS = 2
@@ -35,7 +35,7 @@ const HEX_DIGITS = Buffer.from('0123456789abcdef')
  *
  * Changes that are needed to find messages, such as a new topic, are also synced to disk at once.
  * Otherwise a power failure could keep the messages and lose their topic. After a failed datasync
- * on ext4, later writes to the same file may be lost, so the next journal begins with all vital
+ * on ext4, later writes to the same file may be lost, so the next journal begins with all urgent
  * changes that are not synced yet.
  *
  * A line is the CRC-32 of its text in 8 hex digits, a space, and the text.
@@ -53,9 +53,9 @@ export class MetadataJournal {
   #linesEnd = 0
   /** Lines of this turn that precede those in `#lines`. */
   readonly #earlier: Buffer[] = []
-  /** Whether the lines of this turn include a vital change. */
-  #isVital = false
-  /** Lines with vital changes, including those of this turn, that no datasync has confirmed. */
+  /** Whether the lines of this turn include an urgent change. */
+  #syncsAtOnce = false
+  /** Lines with urgent changes, including those of this turn, that no datasync has confirmed. */
   #unsynced: Buffer[] = []
   #file: File | undefined
   /** Whether the file's name is synced to disk. */
@@ -70,7 +70,7 @@ export class MetadataJournal {
   #syncedNumber = 0
 
   /**
-   * @param parts `isSyncFlush`: whether responses wait until vital changes are synced; otherwise
+   * @param parts `isSyncFlush`: whether responses wait until urgent changes are synced; otherwise
    *   the sync follows soon. `onFailed` also receives whether other changes in the journal may be
    *   lost, in which case the JSON files should be written soon
    */
@@ -183,9 +183,9 @@ export class MetadataJournal {
 
   /**
    * Adds a change. It is written to the kernel before the responses of this turn are sent.
-   * @param isVital whether to sync it to disk
+   * @param syncsAtOnce whether to sync it to disk
    */
-  add(text: string, isVital: boolean): void {
+  add(text: string, syncsAtOnce: boolean): void {
     const at = this.#linesEnd
     if (at === 0) this.#turn.addWork(this.flush)
     const textAt = at + CRC_DIGITS + 1
@@ -196,21 +196,21 @@ export class MetadataJournal {
     lines[textEnd] = LINE_FEED
     this.#linesEnd = textEnd + 1
     this.#addedBytes += this.#linesEnd - at
-    if (!isVital) return
-    this.#isVital = true
+    if (!syncsAtOnce) return
+    this.#syncsAtOnce = true
     this.#unsynced.push(Buffer.from(lines.subarray(at, this.#linesEnd)))
   }
 
   /** Like `add`, for a result of `encodeLine`. It is not copied, because it can be very long. */
-  addEncoded(line: Buffer, isVital: boolean): void {
+  addEncoded(line: Buffer, syncsAtOnce: boolean): void {
     this.#turn.addWork(this.flush)
     // the buffer is used again
     if (this.#linesEnd > 0) this.#earlier.push(Buffer.from(this.#lines.subarray(0, this.#linesEnd)))
     this.#linesEnd = 0
     this.#earlier.push(line)
     this.#addedBytes += line.length
-    if (!isVital) return
-    this.#isVital = true
+    if (!syncsAtOnce) return
+    this.#syncsAtOnce = true
     this.#unsynced.push(line)
   }
 
@@ -233,16 +233,16 @@ export class MetadataJournal {
     const bytes = this.#lines.subarray(0, this.#linesEnd)
     this.#linesEnd = 0
     if (this.#lines.length > LINES_BYTES) this.#lines = Buffer.allocUnsafeSlow(LINES_BYTES)
-    const isVital = this.#isVital
-    this.#isVital = false
+    const syncsAtOnce = this.#syncsAtOnce
+    this.#syncsAtOnce = false
     try {
       if (this.#earlier.length > 0) for (const part of this.#earlier.splice(0)) this.#write(this.#file, part)
       this.#write(this.#file, bytes)
     } catch (error) {
-      this.#isInDoubt ||= isVital
+      this.#isInDoubt ||= syncsAtOnce
       this.#onFailed(error, false)
     }
-    if (!isVital) return
+    if (!syncsAtOnce) return
     if (this.#isSyncFlush) this.#syncNow()
     else if (!this.#isSyncing) void this.#syncSoon()
   };
@@ -294,7 +294,7 @@ export class MetadataJournal {
   }
 
   /**
-   * Syncs vital changes. Only one datasync runs at a time, and the next one covers all changes that
+   * Syncs urgent changes. Only one datasync runs at a time, and the next one covers all changes that
    * arrive meanwhile, because clients may create thousands of topics at once.
    */
   async #syncSoon(): Promise<void> {
@@ -322,7 +322,7 @@ export class MetadataJournal {
   }
 
   /**
-   * Returns a journal that contains all vital changes and whose name is synced to disk.
+   * Returns a journal that contains all urgent changes and whose name is synced to disk.
    * @throws the disk's error
    */
   #whole(): File {

@@ -18,15 +18,15 @@ import { Metadata, type MetadataTable } from './metadata.ts'
 class Words implements MetadataTable {
   readonly fileName: string
   readonly journalKind: string
-  readonly isVital: boolean
+  readonly syncsAtOnce: boolean
   words: string[] = []
   contentCount = 0
   onChange: (text: string) => void = () => undefined
 
-  constructor(journalKind: string, isVital: boolean) {
+  constructor(journalKind: string, syncsAtOnce: boolean) {
     this.fileName = `${journalKind}.json`
     this.journalKind = journalKind
-    this.isVital = isVital
+    this.syncsAtOnce = syncsAtOnce
   }
 
   load(content: JsonBody): void {
@@ -54,7 +54,7 @@ class Words implements MetadataTable {
 class Rounds implements MetadataTable {
   readonly fileName = 'rounds.json'
   readonly journalKind = 'r'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   begun = '0'
   ended = '0'
   onChange: (text: string) => void = () => undefined
@@ -82,7 +82,7 @@ class Rounds implements MetadataTable {
   }
 }
 
-/** Opens tables like a starting broker. Only the first is vital. */
+/** Opens tables like a starting broker. Only the first is urgent. */
 function started(flushDiskType: FlushDiskType, disk?: FaultyDisk, syncLog = () => Promise.resolve()) {
   const clock = new VirtualClock(0)
   const faulty = disk ?? new FaultyDisk({ clock })
@@ -90,22 +90,22 @@ function started(flushDiskType: FlushDiskType, disk?: FaultyDisk, syncLog = () =
   faulty.mkdirSync('/store/ternmq')
   faulty.syncDirSync('/')
   faulty.syncDirSync('/store')
-  const [vital, other, rounds] = [new Words('v', true), new Words('o', false), new Rounds()]
+  const [urgent, other, rounds] = [new Words('v', true), new Words('o', false), new Rounds()]
   const metadata = new Metadata({
     host: testHost(faulty, clock),
     turn: new Turn(clock),
     store: { rootDir: '/store', flushDiskType },
-    tables: [vital, other, rounds],
+    tables: [urgent, other, rounds],
     syncLog,
   })
   runToEnd(metadata.opening())
-  return { vital, other, rounds, metadata, clock, disk: faulty }
+  return { urgent, other, rounds, metadata, clock, disk: faulty }
 }
 
 /** Returns the tables after a power failure that loses all unsynced data. */
 function wordsAfterPowerLoss(disk: FaultyDisk): string[][] {
-  const { vital, other } = started('SYNC_FLUSH', disk.afterPowerLoss('lost', new SeededRandom(1)))
-  return [vital.words, other.words]
+  const { urgent, other } = started('SYNC_FLUSH', disk.afterPowerLoss('lost', new SeededRandom(1)))
+  return [urgent.words, other.words]
 }
 
 /**
@@ -113,15 +113,15 @@ function wordsAfterPowerLoss(disk: FaultyDisk): string[][] {
  * @returns the disk after the crash
  */
 async function diesInRounds(call: number): Promise<FaultyDisk> {
-  const { rounds, disk, metadata, clock, vital } = started('ASYNC_FLUSH')
+  const { rounds, disk, metadata, clock, urgent } = started('ASYNC_FLUSH')
   disk.crashAt(disk.opCount + call)
   try {
     for (let round = 1; round <= 6; round++) {
       rounds.turn(round)
       // also syncs the journal
-      if (round % 2 === 1) vital.add(`${round}`)
+      if (round % 2 === 1) urgent.add(`${round}`)
       await clock.settle()
-      if (round % 2 === 0) await metadata.fold()
+      if (round % 2 === 0) await metadata.checkpoint()
     }
   } catch (error) {
     if (!disk.hasCrashed) throw error
@@ -154,17 +154,17 @@ describe('Metadata', () => {
     assert.equal(words(), '{\n\t"words":[\n\t\t"offset"\n\t]\n}')
   })
 
-  it('syncs a vital change before the turn ends with SYNC_FLUSH', async () => {
-    const { vital, other, clock, disk } = started('SYNC_FLUSH')
+  it('syncs an urgent change before the turn ends with SYNC_FLUSH', async () => {
+    const { urgent, other, clock, disk } = started('SYNC_FLUSH')
     other.add('offset')
     await clock.settle()
-    vital.add('topic')
+    urgent.add('topic')
     await clock.settle()
     assert.deepEqual(wordsAfterPowerLoss(disk), [['topic'], ['offset']])
   })
 
-  it('syncs vital changes soon with ASYNC_FLUSH, several with one datasync', async () => {
-    const { vital, clock, disk } = started('ASYNC_FLUSH')
+  it('syncs urgent changes soon with ASYNC_FLUSH, several with one datasync', async () => {
+    const { urgent, clock, disk } = started('ASYNC_FLUSH')
     let go: () => void = () => undefined
     let syncCount = 0
     const until = new Promise<void>((resolve) => {
@@ -175,7 +175,7 @@ describe('Metadata', () => {
       () => until,
     )
     for (const word of ['a', 'b', 'c', 'd']) {
-      vital.add(word)
+      urgent.add(word)
       await clock.advance(1)
     }
     go()
@@ -184,8 +184,8 @@ describe('Metadata', () => {
     assert.deepEqual(wordsAfterPowerLoss(disk), [['a', 'b', 'c', 'd'], []])
   })
 
-  it('syncs a vital change to another journal if a datasync fails with SYNC_FLUSH', async () => {
-    const { vital, other, clock, disk } = started('SYNC_FLUSH')
+  it('syncs an urgent change to another journal if a datasync fails with SYNC_FLUSH', async () => {
+    const { urgent, other, clock, disk } = started('SYNC_FLUSH')
     let syncCount = 0
     disk.fail(
       ({ kind, path }) => kind === 'datasync' && path.includes('/journal/') && syncCount++ === 0,
@@ -193,7 +193,7 @@ describe('Metadata', () => {
     )
     for (const word of ['during', 'after']) {
       other.add(word)
-      vital.add(word)
+      urgent.add(word)
       clock.endOfTurn(() => disk.crash())
     }
     await clock.settle().catch(() => undefined)
@@ -201,22 +201,22 @@ describe('Metadata', () => {
   })
 
   it('loses nothing in a kill after a failed datasync, even if the journal is lost', async () => {
-    const { vital, other, clock, disk } = started('ASYNC_FLUSH')
+    const { urgent, other, clock, disk } = started('ASYNC_FLUSH')
     disk.fail(({ kind, path }) => kind === 'datasync' && path.includes('/journal/'), 'EIO')
     other.add('offset')
-    vital.add('topic')
+    urgent.add('topic')
     await clock.settle()
     disk.dropClean()
     const next = started('ASYNC_FLUSH', disk.afterProcessKill())
-    assert.deepEqual([next.vital.words, next.other.words], [['topic'], ['offset']])
+    assert.deepEqual([next.urgent.words, next.other.words], [['topic'], ['offset']])
   })
 
   it('stores all changes of one turn, however many there are', async () => {
-    const { vital, clock, disk } = started('SYNC_FLUSH')
+    const { urgent, clock, disk } = started('SYNC_FLUSH')
     const words = Array.from({ length: 3000 }, (_, i) => `größe ${i}`)
-    for (const word of words) vital.add(word)
+    for (const word of words) urgent.add(word)
     await clock.settle()
-    vital.add('one more')
+    urgent.add('one more')
     await clock.settle()
     assert.deepEqual(wordsAfterPowerLoss(disk)[0], [...words, 'one more'])
   })
@@ -243,8 +243,8 @@ describe('Metadata', () => {
   })
 
   it('loses nothing in a kill (issue apache/rocketmq#3401: offsets that are unreadable after a crash)', async () => {
-    const { vital, other, clock, disk } = started('ASYNC_FLUSH')
-    vital.add('topic')
+    const { urgent, other, clock, disk } = started('ASYNC_FLUSH')
+    urgent.add('topic')
     other.add('old')
     await clock.advance(5001)
     other.add('new')
@@ -255,7 +255,7 @@ describe('Metadata', () => {
     const killed = disk.afterProcessKill()
     killed.corrupt('/store/config/o.json', 0, 0xff)
     const next = started('ASYNC_FLUSH', killed)
-    assert.deepEqual(next.vital.words, ['topic'])
+    assert.deepEqual(next.urgent.words, ['topic'])
     assert.deepEqual(next.other.words, ['old', 'newest'])
   })
 
@@ -327,8 +327,8 @@ describe('Metadata with a large table', () => {
   const fileOf = (disk: FaultyDisk, name: string) => String(readFile(disk, `/store/config/${name}.json`))
 
   it('keeps a small change in the journal, durable after five seconds, and writes the small tables', async () => {
-    const { other, vital, clock, disk } = await withLargeTable()
-    vital.add('small')
+    const { other, urgent, clock, disk } = await withLargeTable()
+    urgent.add('small')
     for (const word of ['second', 'third']) {
       other.add(word)
       await clock.advance(5000)
@@ -378,7 +378,7 @@ describe('Metadata with a large table', () => {
     const { other, clock, disk, metadata } = await withLargeTable()
     for (const word of ['second', 'third', 'fourth']) {
       other.add(word)
-      await Promise.all([metadata.fold(), clock.settle()])
+      await Promise.all([metadata.checkpoint(), clock.settle()])
       assert.match(fileOf(disk, 'o'), new RegExp(word))
       fill(disk, 64 * 1024)
     }
@@ -413,14 +413,14 @@ describe('Metadata with a large table', () => {
       [64 * 1024, false],
       [1100 * 1024, true],
     ] as const) {
-      const { other, vital, clock, disk } = await withLargeTable()
+      const { other, urgent, clock, disk } = await withLargeTable()
       other.add('second'.padEnd(2 ** 20, 'y'))
-      vital.add('small')
+      urgent.add('small')
       await clock.settle()
       const killed = disk.afterProcessKill()
       fill(killed, freeBytes)
       const next = started('ASYNC_FLUSH', killed)
-      assert.deepEqual([next.vital.words, next.other.words.length], [['small'], 3002])
+      assert.deepEqual([next.urgent.words, next.other.words.length], [['small'], 3002])
       assert.equal(/small/.test(fileOf(killed, 'v')), isWritten)
       assert.doesNotMatch(fileOf(killed, 'o'), /second/)
     }
@@ -445,7 +445,7 @@ describe('Metadata with a large table', () => {
       other.add('written')
       await clock.settle()
       disk.crashAt(disk.opCount + at)
-      await Promise.all([metadata.fold(), clock.settle()])
+      await Promise.all([metadata.checkpoint(), clock.settle()])
       hasCrashed = disk.hasCrashed
       const torn = started('ASYNC_FLUSH', disk.afterPowerLoss('torn', new SeededRandom(at))).other.words
       assert.deepEqual(torn.slice(3000, 3002), ['first', 'durable'], `call ${at}`)

@@ -29,7 +29,7 @@ interface JournaledTable extends FiledTable, DeletionListener {
    * Whether messages that were acknowledged cannot be found without it. If so, changes are synced
    * to disk at once.
    */
-  readonly isVital: boolean
+  readonly syncsAtOnce: boolean
   /** Whether the table belongs to this broker alone, so that slaves do not copy it. */
   readonly isOwn?: boolean
   /** Whether the table has never had content, and needs neither a file nor a copy. */
@@ -63,7 +63,7 @@ export type StoredTable = MetadataTable | LargeMetadataTable
 /** Text for `onChange` if only the version of a table has changed. */
 export const NEW_VERSION = '#'
 
-const FOLD_INTERVAL_MS = 5000
+const CHECKPOINT_INTERVAL_MS = 5000
 
 /** Large files are written when they have at most this many bytes per byte of the journals. */
 const FILE_BYTES_PER_JOURNAL_BYTE = 4
@@ -118,7 +118,7 @@ export class Metadata {
   /** Whether a write has failed or had no space. The journals may lack changes then, so all files are due. */
   #hasFailed = false
   #timer: Timer | undefined
-  #folding: Promise<void> = Promise.resolve()
+  #checkpointing: Promise<void> = Promise.resolve()
   #isStopped = false
 
   /** @param parts.syncLog syncs the messages to which the tables refer */
@@ -149,7 +149,7 @@ export class Metadata {
           'could not write the metadata journal; changes stay in memory until it is writable',
         )
         this.#hasFailed = true
-        if (isInDoubt) void this.fold()
+        if (isInDoubt) void this.checkpoint()
       },
     })
   }
@@ -258,7 +258,7 @@ export class Metadata {
     }
     const isVersion = text === NEW_VERSION
     const line = isVersion ? versionLineOf(table) : table.journalKind + text
-    this.#journal.add(line, table.isVital && !isVersion)
+    this.#journal.add(line, table.syncsAtOnce && !isVersion)
     if (!table.isOwn) this.onLine?.(line)
   }
 
@@ -292,7 +292,7 @@ export class Metadata {
       this.#changed.add(table)
       this.#taken.add(table)
       // a kill may come before the file is written, and older lines must not change the new content
-      this.#journal.addEncoded(line, table.isVital)
+      this.#journal.addEncoded(line, table.syncsAtOnce)
     }
   }
 
@@ -336,7 +336,7 @@ export class Metadata {
     const table = this.tableChangedBy(line)
     this.#replay(line)
     this.#changed.add(table)
-    this.#journal.add(line, table.isVital)
+    this.#journal.add(line, table.syncsAtOnce)
   }
 
   /** @returns the changed table; undefined if this broker does not have it, as after it has left a Raft group */
@@ -369,7 +369,7 @@ export class Metadata {
   }
 
   /** Writes all changes to the JSON files now. */
-  fold(): Promise<void> {
+  checkpoint(): Promise<void> {
     return this.#enqueue(true)
   }
 
@@ -377,8 +377,8 @@ export class Metadata {
   async close(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
-    await this.#folding
-    await this.#fold(true)
+    await this.#checkpointing
+    await this.#checkpoint(true)
     this.#journal.close()
   }
 
@@ -397,14 +397,14 @@ export class Metadata {
 
   #arm(): void {
     if (this.#isStopped) return
-    this.#timer = this.#host.clock.after(FOLD_INTERVAL_MS, () => {
+    this.#timer = this.#host.clock.after(CHECKPOINT_INTERVAL_MS, () => {
       void this.#enqueue(false).finally(() => this.#arm())
     })
   }
 
   #enqueue(isForced: boolean): Promise<void> {
-    this.#folding = this.#folding.then(() => this.#fold(isForced))
-    return this.#folding
+    this.#checkpointing = this.#checkpointing.then(() => this.#checkpoint(isForced))
+    return this.#checkpointing
   }
 
   /** Whether the large files must be written too. */
@@ -421,7 +421,7 @@ export class Metadata {
   }
 
   /** Makes all changes durable: in the files, or in journals that stay until large files are due. */
-  async #fold(isForced: boolean): Promise<void> {
+  async #checkpoint(isForced: boolean): Promise<void> {
     if (this.#changed.size === 0 || this.#journal.isHeld) return
     const isWhole = isForced || this.#isDue
     const tables = [...this.#changed].filter(

@@ -47,7 +47,7 @@ export class SubscriptionGroupTable implements LargeMetadataTable {
   readonly fileName = 'subscriptionGroup.json'
   readonly about = 'consumer groups'
   readonly journalKind = 'g'
-  readonly isVital = true
+  readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
   dataVersion: DataVersion = DATA_VERSION_ZERO
   readonly #settings: BrokerSettings

@@ -77,7 +77,7 @@ export class TopicTable implements LargeMetadataTable {
   readonly fileName = 'topics.json'
   readonly about = 'topics'
   readonly journalKind = 't'
-  readonly isVital = true
+  readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
   /**
    * Called for each topic whose read queues were reduced, or that has fewer read queues than write

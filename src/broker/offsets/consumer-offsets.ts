@@ -192,7 +192,7 @@ export class ConsumerOffsets implements LargeMetadataTable {
   readonly fileName = 'consumerOffset.json'
   readonly about = 'committed offsets'
   readonly journalKind = 'o'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   /** Set by a protocol whose commits have a text. */
   metadata: OffsetMetadata | undefined
   onChange: (text: string) => void = () => undefined

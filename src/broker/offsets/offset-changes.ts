@@ -35,7 +35,7 @@ export class OffsetChanges extends KeyedTable<OffsetChange, number> {
       fileName: 'offsetChanges.json',
       about: 'recent offset changes by admins, so that they can be undone',
       journalKind: 'u',
-      isVital: false,
+      syncsAtOnce: false,
       isAlwaysStored: true,
       codec,
     })

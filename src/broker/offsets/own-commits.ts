@@ -19,7 +19,7 @@ export class OwnCommits implements MetadataTable {
   readonly fileName = 'slaveCommits.json'
   readonly about = 'offsets that clients have committed at a slave, until its master has them'
   readonly journalKind = 'c'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   readonly isOwn = true
   onChange: (text: string) => void = () => undefined
   readonly #commits = new Map<string, OwnCommit>()

@@ -40,7 +40,7 @@ export class RestorePoint extends KeyedTable<Point> {
       fileName: 'restorePoint.json',
       about: 'end of the log after the last restore',
       journalKind: 'r',
-      isVital: false,
+      syncsAtOnce: false,
       codec,
     })
   }

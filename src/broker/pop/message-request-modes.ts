@@ -47,7 +47,7 @@ export class MessageRequestModes implements BrokerFeature {
     fileName: 'messageRequestMode.json',
     about: 'which groups use pop',
     journalKind: 'm',
-    isVital: false,
+    syncsAtOnce: false,
     isAlwaysStored: true,
     topicOf: (_, { topic }) => topic,
     groupOf: (_, { consumerGroup }) => consumerGroup,

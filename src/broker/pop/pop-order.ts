@@ -43,7 +43,7 @@ export class PopOrder implements MetadataTable {
   readonly fileName = 'consumerOrderInfo.json'
   readonly about = 'unacknowledged messages of ordered pops'
   readonly journalKind = 'p'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
   /** By `topic@group`, then by queue id. */
   readonly #table = new Map<string, Map<number, OrderInfo>>()

@@ -46,7 +46,7 @@ export class ProducerTable implements LargeMetadataTable {
   readonly journalKind = 'P'
   readonly isOwn = true
   /** Only while a queue is added: a lost snapshot makes the replay longer, but a lost queue gets none. */
-  isVital = false
+  syncsAtOnce = false
   isUnused = true
   onChange: (text: string) => void = () => undefined
   #rows = new Map<string, Row>()
@@ -69,9 +69,9 @@ export class ProducerTable implements LargeMetadataTable {
     const row = { topic, queueId, revision: 0, ...place, ...emptyLedger() }
     this.#rows.set(keyOf(row), row)
     this.isUnused = false
-    this.isVital = true
+    this.syncsAtOnce = true
     this.onChange(`+${headOf(row)}`)
-    this.isVital = false
+    this.syncsAtOnce = false
     return row
   }
 

@@ -91,7 +91,7 @@ class Machine {
     return this.disk.afterProcessKill()
   }
 
-  /** Stops, and cuts the log as `LogCut` does. The tables stay as they are. */
+  /** Stops, and cuts the log as `LogTruncation` does. The tables stay as they are. */
   async cutAt(endsAt: number): Promise<FaultyDisk> {
     const disk = await this.stop()
     const { broker, clock } = this.test

@@ -2,12 +2,19 @@ import { MqError } from '../../base/errors.ts'
 import { firstIndexAsync } from '../../base/first-index.ts'
 import type { Logger } from '../../base/host.ts'
 import { recordsIn } from '../../protocol/message/record-scan.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { MessageReader, ReadRequest } from '../../store/read/message-reader.ts'
 import { shuttingDown } from '../shutting-down.ts'
-import { type BlockHead, decodePiece, KeptQueue, type Part, type Piece, type Reach } from './retained-format.ts'
+import {
+  type BlockHead,
+  decodePiece,
+  type Part,
+  type Piece,
+  type Reach,
+  RetainedQueue,
+} from './retained-format.ts'
 
 /** Limits of one read of a queue. */
 const READ_COUNT_MAX = 512
@@ -111,11 +118,14 @@ export class BlockReader {
   }
 
   async #piece({ queueId, topic }: Part, at: number): Promise<Piece | undefined> {
-    const blocks = this.#store.queues.queue(this.#store.topic(KEPT_TOPIC), KeptQueue.BLOCKS)
+    const blocks = this.#store.queues.queue(this.#store.topic(RETAINED_TOPIC), RetainedQueue.BLOCKS)
     if (at >= blocks.localStart && at < blocks.maxOffset)
       for (const record of recordsIn((await this.records(blocks, at, at + 1)).records))
         return decodePiece(record)
-    this.#log.error({ topic, queueId }, 'skipped kept records that are damaged, or whose log file is gone')
+    this.#log.error(
+      { topic, queueId },
+      'skipped retained records that are damaged, or whose log file is gone',
+    )
     return undefined
   }
 }

@@ -4,10 +4,10 @@ import type { WorkSlices } from '../../base/work-slices.ts'
 import { RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { BlockReader } from './block-reader.ts'
-import type { Part } from './retained-format.ts'
 import { PartWriter, type WriterParts } from './part-writer.ts'
 import type { RecordForm } from './record-form.ts'
 import { type KeyVisitor, ReplacedRecords } from './replaced-records.ts'
+import type { Part } from './retained-format.ts'
 import type { TopicPolicy } from './topic-policies.ts'
 
 /** Space that a job leaves free: a share of the disk, up to a limit. */
@@ -43,7 +43,7 @@ interface Run {
 }
 
 /** Writes one part at the end of the log. If it fails or is killed, the old parts stay valid. */
-export class CarryJob {
+export class CompactionJob {
   readonly #parts: JobParts
   readonly #carry: Carry
   readonly #record = new RecordScan()

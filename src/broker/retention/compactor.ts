@@ -3,7 +3,7 @@ import type { Clock, Logger, Random } from '../../base/host.ts'
 import type { Scope } from '../../base/scope.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { BrokerFeature } from '../lifecycle/broker-feature.ts'
@@ -12,11 +12,11 @@ import type { TopicTable } from '../metadata/topic-table.ts'
 import type { Producers } from '../producers/producers.ts'
 import { shuttingDown } from '../shutting-down.ts'
 import type { QueueViews } from '../view/queue-views.ts'
-import { type Carry, CarryJob, type JobParts } from './compaction-job.ts'
+import { type Carry, CompactionJob, type JobParts } from './compaction-job.ts'
+import { RecordForm } from './record-form.ts'
 import type { Part } from './retained-format.ts'
 import { usedQueuesOf } from './retained-queues.ts'
-import { hasOwnRetention, type KeptRecords } from './retained-records.ts'
-import { RecordForm } from './record-form.ts'
+import { hasOwnRetention, type RetainedRecords } from './retained-records.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
 /** How long the deletion of files waits for a run. A longer run continues in the background. */
@@ -52,7 +52,7 @@ interface Parts {
   readonly storeHost: Buffer
   readonly topics: TopicTable
   readonly policies: TopicPolicies
-  readonly kept: KeptRecords
+  readonly retained: RetainedRecords
   readonly views: QueueViews
   readonly producers: Producers
 }
@@ -72,7 +72,7 @@ interface Survey {
  * Carries the records that must be kept to the end of the log, before their files are deleted. Until then it
  * holds these files, also on a full disk. Slaves and followers only hold them: they copy the new parts.
  */
-export class Carrier implements BrokerFeature {
+export class Compactor implements BrokerFeature {
   readonly #parts: Parts
   readonly #steps: StepRunner
   #job: JobParts | undefined
@@ -91,7 +91,7 @@ export class Carrier implements BrokerFeature {
     const parts = this.#parts
     this.#job ??= {
       ...parts,
-      blocks: parts.kept.blocks,
+      blocks: parts.retained.blocks,
       form: new RecordForm(parts.producers),
       slices: new WorkSlices(parts.clock),
       keyMemoryBytes: Math.floor(Math.min(KEY_BYTES_MAX, parts.memoryBytes * KEY_MEMORY_PART)),
@@ -109,7 +109,7 @@ export class Carrier implements BrokerFeature {
   *watchedTopics(load: (table: StoredTable) => Steps): Steps<string[]> {
     const { table } = this.#parts.policies
     yield* load(table)
-    return [...table.all.keys(), KEPT_TOPIC]
+    return [...table.all.keys(), RETAINED_TOPIC]
   }
 
   /** See `MessageStore.waitingFrom`. */
@@ -144,15 +144,15 @@ export class Carrier implements BrokerFeature {
   }
 
   *#surveying(minOffset: number): Steps<Survey> {
-    const { kept, policies } = this.#parts
+    const { retained, policies } = this.#parts
     const survey: Survey = { due: new Map(), at: minOffset, topic: '', keptBytes: 0 }
-    yield* kept.parts.updating()
+    yield* retained.parts.updating()
     for (const [topic, policy] of policies.table.all) {
       for (const queue of hasOwnRetention(policy) ? usedQueuesOf(this.#parts, topic) : []) {
         const at = this.#neededFrom(queue)
         if (at < minOffset) survey.due.set(queue, at)
         if (at < survey.at) Object.assign(survey, { at, topic })
-        survey.keptBytes += sizeOf(kept.partsOf(queue))
+        survey.keptBytes += sizeOf(retained.partsOf(queue))
         yield
       }
       yield
@@ -162,19 +162,23 @@ export class Carrier implements BrokerFeature {
 
   /** The first offset of a queue that is neither in a part nor deleted. */
   #uncoveredOf(queue: ConsumeQueue): number {
-    const { kept, views } = this.#parts
-    return Math.max(kept.partsOf(queue).at(-1)?.end ?? 0, views.of(queue, 'topic').start, queue.localStart)
+    const { retained, views } = this.#parts
+    return Math.max(
+      retained.partsOf(queue).at(-1)?.end ?? 0,
+      views.of(queue, 'topic').start,
+      queue.localStart,
+    )
   }
 
   /** Log offset from which on a queue needs the files. */
   #neededFrom(queue: ConsumeQueue): number {
-    const { kept, policies, store } = this.#parts
+    const { retained, policies, store } = this.#parts
     const offset = this.#uncoveredOf(queue)
-    const isNeeded = offset < queue.maxOffset && kept.isKeeping(policies.of(queue.topic))
+    const isNeeded = offset < queue.maxOffset && retained.isKeeping(policies.of(queue.topic))
     const at = isNeeded
       ? (queue.entrySync(offset)?.physicalOffset ?? store.log.minOffset)
       : Number.POSITIVE_INFINITY
-    return kept.partsOf(queue).reduce((lowest, { logAt }) => Math.min(lowest, logAt), at)
+    return retained.partsOf(queue).reduce((lowest, { logAt }) => Math.min(lowest, logAt), at)
   }
 
   /** Frees one file after the other, so that the first ones can go although the disk has no space for the rest. */
@@ -201,7 +205,7 @@ export class Carrier implements BrokerFeature {
       this.#restsUntilMs = clock.monoMs() + this.#retryMs
       log.warn(
         { topic, error: messageOf(error), retryMs: this.#retryMs },
-        'could not carry kept records forward; their log files stay',
+        'could not carry retained records forward; their log files stay',
       )
     }
   }
@@ -220,8 +224,8 @@ export class Carrier implements BrokerFeature {
         const lost = carry.queueFrom - Math.max(carry.parts.at(-1)?.end ?? carry.queueFrom, carry.from)
         if (lost > 0)
           log.error({ topic, queueId, lost }, 'log files were deleted before their records were kept')
-        const bytes = await new CarryJob(this.#jobParts, carry).run()
-        log.info({ topic, queueId, from: carry.from, bytes }, 'carried kept records forward')
+        const bytes = await new CompactionJob(this.#jobParts, carry).run()
+        log.info({ topic, queueId, from: carry.from, bytes }, 'carried retained records forward')
       }
     } catch (error) {
       if (!queue.isDeleted) throw error
@@ -231,16 +235,16 @@ export class Carrier implements BrokerFeature {
 
   /** @returns undefined if an open transaction is in the way */
   #plan(queue: ConsumeQueue, logEnd: number): Carry | undefined {
-    const { kept, policies, store, views } = this.#parts
+    const { retained, policies, store, views } = this.#parts
     const policy = policies.of(queue.topic)
     const { stableEnd, start } = views.of(queue, 'topic')
-    const [all, uncovered] = [kept.partsOf(queue), this.#uncoveredOf(queue)]
+    const [all, uncovered] = [retained.partsOf(queue), this.#uncoveredOf(queue)]
     const bytesMax = policy.isCompacted ? Number.POSITIVE_INFINITY : store.log.files.fileBytes * PART_SHARE
     const expiring = all.find(({ logAt }) => logAt < logEnd)
     // a small last part grows, so that a quiet queue has only one
     const growing = all.slice(-1).filter(({ logBytes }) => logBytes < bytesMax)
     const carry = { queue, policy, bytesMax }
-    if (expiring && !policy.isCompacted && !(growing.includes(expiring) && kept.isKeeping(policy))) {
+    if (expiring && !policy.isCompacted && !(growing.includes(expiring) && retained.isKeeping(policy))) {
       const { end, from } = expiring
       return { ...carry, parts: [expiring], from: Math.max(from, start), queueFrom: end, end }
     }
@@ -269,7 +273,7 @@ const FULL_TEXT =
   'the disk is nearly full, but the oldest log file has records that a topic must keep. Add space, or delete records or topics'
 
 const FULL_COPY_TEXT =
-  'the disk is nearly full, but the oldest log file has kept records that the master or leader has not carried forward yet. Give this broker as much space as that one'
+  'the disk is nearly full, but the oldest log file has retained records that the master or leader has not carried forward yet. Give this broker as much space as that one'
 
 /** An empty part counts too, because it has its seal. */
 function sizeOf(parts: readonly Part[]): number {

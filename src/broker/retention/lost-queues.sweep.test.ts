@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { readFile } from '../../base/atomic-file.ts'
 import { VirtualClock } from '../../base/host/simulated/virtual-clock.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import { imageOf } from '../../store/test-kit/test-crash.ts'
 import { TestStore } from '../../store/test-kit/test-store.ts'
 import {
@@ -16,12 +16,12 @@ import {
   restart,
   STOPS,
 } from '../test-kit/queue-losses.ts'
-import { lastOfKeys, queueOf, TestKept, type TestRecord } from '../test-kit/test-retention.ts'
-import { encodeSeal, KeptQueue } from './retained-format.ts'
+import { lastOfKeys, queueOf, type TestRecord, TestRetention } from '../test-kit/test-retention.ts'
+import { encodeSeal, RetainedQueue } from './retained-format.ts'
 
 /** A broker whose last clean stop has saved the end of T, before all records of T expired. */
-async function expired(): Promise<{ kept: TestKept; sent: TestRecord[] }> {
-  const first = new TestKept()
+async function expired(): Promise<{ kept: TestRetention; sent: TestRecord[] }> {
+  const first = new TestRetention()
   first.topic('T', COMPACT)
   const sent = putSome(first, 20)
   const kept = await restart(first, 'stop')
@@ -29,7 +29,7 @@ async function expired(): Promise<{ kept: TestKept; sent: TestRecord[] }> {
   return { kept, sent }
 }
 
-async function checkContinues(kept: TestKept, sent: readonly TestRecord[]): Promise<void> {
+async function checkContinues(kept: TestRetention, sent: readonly TestRecord[]): Promise<void> {
   const added = putSome(kept, 3)
   assert.equal(added[0]?.offset, sent.length)
   assert.deepEqual(await kept.read('T'), [...sent, ...added])
@@ -41,8 +41,8 @@ describe('a compacted topic keeps its records and its offsets', () => {
   const losses = {
     ...ALL,
     ...lossesOf('T'),
-    ...lossesOf(KEPT_TOPIC),
-    ...lossesOf(KEPT_TOPIC, KeptQueue.SEALS),
+    ...lossesOf(RETAINED_TOPIC),
+    ...lossesOf(RETAINED_TOPIC, RetainedQueue.SEALS),
   }
   for (const [what, damage] of Object.entries(losses))
     for (const stop of STOPS) {
@@ -54,7 +54,7 @@ describe('a compacted topic keeps its records and its offsets', () => {
 
   for (const [what, damage] of Object.entries({ ...ALL, ...lossesOf('T') }))
     it(`without ${what}, if no stop has saved its end, and nobody reads it before its files expire`, async () => {
-      const first = new TestKept()
+      const first = new TestRetention()
       first.topic('T', COMPACT)
       const sent = putSome(first, 20)
       const kept = await restart(await restart(first, 'kill'), 'stop', damage)
@@ -90,13 +90,13 @@ describe('a compacted topic keeps its records and its offsets', () => {
       const { store } = new TestStore({ ...kept.broker.host, disk, clock }, { ...settings, isRebuild: true })
       store.open()
       await clock.advanceUntilSettled(store.close(), 10_000)
-      await checkContinues(new TestKept({ disk, clock }), sent)
+      await checkContinues(new TestRetention({ disk, clock }), sent)
     })
 })
 
 describe('the saved end of a queue', () => {
   it('does not count if its messages have expired and its files are lost, also after a second kill', async () => {
-    const first = new TestKept()
+    const first = new TestRetention()
     first.topic('T', {})
     putSome(first, 5)
     const kept = await restart(first, 'stop')
@@ -106,26 +106,26 @@ describe('the saved end of a queue', () => {
   })
 })
 
-describe('the blocks of kept records', () => {
+describe('the blocks of retained records', () => {
   it('continue after those that a seal names, if their queue was lost and only the seal is in the log', async () => {
     const { kept } = await expired()
-    const end = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.BLOCKS).maxOffset
-    const seals = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.SEALS)
-    const seal = kept.broker.kept.parts.of({ topic: 'T', queueId: 0 })[0] ?? assert.fail()
+    const end = queueOf(kept.broker, RETAINED_TOPIC, RetainedQueue.BLOCKS).maxOffset
+    const seals = queueOf(kept.broker, RETAINED_TOPIC, RetainedQueue.SEALS)
+    const seal = kept.broker.retained.parts.of({ topic: 'T', queueId: 0 })[0] ?? assert.fail()
     kept.broker.policies.set('T', new Map([['max.message.bytes', '1000']]))
     await kept.expire()
     kept.put(seals, undefined, encodeSeal(seal).toString())
     const next = await restart(kept, 'kill', removal(''))
-    assert.equal(queueOf(next.broker, KEPT_TOPIC, KeptQueue.BLOCKS).maxOffset, end)
+    assert.equal(queueOf(next.broker, RETAINED_TOPIC, RetainedQueue.BLOCKS).maxOffset, end)
   })
 })
 
-describe('the seals of kept records', () => {
+describe('the seals of retained records', () => {
   for (const count of [1, 2, 3])
     it(`are all found by a copy whose master has begun their queue at 0 again, and has written ${count}`, async () => {
       const { kept } = await expired()
-      const { parts } = kept.broker.kept
-      const seals = queueOf(kept.broker, KEPT_TOPIC, KeptQueue.SEALS)
+      const { parts } = kept.broker.retained
+      const seals = queueOf(kept.broker, RETAINED_TOPIC, RetainedQueue.SEALS)
       const seal = parts.of({ topic: 'T', queueId: 0 })[0] ?? assert.fail()
       const put = (queueId: number): void =>
         void kept.put(seals, undefined, encodeSeal({ ...seal, queueId }).toString())

@@ -1,12 +1,12 @@
 import { MqError } from '../../base/errors.ts'
 import { PropertyName } from '../../protocol/message/message-properties.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import { MessageDraft } from '../../store/append/message-draft.ts'
 import type { AppendOutcome, AppendWaiter } from '../../store/append/pending-appends.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { encodePiece, encodeSeal, KeptQueue, type Seal } from './retained-format.ts'
+import { encodePiece, encodeSeal, RetainedQueue, type Seal } from './retained-format.ts'
 
 /** A block ends when it has this size. A fetch reads whole blocks. */
 const BLOCK_BYTES = 64 * 1024
@@ -52,10 +52,10 @@ export class PartWriter implements AppendWaiter {
   /** @param queue whose records it gets */
   constructor(parts: WriterParts, queue: ConsumeQueue) {
     const { store, storeHost } = parts
-    const topic = store.topic(KEPT_TOPIC)
+    const topic = store.topic(RETAINED_TOPIC)
     this.#parts = parts
     this.#queue = queue
-    this.#blocks = store.queues.queue(topic, KeptQueue.BLOCKS)
+    this.#blocks = store.queues.queue(topic, RetainedQueue.BLOCKS)
     this.#firstPiece = this.#blocks.nextOffset
     this.#pieceBytes = Math.min(PIECE_BYTES_MAX, Math.floor(store.log.files.fileBytes / PIECES_PER_FILE))
     const draft = this.#draft
@@ -105,7 +105,7 @@ export class PartWriter implements AppendWaiter {
     await this.flush()
     await this.#confirmed(0)
     const { queueId, topic } = this.#queue
-    const seals = store.queues.queue(store.topic(KEPT_TOPIC), KeptQueue.SEALS)
+    const seals = store.queues.queue(store.topic(RETAINED_TOPIC), RetainedQueue.SEALS)
     const pieces = { firstPiece: this.#firstPiece, endPiece: this.#blocks.nextOffset }
     const place = { logAt: this.#logAt ?? store.log.end, logBytes: this.logBytes }
     const seal = { topic, queueId, ...this.#reach, ...given, ...pieces, ...place, count: this.#count }

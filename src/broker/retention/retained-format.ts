@@ -12,7 +12,7 @@ import { JsonFields } from '../../protocol/json/json-fields.ts'
 import type { RecordScan } from '../../protocol/message/record-scan.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 
-export const KeptQueue = { BLOCKS: 0, SEALS: 1 } as const
+export const RetainedQueue = { BLOCKS: 0, SEALS: 1 } as const
 
 const HEAD_BYTES = 32
 

@@ -1,11 +1,11 @@
 import type { Logger } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
-import { decodeSeal, KeptQueue, type Part } from './retained-format.ts'
+import { decodeSeal, type Part, RetainedQueue } from './retained-format.ts'
 
 const NONE: readonly Part[] = []
 
@@ -13,7 +13,7 @@ const NONE: readonly Part[] = []
  * The parts of all queues, read from the seals in the log. A table could name blocks that a slave does not
  * have yet, or that a power loss has taken. A seal cannot: it follows them.
  */
-export class KeptParts {
+export class RetainedParts {
   readonly #store: MessageStore
   readonly #log: Logger
   readonly #record = new RecordScan()
@@ -64,7 +64,7 @@ export class KeptParts {
   }
 
   get #queue(): ConsumeQueue {
-    this.#seals ??= this.#store.queues.queue(this.#store.topic(KEPT_TOPIC), KeptQueue.SEALS)
+    this.#seals ??= this.#store.queues.queue(this.#store.topic(RETAINED_TOPIC), RetainedQueue.SEALS)
     return this.#seals
   }
 
@@ -87,7 +87,10 @@ export class KeptParts {
         this.#record.readChecked(bytes, 0)
         this.#add(decodeSeal(this.#record))
       } else
-        this.#log.error({ offset }, 'a seal of kept records is damaged; the records that it names are lost')
+        this.#log.error(
+          { offset },
+          'a seal of retained records is damaged; the records that it names are lost',
+        )
     }
     this.#next = queue.maxOffset
     this.#lastAt = Math.max(this.#lastAt, queue.lastRecordAt)

@@ -1,23 +1,23 @@
 import type { ConsumeQueue } from '../../store/consume-queue/consume-queue.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import type { KeptRecords } from './retained-records.ts'
+import type { RetainedRecords } from './retained-records.ts'
 
 interface Parts {
   readonly store: MessageStore
   readonly topics: TopicTable
-  readonly kept: KeptRecords
+  readonly retained: RetainedRecords
 }
 
 /** Visits the queues of a topic that have had messages. It opens each when its turn comes. */
 export function* usedQueuesOf(
-  { kept, store, topics }: Parts,
+  { retained, store, topics }: Parts,
   name: string,
 ): Generator<ConsumeQueue, void, void> {
   const topic = topics.get(name)
   if (!topic) return
   const inMemory = topic.queues.queues.flatMap((queue) => (queue ? [queue.queueId] : []))
   // a new slave has the parts of a queue whose messages have all expired, but not the queue
-  const ids = [...inMemory, ...store.queues.folders.queueIdsOnDisk(name), ...kept.parts.queueIdsOf(name)]
+  const ids = [...inMemory, ...store.queues.folders.queueIdsOnDisk(name), ...retained.parts.queueIdsOf(name)]
   for (const queueId of new Set(ids)) if (!topic.isDeleted) yield store.queues.queue(topic.queues, queueId)
 }

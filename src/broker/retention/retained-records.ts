@@ -7,7 +7,7 @@ import { reservedMsOf } from '../../store/retention/retention-plan.ts'
 import type { OffsetRange, QueueSource } from '../view/queue-source.ts'
 import { type Block, BlockReader } from './block-reader.ts'
 import type { Part, Reach } from './retained-format.ts'
-import { KeptParts } from './retained-parts.ts'
+import { RetainedParts } from './retained-parts.ts'
 import { StartOffsets } from './start-offsets.ts'
 import type { TopicPolicies, TopicPolicy } from './topic-policies.ts'
 
@@ -25,10 +25,10 @@ export function ownRetentionMs({ isDeleting, retentionMs }: TopicPolicy): number
 }
 
 /** The records that topics have kept when their log files were deleted (docs/kafka/retention.md). */
-export class KeptRecords implements QueueSource {
+export class RetainedRecords implements QueueSource {
   readonly scope = 'topic'
   readonly starts = new StartOffsets()
-  readonly parts: KeptParts
+  readonly parts: RetainedParts
   readonly blocks: BlockReader
   readonly #store: MessageStore
   readonly #policies: TopicPolicies
@@ -38,7 +38,7 @@ export class KeptRecords implements QueueSource {
   constructor(parts: { store: MessageStore; log: Logger; policies: TopicPolicies }) {
     this.#store = parts.store
     this.#policies = parts.policies
-    this.parts = new KeptParts(parts)
+    this.parts = new RetainedParts(parts)
     this.blocks = new BlockReader(parts)
   }
 
@@ -71,7 +71,7 @@ export class KeptRecords implements QueueSource {
   }
 
   /**
-   * Finds the first kept record from the start on that was stored at this time or later.
+   * Finds the first retained record from the start on that was stored at this time or later.
    * @returns undefined if there is none below `queue.localStart`
    * @throws the disk's error
    */
@@ -90,7 +90,7 @@ export class KeptRecords implements QueueSource {
   }
 
   /**
-   * Returns the offset after the last kept record that was stored before this time; 0 if there is none.
+   * Returns the offset after the last retained record that was stored before this time; 0 if there is none.
    * @throws the disk's error
    */
   async endBefore(queue: ConsumeQueue, timeMs: number): Promise<number> {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
+import { TestProducers } from '../test-kit/test-producers.ts'
 import {
   FILE_BYTES,
   lastOfKeys,
@@ -9,17 +10,16 @@ import {
   queueOf,
   readRecords,
   restart,
-  TestKept,
   type TestRecord,
+  TestRetention,
 } from '../test-kit/test-retention.ts'
-import { TestProducers } from '../test-kit/test-producers.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
 const FOREVER = { 'retention.ms': '-1' }
 
 describe('records that outlive their log files', () => {
   it('are the last one of each key of a compacted topic, with its offset', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', COMPACT)
     const plain = kept.topic('plain', { 'max.message.bytes': '1000' })
     putMany(kept, plain, 3, 3)
@@ -45,7 +45,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('are all records of a topic with a longer retention, in parts that are written as their files expire', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', FOREVER)
     // it fills a file, so it does not fit into one message of another topic
     const sent = [kept.put(queue, 'large', 'x'.repeat(FILE_BYTES - 130))]
@@ -54,13 +54,13 @@ describe('records that outlive their log files', () => {
       await kept.expire()
       assert.deepEqual(await kept.read('T'), sent)
     }
-    const parts = kept.broker.kept.partsOf(queue)
+    const parts = kept.broker.retained.partsOf(queue)
     assert.ok(parts.length > 5 && parts.length < 20, `${parts.length} parts`)
     assert.deepEqual(kept.problems, [])
   })
 
   it('are found with more keys than the memory has room for', async () => {
-    const kept = new TestKept({ memoryBytes: 4 * 1024 * 1024 })
+    const kept = new TestRetention({ memoryBytes: 4 * 1024 * 1024 })
     const queue = kept.topic('T', COMPACT)
     const sent: TestRecord[] = []
     for (let i = 0; i < 3000; i++) {
@@ -74,7 +74,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('include a tombstone until delete.retention.ms after its older values were last readable', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', { ...COMPACT, 'delete.retention.ms': '100000' })
     const [, stays, tombstone] = [
       kept.put(queue, 'a', '1'),
@@ -91,7 +91,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('include all that are younger than min.compaction.lag.ms', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const sent = putMany(kept, kept.topic('T', { ...COMPACT, 'min.compaction.lag.ms': '60000' }), 5, 1)
     await kept.expire()
     assert.deepEqual(await kept.read('T'), sent)
@@ -101,7 +101,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('are committed ones, which no aborted or open transaction replaces', async () => {
-    const kept = new TestKept({ appendsCrc: true })
+    const kept = new TestRetention({ appendsCrc: true })
     const { producers } = kept.broker
     const queue = kept.topic('T', COMPACT)
     await kept.clock.settle()
@@ -133,7 +133,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('are not written again and again if all files expire at once', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const sent = putMany(kept, kept.topic('T', COMPACT), 300, 300)
     await kept.expire()
     await kept.clean()
@@ -145,7 +145,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('are written once per retention period, and only when their files expire', async () => {
-    const kept = new TestKept({ retention: { fileReservedHours: 0.05 } })
+    const kept = new TestRetention({ retention: { fileReservedHours: 0.05 } })
     const queue = kept.topic('T', COMPACT)
     const sent: TestRecord[] = []
     const seals: number[] = []
@@ -155,18 +155,18 @@ describe('records that outlive their log files', () => {
       await kept.fill(1)
       await kept.clock.advance(50_000)
       await kept.clean()
-      seals.push(queueOf(kept.broker, KEPT_TOPIC, 1).maxOffset)
+      seals.push(queueOf(kept.broker, RETAINED_TOPIC, 1).maxOffset)
     }
     assert.deepEqual(seals, [0, 0, 1, 1, 1, 2, 2, 2, 3])
     assert.deepEqual(lastOfKeys(await kept.read('T')), lastOfKeys(sent))
   })
 
   it('do not reappear in a new topic of the same name', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const old = kept.topic('T', { 'cleanup.policy': 'compact,delete' })
     putMany(kept, old, 20, 20)
     await kept.expire()
-    kept.broker.kept.starts.raise('T', new Map([[0, 5]]))
+    kept.broker.retained.starts.raise('T', new Map([[0, 5]]))
     kept.broker.deletions.deleteTopic('T')
     const sent = putMany(kept, kept.topic('T', COMPACT), 3, 3)
     assert.deepEqual(await kept.read('T'), sent)
@@ -178,7 +178,7 @@ describe('records that outlive their log files', () => {
 
   for (const bytes of [10, 3000])
     it(`keep the offsets of replaced records of ${bytes} bytes in range until a later one expires`, async () => {
-      const kept = new TestKept()
+      const kept = new TestRetention()
       const queue = kept.topic('T', { 'cleanup.policy': 'compact,delete', 'retention.ms': '600000' })
       for (const key of ['early', 'late']) {
         for (let i = 0; i < 5; i++) kept.put(queue, key, 'x'.repeat(bytes))
@@ -195,7 +195,7 @@ describe('records that outlive their log files', () => {
     })
 
   it('keep the offsets of an aborted transaction in range when the record before them expires', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('orders', { 'retention.ms': '600000' })
     const producers = new TestProducers(kept.test)
     kept.put(queue, undefined, 'old')
@@ -214,54 +214,56 @@ describe('records that outlive their log files', () => {
   })
 
   it('go when the topic no longer asks for them', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', COMPACT)
     putMany(kept, queue, 20, 20)
     await kept.expire()
     kept.broker.policies.delete('T')
     assert.equal(kept.broker.views.of(queue, 'topic').start, 20)
     await kept.expire()
-    assert.equal(queueOf(kept.broker, KEPT_TOPIC, 1).maxOffset, 1)
+    assert.equal(queueOf(kept.broker, RETAINED_TOPIC, 1).maxOffset, 1)
   })
 
   it('lose only a damaged block, and say so', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', COMPACT)
     const sent = putMany(kept, queue, 40, 40)
     await kept.expire()
     await kept.test.close()
-    const at = (kept.broker.kept.partsOf(queue)[0]?.logAt ?? 0) + 200
+    const at = (kept.broker.retained.partsOf(queue)[0]?.logAt ?? 0) + 200
     const start = at - (at % FILE_BYTES)
     kept.disk.corrupt(`/store/commitlog/${String(start).padStart(20, '0')}`, at - start, 1)
     const next = restart(kept, 'kill')
     const found = await next.read('T')
     assert.ok(found.length >= 30 && found.length < 40, `${found.length} records`)
     assert.deepEqual(found, sent.slice(-found.length))
-    assert.match(next.problems.join(), /skipped kept records that are damaged/)
+    assert.match(next.problems.join(), /skipped retained records that are damaged/)
   })
 
   it('cannot be forged, and are no topic for users', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     putMany(kept, kept.topic('T', COMPACT), 3, 3)
     await kept.expire()
-    const { kept: records, messages, topics } = kept.broker
-    assert.equal(topics.get(KEPT_TOPIC), undefined)
-    assert.throws(() => topics.checkName(KEPT_TOPIC), /system topic/)
-    assert.throws(() => kept.broker.sends.topicFor(KEPT_TOPIC, () => assert.fail()), { kind: 'noPermission' })
+    const { retained: records, messages, topics } = kept.broker
+    assert.equal(topics.get(RETAINED_TOPIC), undefined)
+    assert.throws(() => topics.checkName(RETAINED_TOPIC), /system topic/)
+    assert.throws(() => kept.broker.sends.topicFor(RETAINED_TOPIC, () => assert.fail()), {
+      kind: 'noPermission',
+    })
     assert.equal(messages.topicAt(records.partsOf(queueOf(kept.broker, 'T'))[0]?.logAt ?? 0), 'T')
   })
 })
 
 describe('a full disk', () => {
   /** Leaves so much of the disk used. */
-  function squeeze({ disk }: TestKept, usedRatio: number): void {
+  function squeeze({ disk }: TestRetention, usedRatio: number): void {
     disk.capacityBytes = 2 ** 30
     const { freeBytes, totalBytes } = disk.space('/store')
     disk.capacityBytes = Math.round((totalBytes - freeBytes) / usedRatio)
   }
 
-  async function crowded(): Promise<TestKept> {
-    const kept = new TestKept({ retention: { fileReservedHours: 72 } })
+  async function crowded(): Promise<TestRetention> {
+    const kept = new TestRetention({ retention: { fileReservedHours: 72 } })
     // the store counts a disk with less than 1 MiB as full
     const file = kept.disk.openSync('/other', 'create')
     file.writeSync([Buffer.alloc(12 * 1024 * 1024, 1)], 0)
@@ -270,7 +272,7 @@ describe('a full disk', () => {
     return kept
   }
 
-  it('takes other messages, but no kept record, also while it refuses sends', async () => {
+  it('takes other messages, but no retained record, also while it refuses sends', async () => {
     const kept = await crowded()
     const queue = kept.topic('T', COMPACT)
     const sent = putMany(kept, queue, 300, 200)
@@ -304,7 +306,7 @@ describe('a full disk', () => {
     squeeze(kept, 0.999)
     await kept.clock.advance(30_000)
     assert.equal(kept.broker.store.log.minOffset, 0)
-    assert.match(kept.problems.join(), /could not carry kept records forward/)
+    assert.match(kept.problems.join(), /could not carry retained records forward/)
     squeeze(kept, 0.87)
     await kept.clock.advance(60_000)
     assert.ok(kept.broker.store.log.minOffset > 0)
@@ -313,9 +315,9 @@ describe('a full disk', () => {
 })
 
 describe('start offsets', () => {
-  it('follow retention.ms, in the queue and in kept records', async () => {
+  it('follow retention.ms, in the queue and in retained records', async () => {
     for (const isExpired of [false, true]) {
-      const kept = new TestKept()
+      const kept = new TestRetention()
       const queue = kept.topic('T', { 'retention.ms': '100000' })
       const compacted = kept.topic('C', { ...COMPACT, 'retention.ms': '1000' })
       const state = putMany(kept, compacted, 2, 2)
@@ -333,11 +335,11 @@ describe('start offsets', () => {
   })
 
   it('go back to the end of a queue whose last messages were lost', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const queue = kept.topic('T', {})
     putMany(kept, queue, 5, 1)
     await kept.clock.settle()
-    kept.broker.kept.starts.set('T', new Map([[0, 9]]))
+    kept.broker.retained.starts.set('T', new Map([[0, 9]]))
     await kept.clock.settle()
     const next = restart(kept, 'kill')
     const sent = putMany(next, queueOf(next.broker, 'T'), 2, 1)
@@ -345,9 +347,9 @@ describe('start offsets', () => {
   })
 })
 
-describe('kept records after crashes', () => {
+describe('retained records after crashes', () => {
   it('survive one at each call to the disk while they are carried forward [sweep]', async () => {
-    const first = new TestKept()
+    const first = new TestRetention()
     const [compacted, forever] = [first.topic('C', COMPACT), first.topic('F', FOREVER)]
     const sent = { C: putMany(first, compacted, 30, 15), F: putMany(first, forever, 20, 5) }
     await first.expire()
@@ -371,14 +373,14 @@ describe('kept records after crashes', () => {
   })
 
   it('stay in their files if a write fails, or if the broker stops before a Raft group has committed them', async () => {
-    const kept = new TestKept()
+    const kept = new TestRetention()
     const sent = putMany(kept, kept.topic('T', COMPACT), 60, 40)
     await kept.fill(3)
     const { store } = kept.broker
     const heal = kept.disk.fail(({ kind, path }) => kind === 'write' && path.includes('commitlog'), 'EIO')
     await kept.clean()
     heal()
-    assert.match(kept.problems.join(), /could not carry kept records forward/)
+    assert.match(kept.problems.join(), /could not carry retained records forward/)
     const end = store.log.end
     store.copyRule = { waits: true, stored: () => undefined }
     await kept.clean()
@@ -412,7 +414,7 @@ class Model {
   readonly #seed: number
   readonly #random: SeededRandom
   readonly #queues: ModelQueue[] = []
-  #kept = new TestKept()
+  #kept = new TestRetention()
 
   constructor(seed: number) {
     this.#seed = seed
@@ -432,7 +434,7 @@ class Model {
       }
       for (const queue of this.#queues) await this.#check(queue, `seed ${this.#seed}, step ${step}`)
     }
-    assert.ok(queueOf(this.#kept.broker, KEPT_TOPIC, 1).maxOffset > 10)
+    assert.ok(queueOf(this.#kept.broker, RETAINED_TOPIC, 1).maxOffset > 10)
   }
 
   #below(end: number): number {
@@ -451,7 +453,7 @@ class Model {
     const choice = this.#below(12)
     if (choice === 0) {
       model.start += this.#below(sent.length - model.start + 1)
-      kept.broker.kept.starts.raise(topic, new Map([[queueId, model.start]]))
+      kept.broker.retained.starts.raise(topic, new Map([[queueId, model.start]]))
     } else if (choice === 1) await this.#recreate(topic)
     else if (choice < 9) await kept.clean()
   }

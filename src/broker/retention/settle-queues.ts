@@ -1,18 +1,18 @@
 import { highestOf } from '../../base/lists.ts'
 import { runToEnd } from '../../base/steps.ts'
-import { KEPT_TOPIC } from '../../protocol/model/names.ts'
+import { RETAINED_TOPIC } from '../../protocol/model/names.ts'
 import type { TopicQueue } from '../../protocol/model/topic-queue.ts'
 import { orIfUnreadable } from '../../store/consume-queue/unreadable-queues.ts'
 import type { ExpiredEnd } from '../../store/copy/expired-queues.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { TopicTable } from '../metadata/topic-table.ts'
-import { KeptQueue } from './retained-format.ts'
-import type { KeptRecords } from './retained-records.ts'
+import { RetainedQueue } from './retained-format.ts'
+import type { RetainedRecords } from './retained-records.ts'
 
 interface Parts {
   readonly store: MessageStore
   readonly topics: TopicTable
-  readonly kept: KeptRecords
+  readonly retained: RetainedRecords
 }
 
 /**
@@ -23,7 +23,7 @@ interface Parts {
  * @throws the disk's error
  */
 export function settleQueues(parts: Parts, isWhole: boolean): ExpiredEnd[] {
-  const { kept, store, topics } = parts
+  const { retained, store, topics } = parts
   const ends: ExpiredEnd[] = []
   const settle = ({ queueId, topic }: TopicQueue, end: number): void => {
     if (end === 0 || (isWhole && store.queues.hasFiles(topic, queueId))) return
@@ -31,30 +31,30 @@ export function settleQueues(parts: Parts, isWhole: boolean): ExpiredEnd[] {
       ends.push({ topic, queueId, end })
   }
   let endPiece = 0
-  runToEnd(kept.parts.updating())
-  for (const topic of new Set([...kept.parts.topics, ...kept.starts.table.all.keys()])) {
-    const ids = [...kept.parts.queueIdsOf(topic), ...(kept.starts.table.get(topic)?.keys() ?? [])]
+  runToEnd(retained.parts.updating())
+  for (const topic of new Set([...retained.parts.topics, ...retained.starts.table.all.keys()])) {
+    const ids = [...retained.parts.queueIdsOf(topic), ...(retained.starts.table.get(topic)?.keys() ?? [])]
     for (const queueId of topics.get(topic) ? new Set(ids) : []) {
       const queue = { topic, queueId }
-      const own = kept.parts.of(queue)
+      const own = retained.parts.of(queue)
       endPiece = highestOf(
         own.map((part) => part.endPiece),
         endPiece,
       )
-      settle(queue, Math.max(own.at(-1)?.end ?? 0, kept.starts.of(queue)))
+      settle(queue, Math.max(own.at(-1)?.end ?? 0, retained.starts.of(queue)))
     }
   }
   // a seal can outlive its blocks, and must not name those of another part
-  settle({ topic: KEPT_TOPIC, queueId: KeptQueue.BLOCKS }, endPiece)
+  settle({ topic: RETAINED_TOPIC, queueId: RetainedQueue.BLOCKS }, endPiece)
   return ends
 }
 
 /** Lowers the start of a queue that cannot continue there, because the end of the log was lost. */
-function mustContinue({ kept, store }: Parts, { end, queueId, topic }: ExpiredEnd): boolean {
+function mustContinue({ retained, store }: Parts, { end, queueId, topic }: ExpiredEnd): boolean {
   const queue = store.queues.queue(store.topic(topic), queueId)
   const { maxOffset } = queue
   if (maxOffset >= end) return false
   if (queue.localStart === maxOffset && store.log.minOffset > 0) return true
-  if (kept.starts.of(queue) > maxOffset) kept.starts.set(topic, new Map([[queueId, maxOffset]]))
+  if (retained.starts.of(queue) > maxOffset) retained.starts.set(topic, new Map([[queueId, maxOffset]]))
   return false
 }

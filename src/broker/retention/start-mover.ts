@@ -10,7 +10,7 @@ import type { BrokerFeature, ReplicaKind, Takeover } from '../lifecycle/broker-f
 import type { TopicTable } from '../metadata/topic-table.ts'
 import type { QueueViews } from '../view/queue-views.ts'
 import { usedQueuesOf } from './retained-queues.ts'
-import { hasOwnRetention, type KeptRecords, ownRetentionMs } from './retained-records.ts'
+import { hasOwnRetention, ownRetentionMs, type RetainedRecords } from './retained-records.ts'
 import { settleQueues } from './settle-queues.ts'
 import type { TopicPolicies } from './topic-policies.ts'
 
@@ -23,7 +23,7 @@ interface Parts {
   readonly log: Logger
   readonly topics: TopicTable
   readonly policies: TopicPolicies
-  readonly kept: KeptRecords
+  readonly retained: RetainedRecords
   readonly views: QueueViews
 }
 
@@ -46,7 +46,7 @@ export class StartMover implements BrokerFeature {
   /** A member of a Raft group reads the seals ahead, because a new leader must not be silent for long. */
   follow(kind: ReplicaKind): void {
     if (kind === 'follower' && this.#isUsed)
-      this.#steps.begin(this.#parts.kept.parts.updating(), (error) => this.#failed(error))
+      this.#steps.begin(this.#parts.retained.parts.updating(), (error) => this.#failed(error))
   }
 
   /** Only in a Raft group are log and tables known to belong together. */
@@ -65,8 +65,8 @@ export class StartMover implements BrokerFeature {
   }
 
   get #isUsed(): boolean {
-    const { kept, policies } = this.#parts
-    return policies.table.all.size > 0 || kept.starts.table.all.size > 0
+    const { retained, policies } = this.#parts
+    return policies.table.all.size > 0 || retained.starts.table.all.size > 0
   }
 
   #arm(): void {
@@ -80,10 +80,10 @@ export class StartMover implements BrokerFeature {
   }
 
   async #moveAll(): Promise<void> {
-    const { clock, kept, policies } = this.#parts
+    const { clock, retained, policies } = this.#parts
     const slices = new WorkSlices(clock)
     const own = [...policies.table.all].filter(([, policy]) => hasOwnRetention(policy))
-    for (const topic of new Set([...own.map(([name]) => name), ...kept.parts.topics])) {
+    for (const topic of new Set([...own.map(([name]) => name), ...retained.parts.topics])) {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
       await this.#move(topic, slices).catch((error) => this.#failed(error))
@@ -91,7 +91,7 @@ export class StartMover implements BrokerFeature {
   }
 
   async #move(name: string, slices: WorkSlices): Promise<void> {
-    const { kept, policies, topics } = this.#parts
+    const { retained, policies, topics } = this.#parts
     const [topic, policy] = [topics.get(name), policies.of(name)]
     const retentionMs = ownRetentionMs(policy)
     const starts = new Map<number, number>()
@@ -100,21 +100,21 @@ export class StartMover implements BrokerFeature {
       if (slices.isDue(STEPS_PER_READING)) await slices.pause()
       if (this.#parts.scope.isClosed) return
     }
-    if (!topic?.isDeleted && policies.of(name) === policy) kept.starts.raise(name, starts)
+    if (!topic?.isDeleted && policies.of(name) === policy) retained.starts.raise(name, starts)
   }
 
   async #startOf(queue: ConsumeQueue, retentionMs: number): Promise<number> {
-    const { kept, store, views } = this.#parts
+    const { retained, store, views } = this.#parts
     const { start } = views.of(queue, 'topic')
     if (start === queue.maxOffset || retentionMs >= store.time.nowMs()) return start
     const limitMs = store.time.timeBefore(retentionMs)
     if ((this.#firstMs.get(queue) ?? 0) >= limitMs) return start
     const { localStart } = queue
-    const first = await kept.firstSince(queue, limitMs)
+    const first = await retained.firstSince(queue, limitMs)
     const offset = first?.offset ?? (await store.search.offsetByTime(queue, limitMs, 'LOWER'))
     const firstMs = first?.storedMs ?? (await store.search.storedMsAt(queue, offset)) ?? 0
     // offsets of replaced and aborted records have not expired. A group at one of them would be out of range
-    const end = offset > localStart ? offset : Math.min(offset, await kept.endBefore(queue, limitMs))
+    const end = offset > localStart ? offset : Math.min(offset, await retained.endBefore(queue, limitMs))
     // records that have moved from the queue to a part meanwhile were in neither search
     if (queue.localStart !== localStart) return start
     this.#firstMs.set(queue, firstMs)

@@ -10,7 +10,7 @@ export class StartOffsets {
     fileName: 'startOffsets.json',
     about: 'offsets at which queues begin after a deletion of records',
     journalKind: 'S',
-    isVital: false,
+    syncsAtOnce: false,
     topicOf: 'key',
     codec: jsonEntries({
       read: (fields) => fields.numberedTable('offsets', readInteger),

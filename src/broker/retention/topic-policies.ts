@@ -51,7 +51,7 @@ export class TopicPolicies {
     fileName: 'topicPolicies.json',
     about: 'retention and compaction of topics',
     journalKind: 'C',
-    isVital: true,
+    syncsAtOnce: true,
     topicOf: 'key',
     codec: jsonEntries({
       read: (fields) => policyOf(fields.table('configs', readText)),

@@ -26,7 +26,7 @@ export class QueueMappings implements MetadataTable {
   readonly fileName = 'topicQueueMapping.json'
   readonly about = 'queues of static topics'
   readonly journalKind = 'q'
-  readonly isVital = true
+  readonly syncsAtOnce = true
   onChange: (text: string) => void = () => undefined
   /** Called when a queue has moved away. */
   onLeft: () => void = () => undefined

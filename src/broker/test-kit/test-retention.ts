@@ -52,7 +52,7 @@ export function putRecord(
   return { offset: draft.queueOffset, key, value }
 }
 
-/** Reads a queue from its start or an offset, as Fetch does. Fails if a kept record has a mark. */
+/** Reads a queue from its start or an offset, as Fetch does. Fails if a retained record has a mark. */
 export async function readRecords(broker: Broker, queue: ConsumeQueue, from?: number): Promise<TestRecord[]> {
   const { ranges } = broker.views
   const view = broker.views.of(queue, 'topic', 'uncommitted')
@@ -96,7 +96,7 @@ interface Options {
 }
 
 /** A broker whose log files expire at once, but are only deleted on request or on a full disk. */
-export class TestKept {
+export class TestRetention {
   readonly test: BrokerFixture
   readonly broker: Broker
   readonly features: readonly FeatureFactory[]
@@ -178,14 +178,14 @@ export class TestKept {
   }
 }
 
-export function putMany(kept: TestKept, queue: ConsumeQueue, count: number, keys: number): TestRecord[] {
+export function putMany(kept: TestRetention, queue: ConsumeQueue, count: number, keys: number): TestRecord[] {
   return Array.from({ length: count }, (_, i) => kept.put(queue, `k${i % keys}`, `v${queue.nextOffset}`))
 }
 
 /** Starts again on the disk as a crash leaves it. */
-export function restart(kept: TestKept, outcome: Outcome): TestKept {
+export function restart(kept: TestRetention, outcome: Outcome): TestRetention {
   kept.disk.crash()
-  return new TestKept({
+  return new TestRetention({
     features: kept.features,
     disk: imageOf(kept.disk, outcome),
     clock: new VirtualClock(kept.clock.nowMs() + 1000),

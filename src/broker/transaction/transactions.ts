@@ -65,7 +65,7 @@ export class Transactions implements MetadataTable, BrokerFeature {
   readonly fileName = 'transactionOffset.json'
   readonly about = 'progress of the checks of RocketMQ transactions'
   readonly journalKind = 'x'
-  readonly isVital = false
+  readonly syncsAtOnce = false
   onChange: (text: string) => void = () => undefined
   readonly resumed: ResumedMessages
   readonly #parts: TransactionParts

@@ -5,16 +5,16 @@ import { SeededRandom } from '../../base/host/simulated/seeded-random.ts'
 import { decodeMessages } from '../../protocol/message/message-codec.ts'
 import { popRetryTopicOf } from '../../protocol/model/names.ts'
 import { messagesOf } from '../pull/pulls.ts'
-import { TestKept } from '../test-kit/test-retention.ts'
 import { TestPops } from '../test-kit/test-pops.ts'
+import { TestRetention } from '../test-kit/test-retention.ts'
 import { TestSource } from '../test-kit/test-source.ts'
 
 const SCOPES = ['log', 'topic', 'all'] as const
 const ONE = { countMax: 1, bytesMax: 1_000_000, filter: undefined }
 
-/** The kept records have the offsets 0 to 29, a source has 10 to 29, and the log has 30 to 39. */
+/** The retained records have the offsets 0 to 29, a source has 10 to 29, and the log has 30 to 39. */
 async function setUp(t: TestContext, { isExpired = true } = {}) {
-  const kept = new TestKept()
+  const kept = new TestRetention()
   const { broker, clock, test } = kept
   t.after(() => test.close())
   const queue = kept.topic('orders', { 'retention.ms': '-1' })
@@ -57,7 +57,7 @@ describe('QueueView', () => {
       [20, 10, 20, 10],
       [35, 10, 35, 10],
     ] as const) {
-      broker.kept.starts.set('orders', new Map([[0, topicStart]]))
+      broker.retained.starts.set('orders', new Map([[0, topicStart]]))
       for (const [index, start] of starts.entries()) {
         const view = views.of(queue, SCOPES[index])
         assert.deepEqual(

@@ -24,7 +24,7 @@ const INTERVAL_MS = 1000
 /**
  * Sends offsets that clients commit at this slave to its master, as a client would do. When a
  * master returns, clients notice it up to 30 s later. RocketMQ brokers get all offsets in this
- * way; TernMQ brokers have taken over the first ones with the slave's greeting.
+ * way; TernMQ brokers have taken over the first ones with the slave's handshake.
  */
 export class CommitForwarder {
   readonly #parts: Parts

@@ -14,15 +14,15 @@ import { registeredMembers } from '../registration/registered-members.ts'
  * master. `onlyCopy`: it is a slave, and this broker has lost its disk. `moreMessages`: it is a slave,
  * and has messages of a later master, or others that are missing here.
  */
-export type RivalHas = 'name' | 'onlyCopy' | 'moreMessages'
+export type CompetitorHas = 'name' | 'onlyCopy' | 'moreMessages'
 
 /** Another broker because of which a master must not accept messages. */
-export interface Rival {
+export interface Competitor {
   /** `host:port` */
   readonly address: string
-  readonly has: RivalHas
+  readonly has: CompetitorHas
   /** Whether it is a RocketMQ broker, which becomes a master whatever messages others have. */
-  readonly isPlain?: boolean
+  readonly isRocketmq?: boolean
 }
 
 interface Search {
@@ -50,7 +50,7 @@ interface Search {
  * now: then its slaves have the messages. Asks the NameServers, and the brokers that were slaves of
  * this one.
  */
-export async function findRival(search: Search): Promise<Found> {
+export async function findCompetitor(search: Search): Promise<Found> {
   const { brokerName, client, isEmpty, log, namesrvAddrs, otherSlaves = [], ownAddress, slaves } = search
   const requests = new GroupRequests({ brokerName, client, log })
   const registered = await registeredMembers(client, { brokerName, log, namesrvAddrs })
@@ -65,30 +65,32 @@ export async function findRival(search: Search): Promise<Found> {
     .filter(({ logEnd, role }) => role === 'slave' && logEnd > 0)
     .sort((one, other) => other.logEnd - one.logEnd)
   const copy = isEmpty ? slavesByEnd[0] : undefined
-  const rival = master ? rivalMaster(master) : copy && ({ address: copy.address, has: 'onlyCopy' } as const)
+  const competitor = master
+    ? competingMaster(master)
+    : copy && ({ address: copy.address, has: 'onlyCopy' } as const)
   return {
-    rival: rival ?? successor(search.replacedBy, slavesByEnd),
+    competitor: competitor ?? successor(search.replacedBy, slavesByEnd),
     slaves: slavesByEnd,
     isAlone: slaves.length > 0 && others.every(({ role }) => role === 'none'),
   }
 }
 
 /** Another running master. */
-export function rivalMaster({ address, status }: Pick<Other, 'address' | 'status'>): Rival {
-  return { address, has: 'name', ...(status === undefined && { isPlain: true }) }
+export function competingMaster({ address, status }: Pick<Other, 'address' | 'status'>): Competitor {
+  return { address, has: 'name', ...(status === undefined && { isRocketmq: true }) }
 }
 
 /**
  * The broker that has replaced this one, also while it is down. As a slave, it is compared like the
  * others, but a RocketMQ slave cannot be.
  */
-function successor(replacedBy: string, slaves: readonly Other[]): Rival | undefined {
+function successor(replacedBy: string, slaves: readonly Other[]): Competitor | undefined {
   const isComparable = slaves.some(({ address, status }) => address === replacedBy && status !== undefined)
   return replacedBy === '' || isComparable ? undefined : { address: replacedBy, has: 'name' }
 }
 
 export interface Found {
-  readonly rival: Rival | undefined
+  readonly competitor: Competitor | undefined
   /** The running slaves with messages, the longest log first. */
   readonly slaves: readonly Other[]
   /** Whether this broker had slaves, and no other broker of the group responds. */
@@ -111,7 +113,7 @@ interface OwnLog {
  * some of a later master. Or it has more of the same master, because this broker was behind as a
  * slave, or has lost its newest messages with the power.
  */
-export function slaveAhead(slaves: readonly Other[], own: OwnLog): Rival | undefined {
+export function slaveAhead(slaves: readonly Other[], own: OwnLog): Competitor | undefined {
   const { since } = own
   if (since === undefined) return undefined
   const ahead = slaves.find(({ logEnd, status }) => {

@@ -15,12 +15,12 @@ import { HaMaster, type SlaveState } from '../../replication/master/ha-master.ts
 import type { Member, SlaveHello } from '../../replication/stream/handshake.ts'
 import type { BrokerSetup } from '../process-parts.ts'
 import { LagReader } from '../replicas/lag-reader.ts'
+import type { Competitor } from './competitor.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
-import { PlainCopies } from './rocketmq-copies.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
-import type { Rival } from './competitor.ts'
+import { RocketmqCopies } from './rocketmq-copies.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
 
 /** A slave is in sync if it has all messages that are older than this. */
@@ -43,7 +43,7 @@ export interface MasterStart {
   /** Whether an operator has decided that it is the master. */
   readonly isDecided: boolean
   /** Called when it must not accept messages because of another broker. */
-  readonly onRival: (rival: Rival) => void
+  readonly onCompetitor: (competitor: Competitor) => void
 }
 
 /** Sends the log of this broker to its slaves. */
@@ -54,7 +54,7 @@ export class MasterReplication implements Replication {
   readonly #epochs: Epochs
   readonly #start: MasterStart
   readonly #startedMs: number
-  readonly #plainCopies: PlainCopies
+  readonly #rocketmqCopies: RocketmqCopies
   readonly #lags: LagReader
   readonly #missing = new MissingSlaves()
   #client: Pick<RemotingClient, 'invoke'> | undefined
@@ -65,7 +65,7 @@ export class MasterReplication implements Replication {
     this.#startedMs = parts.host.clock.monoMs()
     const { host, store } = parts
     this.#lags = new LagReader(host, IN_SYNC_MS_MAX)
-    this.#plainCopies = new PlainCopies({
+    this.#rocketmqCopies = new RocketmqCopies({
       store,
       note: parts.note,
       log: host.log,
@@ -79,8 +79,8 @@ export class MasterReplication implements Replication {
       onSlave: (slave) => this.#noteSlave(slave),
       replicas: () => parts.note.replicas,
       onDiverged: (slave) => this.#refused(slave),
-      onPlainSlave: () => void this.#plainCopies.learn().then(() => this.#master.sendReplicas()),
-      checkPlain: (remoteHost, end) => this.#plainCopies.check(remoteHost, end),
+      onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
+      checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),
       settings: {
         ...common.settings,
         copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
@@ -132,20 +132,20 @@ export class MasterReplication implements Replication {
   }
 
   /** Called when this broker can send requests to others. */
-  connected(lines: Parameters<PlainCopies['connected']>[0]): void {
+  connected(lines: Parameters<RocketmqCopies['connected']>[0]): void {
     this.#client = lines.client
-    this.#plainCopies.connected(lines)
+    this.#rocketmqCopies.connected(lines)
   }
 
   /**
-   * Notices a lost disk if `findRival` could not: the NameServer may have started together with this
+   * Notices a lost disk if `findCompetitor` could not: the NameServer may have started together with this
    * broker, and an empty store names no slaves.
    */
   #refused({ address, epochs }: SlaveHello): void {
-    const { isDecided, isEmpty, onRival } = this.#start
+    const { isDecided, isEmpty, onCompetitor } = this.#start
     const isLate = this.#parts.host.clock.monoMs() - this.#startedMs > LATE_RIVAL_MS_MAX
     const isKnown = epochs.some(({ id }) => this.#epochs.list.some((own) => own.id === id))
-    if (isEmpty && !isDecided && !isLate && !isKnown) onRival({ address, has: 'onlyCopy' })
+    if (isEmpty && !isDecided && !isLate && !isKnown) onCompetitor({ address, has: 'onlyCopy' })
   }
 
   #noteSlave(slave: Member): void {

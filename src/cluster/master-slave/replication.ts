@@ -1,6 +1,6 @@
+import type { Competitor } from './competitor.ts'
 import { MasterReplication, type MasterStart } from './master-replication.ts'
 import type { ReplicationParts } from './replication-parts.ts'
-import type { Rival } from './competitor.ts'
 import { SlaveReplication } from './slave-replication.ts'
 import { StandbyReplication } from './standby-replication.ts'
 
@@ -14,10 +14,12 @@ export type BrokerReplication = MasterReplication | SlaveReplication | StandbyRe
  */
 export function makeReplication(
   parts: ReplicationParts,
-  { rival, ...start }: MasterStart & { readonly rival: Rival | undefined },
+  { competitor, ...start }: MasterStart & { readonly competitor: Competitor | undefined },
 ): BrokerReplication {
   // as a slave, the broker may have copied those of its master until now
   if (parts.users) parts.users.isCopy = false
   if (parts.config.brokerRole === 'SLAVE') return new SlaveReplication(parts)
-  return rival === undefined ? new MasterReplication(parts, start) : new StandbyReplication(parts, rival)
+  return competitor === undefined
+    ? new MasterReplication(parts, start)
+    : new StandbyReplication(parts, competitor)
 }

@@ -32,7 +32,7 @@ interface Lines {
  * their log ends, so they are found at the NameServers, and asked for the size of their files and
  * their last message.
  */
-export class PlainCopies {
+export class RocketmqCopies {
   readonly #parts: Parts
   readonly #lines: Promise<Lines>
   /** How often an empty slave could not be compared, by host. */

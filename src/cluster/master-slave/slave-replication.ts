@@ -35,7 +35,7 @@ export class SlaveReplication implements Replication {
   /** The master, if it is a RocketMQ broker. */
   #plainMaster: string | undefined
   /** Whether the last master that has responded was a RocketMQ broker. */
-  #isMasterPlain: boolean | undefined
+  #isMasterRocketmq: boolean | undefined
   #cluster: Cluster | undefined
   #others: OtherSlaves | undefined
 
@@ -134,7 +134,7 @@ export class SlaveReplication implements Replication {
 
   /** Whether the last master was a RocketMQ broker: a log that was copied from one has no epochs. */
   get hadRocketmqMaster(): boolean {
-    return this.#isMasterPlain ?? (this.#epochs.list.length === 0 && !this.#parts.store.log.files.isEmpty)
+    return this.#isMasterRocketmq ?? (this.#epochs.list.length === 0 && !this.#parts.store.log.files.isEmpty)
   }
 
   /** Called when another slave replaces a master. */
@@ -264,12 +264,12 @@ export class SlaveReplication implements Replication {
   readonly #requests: MasterRequests = {
     isTernmq: async (address) => {
       const { code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
-      const isPlain = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
-      if (isPlain || code === ResponseCode.SUCCESS) {
-        this.#isMasterPlain = isPlain
-        return !isPlain
+      const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
+      if (isRocketmq || code === ResponseCode.SUCCESS) {
+        this.#isMasterRocketmq = isRocketmq
+        return !isRocketmq
       }
-      // a guess would be dangerous: a RocketMQ master takes the greeting for an offset, and then
+      // a guess would be dangerous: a RocketMQ master takes the handshake for an offset, and then
       // confirms all messages as if this slave had them
       throw new MqError(
         'refused',

@@ -5,9 +5,9 @@ import { NO_REPLICA, type ReplicationStatus } from '../../protocol/body/replicat
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 import { noteForShards } from '../shard-folder.ts'
+import type { Competitor, CompetitorHas } from './competitor.ts'
 import { ownStatus } from './own-status.ts'
 import type { ReplicationParts } from './replication-parts.ts'
-import type { Rival, RivalHas } from './competitor.ts'
 
 /** How often it looks whether the other broker has another role now. */
 const LOOK_MS = 5000
@@ -20,37 +20,37 @@ const LOOK_MS = 5000
 export class StandbyReplication implements Replication {
   readonly #parts: ReplicationParts
   /** Address of the other broker. */
-  readonly rival: string
-  readonly #rivalHas: RivalHas
-  readonly #isRivalPlain: boolean
+  readonly competitor: string
+  readonly #competitorHas: CompetitorHas
+  readonly #isCompetitorRocketmq: boolean
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(parts: ReplicationParts, { address, has, isPlain = false }: Rival) {
+  constructor(parts: ReplicationParts, { address, has, isRocketmq = false }: Competitor) {
     this.#parts = parts
-    this.rival = address
-    this.#rivalHas = has
-    this.#isRivalPlain = isPlain
+    this.competitor = address
+    this.#competitorHas = has
+    this.#isCompetitorRocketmq = isRocketmq
   }
 
   /** Clients should use the other broker. */
   readonly isMasterUp = true
   /** Why this broker accepts no messages, and what to do. */
   get problem(): string {
-    if (this.#rivalHas === 'name') return this.problemWithMaster
+    if (this.#competitorHas === 'name') return this.problemWithMaster
     const { brokerName, storePathRootDir } = this.#parts.config
     const own = this.#ownAddress
-    if (this.#rivalHas === 'moreMessages')
+    if (this.#competitorHas === 'moreMessages')
       return (
-        `the slave at ${this.rival} has messages of ${brokerName} that are missing here, so this broker accepts none. ` +
-        `To continue with them, run: ternmq broker promote ${this.rival}. ` +
+        `the slave at ${this.competitor} has messages of ${brokerName} that are missing here, so this broker accepts none. ` +
+        `To continue with them, run: ternmq broker promote ${this.competitor}. ` +
         `Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
         `To continue without these messages, run: ternmq broker promote ${own} --force`
       )
     return (
-      `this broker has no messages, but the slave at ${this.rival} has those of ${brokerName}, so this one accepts none. ` +
+      `this broker has no messages, but the slave at ${this.competitor} has those of ${brokerName}, so this one accepts none. ` +
       `If the disk of ${own} is not mounted, mount it and restart. ` +
-      `If the disk is lost, run: ternmq broker promote ${this.rival}. Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
+      `If the disk is lost, run: ternmq broker promote ${this.competitor}. Then set brokerRole=SLAVE and a brokerId from 1 for ${own}, and restart it.${noteForShards(storePathRootDir)} ` +
       `To begin without messages, run: ternmq broker promote ${own} --force`
     )
   }
@@ -59,15 +59,15 @@ export class StandbyReplication implements Replication {
   get problemWithMaster(): string {
     const { brokerName, storePathRootDir } = this.#parts.config
     const own = this.#ownAddress
-    if (this.#isRivalPlain)
+    if (this.#isCompetitorRocketmq)
       return (
-        `a RocketMQ broker at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
+        `a RocketMQ broker at ${this.competitor} is the master of ${brokerName}, so this one accepts no messages. ` +
         `If that one was started by mistake, stop it, and run: ternmq broker promote ${own} --force. ` +
         `To let ${own} copy it instead, set brokerRole=SLAVE and a new brokerId from 1, and restart.${noteForShards(storePathRootDir)} ` +
         'If both should be masters, set a different brokerName'
       )
     return (
-      `another broker at ${this.rival} is the master of ${brokerName}, so this one accepts no messages. ` +
+      `another broker at ${this.competitor} is the master of ${brokerName}, so this one accepts no messages. ` +
       `To let ${own} copy the other one, set brokerRole=SLAVE and a brokerId from 1 for it, and restart it.${noteForShards(storePathRootDir)} ` +
       'If both should be masters, set a different brokerName. ' +
       `To continue without the messages of the other one, stop that one first. Then run: ternmq broker promote ${own} --force`
@@ -93,11 +93,11 @@ export class StandbyReplication implements Replication {
   }
 
   async #hasOtherRole(requests: GroupRequests): Promise<boolean> {
-    const role = await requests.roleAt(this.rival)
+    const role = await requests.roleAt(this.competitor)
     // the other broker may be back soon, with messages that are missing here
-    if (role === 'none' || (role === 'master') === (this.#rivalHas === 'name')) return false
+    if (role === 'none' || (role === 'master') === (this.#competitorHas === 'name')) return false
     // two brokers that wait for each other must not both become the master
-    return role === 'master' || (await requests.statusAt(this.rival))?.self.brokerId !== MASTER_ID
+    return role === 'master' || (await requests.statusAt(this.competitor))?.self.brokerId !== MASTER_ID
   }
 
   async stop(): Promise<void> {
@@ -115,7 +115,7 @@ export class StandbyReplication implements Replication {
         isInSync: false,
         problem: this.problem,
       },
-      masterAddress: this.rival,
+      masterAddress: this.competitor,
       masterHaAddress: '',
       masterReadMs: 0,
       masterWriteMs: 0,

@@ -5,8 +5,14 @@ import { RequestDispatcher } from '../../remoting/request-dispatcher.ts'
 import { type Epoch, Epochs, lastWritten } from '../../replication/epochs.ts'
 import { AbortFile } from '../../store/recovery/abort-file.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
+import {
+  type Competitor,
+  type Found,
+  findCompetitor,
+  leaveMaster,
+  slaveAhead,
+} from '../master-slave/competitor.ts'
 import type { GroupNote } from '../master-slave/group-note.ts'
-import { type Found, findRival, leaveMaster, type Rival, slaveAhead } from '../master-slave/competitor.ts'
 import type { ProcessParts } from '../process-parts.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
@@ -28,7 +34,7 @@ export class MasterSearch {
   readonly #parts: Parts
   readonly #client: RemotingClient
   readonly #epochs: readonly Epoch[]
-  /** The running slaves, if there is no rival. */
+  /** The running slaves, if there is no competitor. */
   #slaves: Found['slaves'] = []
   #timer: Timer | undefined
 
@@ -45,30 +51,33 @@ export class MasterSearch {
    * Searches for a broker because of which this one must not accept messages. If there is none, and
    * this one was a slave, the other slaves leave the former master, as with `ternmq broker promote`.
    */
-  async run(own: { readonly ownAddress: string; readonly isEmpty: boolean }): Promise<Rival | undefined> {
+  async run(own: {
+    readonly ownAddress: string
+    readonly isEmpty: boolean
+  }): Promise<Competitor | undefined> {
     const { config, host, namesrvAddrs, note } = this.#parts
     const { brokerName, haSecret } = config
     const { log } = host
     const { registered: otherSlaves, replacedBy, slaves } = note
     const client = this.#client
     const search = (): Promise<Found> =>
-      findRival({
+      findCompetitor({
         ...{ ...own, client, log, brokerName, namesrvAddrs, slaves, otherSlaves, replacedBy },
         epochs: this.#epochs.map(({ id }) => id),
       })
     const found = await this.#reunited(await search(), search)
     const requests = new GroupRequests({ brokerName, client, log })
     const how = { master: '', secret: haSecret }
-    let { rival } = found
-    if (!rival && note.wasSlave)
+    let { competitor } = found
+    if (!competitor && note.wasSlave)
       await Promise.all(
         found.slaves.map(async ({ address }) => {
-          if ((await leaveMaster(requests, address, how)) === 'master') rival = { address, has: 'name' }
+          if ((await leaveMaster(requests, address, how)) === 'master') competitor = { address, has: 'name' }
         }),
       )
-    if (rival?.has === 'name' && slaves.includes(rival.address)) note.replaced(rival.address)
-    if (!rival) this.#slaves = found.slaves
-    return rival
+    if (competitor?.has === 'name' && slaves.includes(competitor.address)) note.replaced(competitor.address)
+    if (!competitor) this.#slaves = found.slaves
+    return competitor
   }
 
   /**
@@ -85,7 +94,7 @@ export class MasterSearch {
    * Returns a slave with messages that this broker must have as the master, and does not have.
    * @param end end of the own log
    */
-  ahead(end: number): Rival | undefined {
+  ahead(end: number): Competitor | undefined {
     const { config, note } = this.#parts
     const { brokerRole, inSyncReplicas } = config
     // an ASYNC_MASTER may lose its newest messages
@@ -116,7 +125,7 @@ export class MasterSearch {
     const { config, host } = this.#parts
     const { clock, disk, log } = host
     const abort = new AbortFile(disk, config.storePathRootDir, host.bootId)
-    if (!first.isAlone || first.rival || !abort.isThere) return first
+    if (!first.isAlone || first.competitor || !abort.isThere) return first
     log.warn(
       {},
       'this master ended unexpectedly, and none of its former slaves responds. One of them may have replaced it, ' +

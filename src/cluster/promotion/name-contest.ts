@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/host.ts'
 import { isReplaced } from '../../replication/epochs.ts'
+import { type Competitor, competingMaster } from '../master-slave/competitor.ts'
 import type { GroupNote } from '../master-slave/group-note.ts'
-import { type Rival, rivalMaster } from '../master-slave/competitor.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 
 /** How long a former master may take to notice that it was replaced. */
@@ -16,7 +16,7 @@ interface Parts {
   /** Ids of the periods of the log of this broker. */
   readonly epochs: () => readonly string[]
   /** Called when this broker must accept no more messages. */
-  readonly standBy: (master: Rival) => void
+  readonly standBy: (master: Competitor) => void
   /** Called when the other broker is gone, so that this one gets its name back. */
   readonly regain: (former: string) => void
 }
@@ -39,7 +39,7 @@ export class NameContest {
     const status = await requests.statusAt(holder)
     const isFormerMaster = holder === former || isReplaced(status?.epochs ?? [], epochs())
     if (isFormerMaster) clock.after(NOTICE_MS_MAX, () => void this.#settle(holder))
-    else standBy(rivalMaster({ address: holder, status }))
+    else standBy(competingMaster({ address: holder, status }))
   }
 
   /** Called when another broker claims the name, or has it at some NameServers. */
@@ -59,7 +59,7 @@ export class NameContest {
   async #yieldTo(address: string): Promise<boolean> {
     const { requests, standBy } = this.#parts
     const isMaster = (await requests.roleAt(address)) === 'master'
-    if (isMaster) standBy(rivalMaster({ address, status: await requests.statusAt(address) }))
+    if (isMaster) standBy(competingMaster({ address, status: await requests.statusAt(address) }))
     return isMaster
   }
 }

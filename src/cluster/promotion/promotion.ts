@@ -4,10 +4,10 @@ import type { ReplicationStatus } from '../../protocol/body/replication-status.t
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import type { Role } from '../cluster-config.ts'
+import { isFirst, leaveMaster, type Successor } from '../master-slave/competitor.ts'
 import type { OtherLog } from '../master-slave/last-record.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { countedEnd } from '../master-slave/other-slaves.ts'
-import { isFirst, leaveMaster, type Successor } from '../master-slave/competitor.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
 import { StandbyReplication } from '../master-slave/standby-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
@@ -140,17 +140,17 @@ export class Promotion {
   /** The old master of a group continues although it lacks the messages of its successor. */
   async #resume(replication: StandbyReplication, isForced: boolean): Promise<ChangeProgress> {
     const { config } = this.#parts
-    const role = await this.#roleSoonAt(replication.rival)
+    const role = await this.#roleSoonAt(replication.competitor)
     if (role === 'master') throw new MqError('refused', replication.problemWithMaster)
     if (!isForced)
       throw new MqError(
         'refused',
         role === 'slave'
           ? replication.problem
-          : `the broker at ${replication.rival} has messages that are not here. It does not respond now: start it, or add --force to continue without them`,
+          : `the broker at ${replication.competitor} has messages that are not here. It does not respond now: start it, or add --force to continue without them`,
       )
     return this.#become({ brokerRole: config.values.brokerRole, brokerId: 0 }, [
-      `If the broker at ${replication.rival} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.rival}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
+      `If the broker at ${replication.competitor} has accepted messages, they are missing here. To bring them back, run there: ternmq broker rebuild ${replication.competitor}. Then run the command that it prints. If it is a RocketMQ broker, first start TernMQ on its store as a slave.`,
     ])
   }
 

@@ -3,14 +3,14 @@ import type { Endpoint } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
 import { endpointText } from '../../base/written/address.ts'
 import { Broker } from '../../broker/broker.ts'
-import { LogCut } from '../../store/copy/log-truncation.ts'
+import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { allLogDirs } from '../../store/store-settings.ts'
 import { Cluster } from '../cluster.ts'
+import type { Competitor } from '../master-slave/competitor.ts'
 import { GroupNote } from '../master-slave/group-note.ts'
 import { MasterReplication } from '../master-slave/master-replication.ts'
 import { type BrokerReplication, makeReplication } from '../master-slave/replication.ts'
-import type { Rival } from '../master-slave/competitor.ts'
 import { SlaveReplication } from '../master-slave/slave-replication.ts'
 import { StandbyReplication } from '../master-slave/standby-replication.ts'
 import type { ProcessParts } from '../process-parts.ts'
@@ -25,7 +25,7 @@ import type { Restart } from './role-parts.ts'
 
 interface Parts extends ProcessParts {
   /** Called when this broker must not accept messages any more because of another one. */
-  readonly onRival: (rival: Rival) => void
+  readonly onCompetitor: (competitor: Competitor) => void
   /** Starts the broker again after the present requests. */
   readonly restart: (how: Restart) => void
 }
@@ -34,7 +34,7 @@ interface Parts extends ProcessParts {
 interface Opened {
   readonly broker: Broker
   readonly replication: BrokerReplication
-  readonly cut: LogCut
+  readonly cut: LogTruncation
   readonly note: GroupNote
   readonly former: string | undefined
 }
@@ -42,7 +42,7 @@ interface Opened {
 /** What is known about other masters with the name of this broker when it starts again. */
 export interface KnownMasters {
   /** Another broker because of which this one must not accept messages. */
-  readonly rival: Rival | undefined
+  readonly competitor: Competitor | undefined
   /** The master that this broker replaces. */
   readonly former?: string | undefined
   /** The master that this broker has copied until now. */
@@ -94,19 +94,19 @@ export class RunningBroker {
     const storeSettings = setup.storeSettings()
     const isEmpty = allLogDirs(storeSettings).every((dir) => host.disk.listSync(dir).length === 0)
     const search = known || values.brokerRole === 'SLAVE' ? undefined : this.#searchFor(note)
-    const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.rival
-    const rival = other && this.#followsSettings(other, note) ? undefined : other
-    if (known && !rival) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
-    const isSlave = values.brokerRole === 'SLAVE' || rival !== undefined
+    const other = (await search?.run({ ownAddress: endpointText(advertised), isEmpty })) ?? known?.competitor
+    const competitor = other && this.#followsSettings(other, note) ? undefined : other
+    if (known && !competitor) REFUSAL_FILE.deleteIn(host.disk, values.storePathRootDir)
+    const isSlave = values.brokerRole === 'SLAVE' || competitor !== undefined
     const settings = setup.brokerSettings(advertised)
     const role = { isSlave, brokerId: values.brokerId }
-    const cut = new LogCut(host.disk, values.storePathRootDir)
+    const cut = new LogTruncation(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery, setup.files)
     const store = new MessageStore(host, turn, storeSettings)
     const broker = new Broker({ settings, role, host, turn, store, processId, features: setup.features })
     const replication = makeReplication(
       { host, config: values, store, broker, processId, note, users },
-      { rival, isEmpty, isDecided: known?.isDecided === true, onRival: this.#parts.onRival },
+      { competitor, isEmpty, isDecided: known?.isDecided === true, onCompetitor: this.#parts.onCompetitor },
     )
     broker.replication = replication
     await this.recovery.run(broker.openingStore())
@@ -114,16 +114,16 @@ export class RunningBroker {
     const ahead = search?.ahead(store.log.end)
     if (ahead) {
       await broker.close()
-      return this.start({ rival: ahead })
+      return this.start({ competitor: ahead })
     }
     broker.begin()
-    if (!rival) note.settled()
+    if (!competitor) note.settled()
     this.#noteRole(note, broker, known)
     this.broker = broker
     this.#replication = replication
     setup.opened(broker)
     if (replication instanceof StandbyReplication)
-      host.log.error({ master: replication.rival }, replication.problem)
+      host.log.error({ master: replication.competitor }, replication.problem)
     await search?.takeCommits(broker)
     await this.#search?.stop()
     if (replication instanceof MasterReplication) await replication.start(setup)
@@ -180,9 +180,9 @@ export class RunningBroker {
    * A RocketMQ master that has never copied this broker may be the old one, started by mistake. Its
    * tables would replace the newer ones here.
    */
-  #followsSettings({ address, has, isPlain }: Rival, note: GroupNote): boolean {
+  #followsSettings({ address, has, isRocketmq }: Competitor, note: GroupNote): boolean {
     const { config, host } = this.#parts
-    if (config.givenRole.brokerRole !== 'SLAVE' || (isPlain && !note.registered.includes(address)))
+    if (config.givenRole.brokerRole !== 'SLAVE' || (isRocketmq && !note.registered.includes(address)))
       return false
     config.changeRole(config.givenRole)
     const reason =
@@ -217,9 +217,9 @@ export class RunningBroker {
   }
 
   #contestName({ former, note, replication }: Opened, claim: NameClaim, requests: GroupRequests): void {
-    const { host, onRival } = this.#parts
+    const { host, onCompetitor } = this.#parts
     const contest = new NameContest({
-      ...{ clock: host.clock, note, requests, former, standBy: onRival },
+      ...{ clock: host.clock, note, requests, former, standBy: onCompetitor },
       epochs: () => (replication instanceof MasterReplication ? replication.epochs : []),
       regain: (from) => claim.regain(from),
     })
@@ -232,7 +232,7 @@ export class RunningBroker {
  * Refuses to start a slave as the master while it copies the whole log again.
  * @throws MqError badSetting
  */
-async function refuseIncomplete(broker: Broker, cut: LogCut): Promise<void> {
+async function refuseIncomplete(broker: Broker, cut: LogTruncation): Promise<void> {
   const { end } = broker.store.log
   if (end >= cut.completeAt) {
     if (cut.completeAt > 0) cut.forget()

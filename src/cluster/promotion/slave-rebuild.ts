@@ -5,7 +5,7 @@ import { ResponseCode } from '../../protocol/frame/response-code.ts'
 import { adviceForOnlyCopy } from '../../replication/master/admission.ts'
 import { findCommonEnd } from '../../replication/slave/common-part.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
-import type { LogCut } from '../../store/copy/log-truncation.ts'
+import type { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import type { SlaveReplication } from '../master-slave/slave-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
@@ -13,7 +13,7 @@ import type { GroupRequests } from '../registration/group-requests.ts'
 interface Parts {
   readonly host: Host
   readonly store: MessageStore
-  readonly cut: LogCut
+  readonly cut: LogTruncation
   readonly requests: GroupRequests
   /** `host:port` of this broker. */
   readonly ownAddress: string
@@ -21,7 +21,7 @@ interface Parts {
 
 /**
  * Plans how a slave that its master refuses can copy it again. The next start of the broker carries
- * the plan out (`LogCut`).
+ * the plan out (`LogTruncation`).
  */
 export class SlaveRebuild {
   readonly #parts: Parts

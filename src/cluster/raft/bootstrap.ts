@@ -5,7 +5,7 @@ import type { Peer } from '../../replication/raft/links/peer.ts'
 import type { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { ticksOf } from '../../replication/raft/timing.ts'
 import { CUT_FOLDER } from '../../store/commit-log/cut-tail.ts'
-import { LogCut } from '../../store/copy/log-truncation.ts'
+import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
 import type { MemberBroker } from './member-broker.ts'
 
@@ -23,7 +23,7 @@ interface Parts {
 }
 
 /** Brings a store into a group: as its first one, or empty. */
-export class Entrance {
+export class Bootstrap {
   /** Why the store is in no group yet. Empty if it is in one. */
   problem = ''
   readonly #parts: Parts
@@ -68,7 +68,7 @@ export class Entrance {
     const { config, folder, host } = this.#parts
     const rootDir = config.storePathRootDir
     if (!isDamaged) folder.forgetEntries()
-    new LogCut(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
+    new LogTruncation(host.disk, rootDir).plan({ endsAt: 0, isKept: isDamaged, completeAt: 0 })
     if (isDamaged) folder.clear()
     const why = isDamaged
       ? `its store is damaged. The old log is kept in ${CUT_FOLDER.pathIn(rootDir)}: delete it when this member is in sync`

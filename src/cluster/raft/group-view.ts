@@ -95,7 +95,7 @@ export class GroupView {
   get neededFrom(): number {
     const seats = this.#parts.member()?.node?.roster.seats ?? []
     const copying = this.#otherReports.filter(
-      ({ isFull, node }) => !isFull && seats.some((seat) => seat.node === node),
+      ({ isFull, node }) => !isFull && seats.some((member) => member.node === node),
     )
     return lowestOf(copying.map(({ logEnd }) => logEnd))
   }
@@ -185,7 +185,7 @@ export class GroupView {
         isInSync,
         isHeard: isSelf || peer?.isHeard === true,
         hasFallenSilent: peer?.hasFallenSilent === true,
-        hasSeat: seats.some((seat) => seat.name === name),
+        isInRoster: seats.some((member) => member.name === name),
         isRemoved: role === 'REMOVED',
         ports: (isSelf ? report() : peer?.lastReport)?.ports,
       }
@@ -271,11 +271,11 @@ export class GroupView {
     if (report.standing === 'damaged' || (report.standing === 'paused' && report.problem !== ''))
       return 'FAULTY'
     if (report === (own.isServing ? own : this.leader?.report)) return 'LEADER'
-    const seat = seats.find(({ node }) => node === report.node)
-    if (!seat) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
+    const member = seats.find(({ node }) => node === report.node)
+    if (!member) return removed.includes(report.node) ? 'REMOVED' : 'JOINING'
     // a member is no candidate until its own roster lists it as a voter
     const isKnown = report.roster.seats.some(({ isVoter, node }) => isVoter && node === report.node)
-    return seat.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
+    return member.isVoter && isKnown ? 'FOLLOWER' : 'LEARNER'
   }
 
   #problemOf(report: MemberReport | undefined, peer: Peer | undefined): string {

@@ -75,7 +75,7 @@ export class HandOver {
   request(name: string, node: RaftNode): void {
     const { dLegerSelfId } = this.#parts.config
     if (name === dLegerSelfId) return
-    if (!node.roster.seats.some((seat) => seat.name === name))
+    if (!node.roster.seats.some((member) => member.name === name))
       throw new MqError('refused', `the group has no member ${name}`)
     if (this.#rankOf(dLegerSelfId) < this.#rankOf(name))
       throw new MqError(

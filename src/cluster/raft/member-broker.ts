@@ -18,8 +18,8 @@ import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.
 import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
-import { LogCut } from '../../store/copy/log-truncation.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
+import { LogTruncation } from '../../store/copy/log-truncation.ts'
 import { MessageStore } from '../../store/message-store.ts'
 import { Cluster, type Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
@@ -72,7 +72,7 @@ export class MemberBroker {
     const settings = Object.assign(setup.storeSettings(), {
       flushDiskType: 'ASYNC_FLUSH',
     })
-    const cut = new LogCut(host.disk, values.storePathRootDir)
+    const cut = new LogTruncation(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, settings, recovery, setup.files)
     const found = await recovery.run(folder.read())
     const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined

@@ -15,7 +15,7 @@ export function isRemovedStore(
 ): boolean {
   if ((leader?.roster ?? roster).removed.includes(node)) return true
   if (!leader || last.index === 0 || leader.last.index <= last.index) return false
-  return leader.roster.seats.every((seat) => seat.node !== node)
+  return leader.roster.seats.every((member) => member.node !== node)
 }
 
 /** What is wrong with a member whose store is open, and what to do. Empty if nothing is. */

@@ -16,7 +16,7 @@ import { TICK_MS } from '../../replication/raft/timing.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { Cluster, Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
-import { Entrance } from './bootstrap.ts'
+import { Bootstrap } from './bootstrap.ts'
 import { GroupView } from './group-view.ts'
 import { HandOver } from './hand-over.ts'
 import { LeaderRoute } from './leader-route.ts'
@@ -43,7 +43,7 @@ export class RunningMember {
   readonly #mesh: Mesh
   readonly #ports: ClientPorts
   readonly #view: GroupView
-  readonly #entrance: Entrance
+  readonly #bootstrap: Bootstrap
   readonly #handOver: HandOver
   readonly #registration: MemberRegistration
   readonly #leaderRoute: LeaderRoute
@@ -88,7 +88,7 @@ export class RunningMember {
     })
     this.#handOver = new HandOver({ ...common, host, ports, began: () => this.#changed() })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
-    this.#entrance = new Entrance({ ...common, host, folder: this.#folder })
+    this.#bootstrap = new Bootstrap({ ...common, host, folder: this.#folder })
     this.#registration = new MemberRegistration(host)
     const onSuccessor = (): void => this.#registration.successorServes()
     this.#leaderRoute = new LeaderRoute({ ...parts, mesh: this.#mesh, view: this.#view, onSuccessor })
@@ -164,7 +164,7 @@ export class RunningMember {
       address: endpointText(this.#advertised),
       ports: ports.report,
       processId,
-      problem: this.#restarts.problem || this.#entrance.problem || memberProblem(member, isRemoved),
+      problem: this.#restarts.problem || this.#bootstrap.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       features: member?.broker.store.features.state ?? this.#features,
@@ -210,11 +210,11 @@ export class RunningMember {
   /** Lets a store that is in no group become part of one, as soon as it can. */
   #enter(member: MemberBroker): void {
     if (member.damage !== undefined) {
-      if (this.#view.leader) this.#restart(member, () => this.#entrance.empty(true), 0)
+      if (this.#view.leader) this.#restart(member, () => this.#bootstrap.empty(true), 0)
       return
     }
     try {
-      if (!this.#entrance.tick(member, this.#report)) return
+      if (!this.#bootstrap.tick(member, this.#report)) return
     } catch (error) {
       this.#ended({ kind: 'failed', error })
       return
@@ -273,7 +273,7 @@ export class RunningMember {
     const member = this.#member
     if (!member) return
     if (ending.kind === 'outdated') this.#restart(member, () => undefined, 0)
-    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#entrance.empty(false), 0)
+    else if (ending.kind === 'tooFarBehind') this.#restart(member, () => this.#bootstrap.empty(false), 0)
     else {
       const { error } = ending
       const isDamage = error instanceof MqError && error.kind === 'storeUnreadable'

@@ -6,7 +6,7 @@ import type { Advertised } from '../../cluster/process-parts.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { PortState } from '../contract/service.ts'
 
-type Member = Pick<ClusterNode, 'hasFallenSilent' | 'hasSeat' | 'isHeard' | 'isSelf' | 'name' | 'ports'>
+type Member = Pick<ClusterNode, 'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'name' | 'ports'>
 
 /** A member with the address of its gRPC port. */
 interface Listed {
@@ -58,7 +58,7 @@ export function listedDirectOf(
  */
 export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
   const others = nodes.filter(
-    ({ hasFallenSilent, hasSeat, isSelf }) => !isSelf && hasSeat && !hasFallenSilent,
+    ({ hasFallenSilent, isInRoster, isSelf }) => !isSelf && isInRoster && !hasFallenSilent,
   )
   const members = [...nodes.filter(({ isSelf }) => isSelf), ...others]
   const portsBy = (field: AddressField): GrpcPorts | undefined =>

@@ -49,7 +49,7 @@ export function isMemberUp({ role }: MemberStatus): boolean {
 }
 
 /** Whether the group gives a member its entries when it runs. */
-export function hasSeat({ role }: MemberStatus): boolean {
+export function isInRoster({ role }: MemberStatus): boolean {
   return role !== 'JOINING' && role !== 'REMOVED'
 }
 

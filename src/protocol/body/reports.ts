@@ -29,7 +29,7 @@ export interface TopicReport {
   /** Only for a static topic: the number of its logical queues on all brokers. */
   readonly staticQueues: number | undefined
   readonly messages: number | undefined
-  /** Only if it has kept records: the number of their offsets, of which compaction may have emptied some. */
+  /** Only if it has retained records: the number of their offsets, of which compaction may have emptied some. */
   readonly keptOffsets?: number | undefined
   readonly inPerSecond: number | undefined
   readonly lastStoredMs: number | undefined

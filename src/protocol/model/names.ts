@@ -38,7 +38,7 @@ export const SystemTopic = {
 } as const
 
 /** Has the records that outlive their log files (docs/kafka/retention.md). It is in no table of topics. */
-export const KEPT_TOPIC = 'rmq_sys_kept'
+export const RETAINED_TOPIC = 'rmq_sys_kept'
 
 /** States of the transactions of Kafka's producers. It has a queue, but is not in the table of topics. */
 export const PRODUCER_TRANSACTION_TOPIC = 'rmq_sys_kafka_transactions'
@@ -74,7 +74,7 @@ const forbiddenTopics: ReadonlySet<string> = new Set([
   SystemTopic.SELF_TEST,
   SystemTopic.OFFSET_MOVED_EVENT,
   SystemTopic.TIMER,
-  KEPT_TOPIC,
+  RETAINED_TOPIC,
   PRODUCER_TRANSACTION_TOPIC,
 ])
 

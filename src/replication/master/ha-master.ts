@@ -19,10 +19,10 @@ import {
 } from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
 import { CopyWait } from './copy-wait.ts'
-import { type Greeted, MasterGreeting } from './master-handshake.ts'
+import { type HandshakeResult, MasterHandshake } from './master-handshake.ts'
 import { Newcomers } from './newcomers.ts'
-import { type PlainRefusal, PlainSlaves } from './rocketmq-slaves.ts'
 import { Refusals, type RefusedSlave } from './refusals.ts'
+import { type PlainRefusal, RocketmqSlaves } from './rocketmq-slaves.ts'
 import { SlaveLink } from './slave-link.ts'
 
 const TICK_MS = 1000
@@ -50,9 +50,9 @@ interface Parts {
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
   /** Called when a RocketMQ slave begins to copy. */
-  readonly onPlainSlave?: () => void
+  readonly onRocketmqSlave?: () => void
   /** Compares a RocketMQ slave at this host, whose log has this end, with this master. */
-  readonly checkPlain?: (host: string, end: number) => Promise<PlainRefusal | undefined>
+  readonly checkRocketmq?: (host: string, end: number) => Promise<PlainRefusal | undefined>
 }
 
 /** A slave that was accepted, as operators see it. */
@@ -69,8 +69,8 @@ export interface SlaveState {
 export class HaMaster implements CopyRule {
   readonly #parts: Parts
   readonly #links = new Set<SlaveLink>()
-  readonly #greetings = new Map<SlaveLink, MasterGreeting>()
-  readonly #plainSlaves = new PlainSlaves()
+  readonly #handshakes = new Map<SlaveLink, MasterHandshake>()
+  readonly #rocketmqSlaves = new RocketmqSlaves()
   readonly #newcomers = new Newcomers<SlaveLink>()
   readonly #refusals = new Refusals()
   readonly #wait: CopyWait
@@ -197,10 +197,10 @@ export class HaMaster implements CopyRule {
 
   #closed(link: SlaveLink): void {
     // the next process on its store can be a RocketMQ slave
-    this.#plainSlaves.sent(link.sentEnd)
+    this.#rocketmqSlaves.sent(link.sentEnd)
     if (!this.#links.delete(link)) return
     this.#newcomers.delete(link)
-    this.#greetings.delete(link)
+    this.#handshakes.delete(link)
     if (link.ackedEnd >= 0 && !this.#isStopped)
       this.#parts.host.log.warn({ ...nameOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')
     if (![...this.#links].some(({ member }) => member)) {
@@ -221,7 +221,7 @@ export class HaMaster implements CopyRule {
 
   /** A RocketMQ slave has no identity. Its first report is the offset at which it begins. */
   #plainStart(link: SlaveLink, reported: number): void {
-    const { checkPlain, epochs, settings, store } = this.#parts
+    const { checkRocketmq, epochs, settings, store } = this.#parts
     const remoteHost = link.connection.remote.host
     if (!settings.isPlainAllowed(remoteHost)) {
       this.#refuseHost(
@@ -230,15 +230,15 @@ export class HaMaster implements CopyRule {
       )
       return
     }
-    const plainSlaves = this.#plainSlaves
-    plainSlaves.sent(epochs.list.at(-1)?.start ?? 0)
+    const rocketmqSlaves = this.#rocketmqSlaves
+    rocketmqSlaves.sent(epochs.list.at(-1)?.start ?? 0)
     // the slave's former connection may still be open
-    for (const { isPlain, sentEnd } of this.#links) if (isPlain) plainSlaves.sent(sentEnd)
-    const start = plainSlaves.startOf(reported, store.log.minOffset)
+    for (const { isRocketmq, sentEnd } of this.#links) if (isRocketmq) rocketmqSlaves.sent(sentEnd)
+    const start = rocketmqSlaves.startOf(reported, store.log.minOffset)
     if (typeof start !== 'number') this.#refuseHost(link, start.reason, start.isDiverged)
-    else if (!checkPlain) this.#beginPlain(link, start, reported)
+    else if (!checkRocketmq) this.#beginPlain(link, start, reported)
     else
-      void checkPlain(remoteHost, reported).then((refusal) => {
+      void checkRocketmq(remoteHost, reported).then((refusal) => {
         if (refusal) this.#refuseHost(link, refusal.reason, refusal.isDiverged)
         else this.#beginPlain(link, start, reported)
       })
@@ -255,7 +255,7 @@ export class HaMaster implements CopyRule {
     this.#newcomers.delete(link)
     this.#parts.host.log.info({ slave: link.address, from: start }, 'a RocketMQ slave copies the log')
     link.beginPlain(start, reported)
-    this.#parts.onPlainSlave?.()
+    this.#parts.onRocketmqSlave?.()
     this.#settle()
   }
 
@@ -274,29 +274,29 @@ export class HaMaster implements CopyRule {
   }
 
   #message(link: SlaveLink, content: Buffer): void {
-    const greeting = this.#greetings.get(link) ?? this.#greeting(link)
+    const handshake = this.#handshakes.get(link) ?? this.#handshake(link)
     try {
-      const greeted = greeting.take(content)
-      if (greeted) this.#greeted(link, greeted)
+      const result = handshake.take(content)
+      if (result) this.#handshakeEnded(link, result)
     } catch (error) {
       this.#refuseHost(link, messageOf(error))
     }
   }
 
-  #greeting(link: SlaveLink): MasterGreeting {
+  #handshake(link: SlaveLink): MasterHandshake {
     const { epochs, host, self, settings, store } = this.#parts
     const own = (): Own => ({ epochs: epochs.list, self, store })
-    const greeting = new MasterGreeting({ link, settings, random: host.random, own })
-    this.#greetings.set(link, greeting)
-    return greeting
+    const handshake = new MasterHandshake({ link, settings, random: host.random, own })
+    this.#handshakes.set(link, handshake)
+    return handshake
   }
 
-  #greeted(link: SlaveLink, greeted: Greeted): void {
-    if ('commits' in greeted) {
-      this.#welcome(link, greeted.hello, greeted.commits)
+  #handshakeEnded(link: SlaveLink, result: HandshakeResult): void {
+    if ('commits' in result) {
+      this.#welcome(link, result.hello, result.commits)
       return
     }
-    const { hello, refusal } = greeted
+    const { hello, refusal } = result
     if (hello && refusal.isDiverged) this.#parts.onDiverged?.(hello)
     // a stranger can send the address of any slave
     const key = hello?.address ?? link.connection.remote.host

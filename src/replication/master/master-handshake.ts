@@ -24,14 +24,14 @@ interface Parts {
   readonly own: () => Own
 }
 
-/** The end of a greeting. */
-export type Greeted =
+/** The end of a handshake. */
+export type HandshakeResult =
   | { readonly hello: SlaveHello; readonly commits: readonly OwnCommit[] }
   /** `hello` only if the slave has proved that it belongs to the cluster. */
   | { readonly hello: SlaveHello | undefined; readonly refusal: Refusal }
 
-/** The master's side of the greeting between two TernMQ brokers: `SlaveGreeting` is the other one. */
-export class MasterGreeting {
+/** The master's side of the handshake between two TernMQ brokers: `SlaveHandshake` is the other one. */
+export class MasterHandshake {
   readonly #parts: Parts
   readonly #nonce: string
   #hello: SlaveHello | undefined
@@ -48,7 +48,7 @@ export class MasterGreeting {
    * @returns undefined while others must follow
    * @throws MqError badBody
    */
-  take(content: Buffer): Greeted | undefined {
+  take(content: Buffer): HandshakeResult | undefined {
     const hello = this.#hello
     if (hello && this.#isProven) return this.#finish(hello, decodeCommits(content))
     if (hello) return this.#prove(hello, decodeProof(content))
@@ -57,7 +57,7 @@ export class MasterGreeting {
   }
 
   /** The release is checked last, because the group can be upgraded during the handshake. */
-  #finish(hello: SlaveHello, commits: readonly OwnCommit[]): Greeted {
+  #finish(hello: SlaveHello, commits: readonly OwnCommit[]): HandshakeResult {
     const reason = this.#parts.own().store.features.refusalOf(hello.release)
     if (reason === undefined) return { hello, commits }
     return { hello, refusal: { reason, isDiverged: false, commonEnd: undefined } }
@@ -71,7 +71,7 @@ export class MasterGreeting {
     link.write(encodeControl(ControlKind.CHALLENGE, { nonce, proof }))
   }
 
-  #prove(hello: SlaveHello, proof: string): Greeted | undefined {
+  #prove(hello: SlaveHello, proof: string): HandshakeResult | undefined {
     const { link, own, settings } = this.#parts
     const isKnown = isProof(proof, proofOf(settings.secret, 'slave', [hello.nonce, this.#nonce]))
     if (!isKnown || (settings.secret === '' && !settings.isTrusted(link.connection))) {

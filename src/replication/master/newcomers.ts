@@ -1,5 +1,5 @@
 /** Time for the first messages. A RocketMQ slave can take 5 s to report where it begins. */
-const GREETING_MS_MAX = 10_000
+const HANDSHAKE_MS_MAX = 10_000
 
 /** Maximum number of connections that are not accepted as slaves yet. */
 const NEWCOMERS_MAX = 100
@@ -30,7 +30,7 @@ export class Newcomers<Link extends Newcomer> {
   /** Closes connections that have waited too long. */
   tick(nowMs: number): void {
     for (const [link, sinceMs] of [...this.#since]) {
-      if (nowMs - sinceMs < GREETING_MS_MAX) return
+      if (nowMs - sinceMs < HANDSHAKE_MS_MAX) return
       this.#drop(link)
     }
   }

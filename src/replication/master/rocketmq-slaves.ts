@@ -14,7 +14,7 @@ export const SAVE_OR_DELETE =
  * one has more than this master had at its start, and has sent since, is all that shows messages of
  * another master.
  */
-export class PlainSlaves {
+export class RocketmqSlaves {
   /** End of the log that a slave can have from this master. */
   #sentEnd = 0
 

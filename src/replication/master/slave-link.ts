@@ -102,8 +102,8 @@ export class SlaveLink {
   }
 
   /** Whether the slave follows RocketMQ's protocol, without a check of its log. */
-  get isPlain(): boolean {
-    return this.#reader.isPlain
+  get isRocketmq(): boolean {
+    return this.#reader.isRocketmq
   }
 
   get connection(): Connection {
@@ -242,7 +242,7 @@ export class SlaveLink {
     const { files } = store.log
     this.#sendBuffer ??= Buffer.allocUnsafeSlow(SEND_BYTES)
     const buffer = this.#sendBuffer
-    const frameBytesMax = this.isPlain ? plainFrameBytes : SEND_BYTES
+    const frameBytesMax = this.isRocketmq ? plainFrameBytes : SEND_BYTES
     const sendableEnd = Math.min(store.storedEnd, this.#changes.nextAfter, endMax)
     let at = 0
     while (at + FRAME_HEAD_BYTES < buffer.length && this.#sentEnd < sendableEnd) {

@@ -4,10 +4,15 @@ import { Elections } from './elections.ts'
 import type { MemberReport } from './links/member-report.ts'
 import type { Peer } from './links/peer.ts'
 import { NO_POSITION } from './log/entry.ts'
-import { NO_ROSTER, type Seat } from './log/roster.ts'
+import { NO_ROSTER, type RosterMember } from './log/roster.ts'
 
-const seat = (name: string, node: number, isVoter = true): Seat => ({ name, node, address: '', isVoter })
-const voters = [seat('n0', 1), seat('n1', 2), seat('n2', 3)]
+const member = (name: string, node: number, isVoter = true): RosterMember => ({
+  name,
+  node,
+  address: '',
+  isVoter,
+})
+const voters = [member('n0', 1), member('n1', 2), member('n2', 3)]
 const report = (node: number, index: number, more: Partial<MemberReport> = {}): Partial<MemberReport> => ({
   ...{ node, term: 5, last: { index, term: 5 }, isLeader: false },
   ...more,
@@ -15,7 +20,7 @@ const report = (node: number, index: number, more: Partial<MemberReport> = {}): 
 
 /** The index of the `positionMin` that node 1 finds in term 5; undefined while it is in doubt. */
 function indexMin(
-  seats: readonly Seat[],
+  seats: readonly RosterMember[],
   reports: readonly Partial<MemberReport>[],
   reachesAll = true,
 ): number | undefined {
@@ -55,12 +60,12 @@ describe('a member that may have lost entries', () => {
   it('waits for a voter whose member has an empty store, until that has a seat', () => {
     const reports = [report(2, 20), report(4, 0)]
     assert.equal(indexMin(voters, reports), undefined)
-    assert.equal(indexMin([...voters, seat('n2', 4, false)], reports), 20)
+    assert.equal(indexMin([...voters, member('n2', 4, false)], reports), 20)
   })
 
   it('ignores the log of a learner, which cannot become the leader', () => {
     assert.equal(
-      indexMin([...voters, seat('n3', 4, false)], [report(2, 20), report(3, 10), report(4, 30)]),
+      indexMin([...voters, member('n3', 4, false)], [report(2, 20), report(3, 10), report(4, 30)]),
       20,
     )
   })

@@ -10,7 +10,7 @@ import type { ReplicationSettings } from '../replication-settings.ts'
 import type { Member, Refusal } from '../stream/handshake.ts'
 import { MasterLink } from './master-link.ts'
 import { PlainStart } from './plain-start.ts'
-import { SlaveGreeting } from './slave-handshake.ts'
+import { SlaveHandshake } from './slave-handshake.ts'
 import { SlicedConfirms } from './sliced-confirms.ts'
 
 const CONNECT_TIMEOUT_MS = 3000
@@ -38,7 +38,7 @@ export interface MasterAddress {
 /** What a slave asks of its master by requests. */
 export interface MasterRequests {
   /**
-   * Whether the master is a TernMQ broker. RocketMQ brokers would take the greeting for an
+   * Whether the master is a TernMQ broker. RocketMQ brokers would take the handshake for an
    * offset.
    * @throws MqError when it does not respond
    */
@@ -92,7 +92,7 @@ export class HaSlave implements CopyRule {
   #left: { readonly address: string; readonly untilMs: number } | undefined
   /** How often no master was found in a row. */
   #missedCount = 0
-  /** See `SlaveGreeting`. */
+  /** See `SlaveHandshake`. */
   #hasExpired = false
   #isStopped = false
 
@@ -254,15 +254,15 @@ export class HaSlave implements CopyRule {
     const copier = this.#copier
     copier.restart()
     try {
-      const greeting = plain ? this.#plainStart(connection, plain) : this.#greeting(connection)
+      const handshake = plain ? this.#plainStart(connection, plain) : this.#handshake(connection)
       const link = new MasterLink({
         ...{ connection, clock, log, store, copier },
-        frames: greeting,
+        frames: handshake,
         onUnsupported: (reason) => this.#refuse({ reason, isDiverged: false, commonEnd: undefined }),
         onClosed: () => this.#closed(link),
       })
       this.#link = link
-      greeting.begin()
+      handshake.begin()
     } catch (error) {
       // an open connection counts as a slave at a RocketMQ master
       connection.destroy()
@@ -270,8 +270,8 @@ export class HaSlave implements CopyRule {
     }
   }
 
-  #greeting(connection: Connection): SlaveGreeting {
-    return new SlaveGreeting({
+  #handshake(connection: Connection): SlaveHandshake {
+    return new SlaveHandshake({
       ...this.#parts,
       copier: this.#copier,
       connection,

@@ -15,7 +15,7 @@ import {
   decodeReplicas,
   decodeWelcome,
   encodeSlaveMessage,
-  GREETING,
+  HANDSHAKE,
   isProof,
   type Member,
   NOT_AUTHENTICATED,
@@ -44,7 +44,7 @@ interface Parts {
 }
 
 /** The slave's side of a connection between two TernMQ brokers. */
-export class SlaveGreeting {
+export class SlaveHandshake {
   readonly #parts: Parts
   readonly #nonce: string
   readonly #commits: readonly OwnCommit[]
@@ -72,7 +72,7 @@ export class SlaveGreeting {
       wantsExpired: end === 0 || (store.log.minOffset > 0 && !hasExpired),
       nonce: this.#nonce,
     }
-    connection.write(Buffer.concat([GREETING, encodeSlaveMessage(hello)]))
+    connection.write(Buffer.concat([HANDSHAKE, encodeSlaveMessage(hello)]))
   }
 
   /** @throws MqError when the bytes do not continue the log */
@@ -185,5 +185,5 @@ export class SlaveGreeting {
 }
 
 function unexpected(what: string): MqError {
-  return new MqError('badFrame', `the master sent ${what} before it had finished the greeting`)
+  return new MqError('badFrame', `the master sent ${what} before it had finished the handshake`)
 }

@@ -18,7 +18,7 @@ import { FRAME_HEAD_BYTES, putFrameHead } from './ha-frame.ts'
  * The first bytes of a TernMQ slave. A RocketMQ slave begins with an offset, whose first byte is
  * always 0.
  */
-export const GREETING = Buffer.from('TERNMQ01')
+export const HANDSHAKE = Buffer.from('TERNMQ01')
 
 /** Maximum size of a message from a slave that is not authenticated yet: mainly its epochs. */
 export const FIRST_MESSAGE_BYTES_MAX = 256 * 1024

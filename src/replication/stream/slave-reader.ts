@@ -1,6 +1,6 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { REPORT_BYTES } from './ha-frame.ts'
-import { FIRST_MESSAGE_BYTES_MAX, GREETING } from './handshake.ts'
+import { FIRST_MESSAGE_BYTES_MAX, HANDSHAKE } from './handshake.ts'
 
 const SIZE_BYTES = 4
 
@@ -24,17 +24,17 @@ export class SlaveReader {
   readonly #events: SlaveEvents
   #part: 'start' | 'size' | 'message' | 'reports' | 'nothing' = 'start'
   /** The part that is being read, and the number of its bytes that have arrived. */
-  #target = Buffer.alloc(GREETING.length)
+  #target = Buffer.alloc(HANDSHAKE.length)
   #filled = 0
-  #isPlain = false
+  #isRocketmq = false
 
   constructor(events: SlaveEvents) {
     this.#events = events
   }
 
   /** Whether the slave follows RocketMQ's protocol, without a check of its log. */
-  get isPlain(): boolean {
-    return this.#isPlain
+  get isRocketmq(): boolean {
+    return this.#isRocketmq
   }
 
   /** From now on, the slave sends reports. */
@@ -73,9 +73,9 @@ export class SlaveReader {
       const bytes = int32At(content, 0)
       if (bytes <= 0 || bytes > this.messageBytesMax) this.#refuse()
       else this.#expect('message', bytes)
-    } else if (content.equals(GREETING)) this.#expect('size', SIZE_BYTES)
+    } else if (content.equals(HANDSHAKE)) this.#expect('size', SIZE_BYTES)
     else if (content[0] === 0) {
-      this.#isPlain = true
+      this.#isRocketmq = true
       this.beginReports()
       this.#events.report(int64At(content, 0))
     } else this.#refuse()
@@ -94,9 +94,9 @@ export class SlaveReader {
 }
 
 /**
- * Whether a slave can begin so: with the greeting, or with offsets, whose first byte is 0. A request of
+ * Whether a slave can begin so: with the handshake, or with offsets, whose first byte is 0. A request of
  * a client begins with its length, which looks like one offset.
  */
 function isStart(bytes: Buffer, next = 0): boolean {
-  return (bytes[0] === 0 && next === 0) || bytes[0] === GREETING[0]
+  return (bytes[0] === 0 && next === 0) || bytes[0] === HANDSHAKE[0]
 }

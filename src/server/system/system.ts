@@ -9,7 +9,7 @@ import { type Peer, remoteOf } from '../../base/peer.ts'
 import { Turn } from '../../base/turn.ts'
 import { addressesOf, endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Broker } from '../../broker/broker.ts'
-import type { Rival } from '../../cluster/master-slave/competitor.ts'
+import type { Competitor } from '../../cluster/master-slave/competitor.ts'
 import type { ProcessParts } from '../../cluster/process-parts.ts'
 import type { Restart } from '../../cluster/promotion/role-parts.ts'
 import { type KnownMasters, RunningBroker } from '../../cluster/promotion/running-broker.ts'
@@ -226,16 +226,16 @@ export class System {
   }
 
   /** Called when this broker must not accept messages any more because of another one. */
-  #standBy(parts: ProcessParts, rival: Rival): void {
+  #standBy(parts: ProcessParts, competitor: Competitor): void {
     const standBy = (): void => {
-      if (this.#running?.isMaster) this.#restart(parts, { rival })
+      if (this.#running?.isMaster) this.#restart(parts, { competitor })
     }
     if (this.isReady) standBy()
     else this.#onStarted = standBy
   }
 
   /** Starts the broker again in this process. */
-  #restart(parts: ProcessParts, { former, handTo, rival, role, searches }: Restart): void {
+  #restart(parts: ProcessParts, { former, handTo, competitor, role, searches }: Restart): void {
     const { config, host } = this.#options
     const restart = async (): Promise<void> => {
       this.isReady = false
@@ -252,7 +252,7 @@ export class System {
         const isDecided = role !== undefined && role.brokerRole !== 'SLAVE'
         await this.#startBroker(
           parts,
-          searches || !isCopied ? undefined : { rival, former, followed, isDecided },
+          searches || !isCopied ? undefined : { competitor, former, followed, isDecided },
         )
         this.#started()
         host.log.info({ role: config.values.brokerRole }, 'the broker has started again')
@@ -340,7 +340,7 @@ export class System {
   async #startBroker(parts: ProcessParts, known?: KnownMasters): Promise<void> {
     const running = new RunningBroker({
       ...parts,
-      onRival: (rival) => this.#standBy(parts, rival),
+      onCompetitor: (competitor) => this.#standBy(parts, competitor),
       restart: (how) => this.#restart(parts, how),
     })
     this.#running = running

@@ -10,7 +10,7 @@ import { endOfData } from '../commit-log/cut-tail.ts'
 import { storeFiles } from '../store-files.ts'
 import { imageOf, type Outcome } from '../test-kit/test-crash.ts'
 import { TEST_START_MS, TestStore, testHost, testSettings } from '../test-kit/test-store.ts'
-import { LogCut } from './log-truncation.ts'
+import { LogTruncation } from './log-truncation.ts'
 
 const QUEUES = [0, 1, 2]
 
@@ -40,7 +40,7 @@ async function bodies(test: TestStore): Promise<string[][]> {
 async function finish(disk: FaultyDisk): Promise<void> {
   const host = testHost(disk, new VirtualClock(TEST_START_MS + 100_000))
   try {
-    const finishing = new LogCut(disk, '/store').finish(
+    const finishing = new LogTruncation(disk, '/store').finish(
       host,
       new Turn(host.clock),
       testSettings(),
@@ -66,7 +66,7 @@ async function prepared(
   const end = test.store.log.end
   const common = await bodies(test)
   await fill(test, 'own', 60)
-  const cut = new LogCut(disk, '/store')
+  const cut = new LogTruncation(disk, '/store')
   assert.equal(cut.save(test.store, test.host, end)?.recordCount, 60)
   await closed(test)
   const isAll = endsAt === 'nothing'
@@ -81,7 +81,7 @@ async function opened(disk: FaultyDisk): Promise<TestStore> {
   return test
 }
 
-describe('LogCut', () => {
+describe('LogTruncation', () => {
   it('removes the files of a feature as they are declared, and no unknown file', async () => {
     const [dir, left] = ['/store/ternmq/feature', new Map<string, string>()]
     for (const endsAt of ['common', 'nothing'] as const) {
@@ -133,7 +133,7 @@ describe('LogCut', () => {
       const next = imageOf(image, points % 2 === 0 ? 'kill' : 'lost')
       const test = await opened(next)
       assert.deepEqual([test.store.log.end, await bodies(test)], [0, [[], [], []]])
-      assert.equal(new LogCut(next, '/store').completeAt, end)
+      assert.equal(new LogTruncation(next, '/store').completeAt, end)
       assert.equal(next.statSync('/store/ternmq/log-cut.json.bak'), undefined)
       const kept = next.listSync('/store/ternmq/cut').map((name) => Number(name.split('-')[0]))
       assert.deepEqual(

@@ -43,7 +43,7 @@ export const EXPIRED_FOLDER = new StoreFile('ternmq/expired/', {
  * Removes the end of a slave's log, or all of it, so that it can copy its master again. The plan is
  * a file of the store, written first and deleted last: a start after a kill at any point continues.
  */
-export class LogCut {
+export class LogTruncation {
   readonly #disk: Disk
   readonly #rootDir: string
   #plan: Plan | undefined

@@ -164,9 +164,9 @@ export const plantedBugs: readonly PlantedBug[] = [
     part: 'cluster',
     seed: 9,
     file: 'broker/metadata/metadata.js',
-    find: 'this.#journal.add(line, table.isVital && !isVersion);',
+    find: 'this.#journal.add(line, table.syncsAtOnce && !isVersion);',
     replace:
-      "if (table.fileName !== 'consumerOffset.json') this.#journal.add(line, table.isVital && !isVersion);",
+      "if (table.fileName !== 'consumerOffset.json') this.#journal.add(line, table.syncsAtOnce && !isVersion);",
   },
   {
     name: 'a retry does not increase reconsumeTimes',

@@ -25,8 +25,8 @@ const noTables: ReplicaTables = {
 
 /** What the brokers of a group have in common. */
 export interface HaGroup {
-  /** Whether the stream has RocketMQ's form, without a greeting. */
-  readonly isPlain: boolean
+  /** Whether the stream has RocketMQ's form, without a handshake. */
+  readonly isRocketmq: boolean
   readonly copiesNeeded: number
   readonly frameBytesMax: number
   /** Address of the machine that slaves follow. */
@@ -48,7 +48,7 @@ export function haReplication(
 ): HaReplication {
   const epochs = new Epochs(host.disk, store.settings.rootDir)
   const parts = { host, store, epochs, tables: noTables, self: memberAt(address) }
-  const { copiesNeeded, frameBytesMax, isPlain } = group
+  const { copiesNeeded, frameBytesMax, isRocketmq } = group
   const settings = {
     secret: 'secret',
     isTrusted: () => false,
@@ -75,7 +75,7 @@ export function haReplication(
     ...parts,
     settings,
     requests: {
-      isTernmq: async () => !isPlain,
+      isTernmq: async () => !isRocketmq,
       logStart: async () => 0,
       logFileBytes: async () => undefined,
     },

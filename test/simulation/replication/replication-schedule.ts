@@ -121,19 +121,19 @@ export class ReplicationSchedule {
     const [master] = this.#members as [GroupMember]
     this.#candidates = [master]
     this.#group = {
-      isPlain: below(random, 3) === 0,
+      isRocketmq: below(random, 3) === 0,
       copiesNeeded: 1 + below(random, Math.min(count, 3)),
       frameBytesMax: 256 << below(random, 8),
       masterAddress: master.address,
     }
-    const { copiesNeeded, isPlain } = this.#group
-    this.#ledger = new GroupLedger({ copiesNeeded, countsDiverged: isPlain })
+    const { copiesNeeded, isRocketmq } = this.#group
+    this.#ledger = new GroupLedger({ copiesNeeded, countsDiverged: isRocketmq })
   }
 
   /** @throws an error if an invariant is violated */
   async run(): Promise<void> {
-    const { copiesNeeded, isPlain } = this.#group
-    const form = isPlain ? "RocketMQ's form" : "TernMQ's form"
+    const { copiesNeeded, isRocketmq } = this.#group
+    const form = isRocketmq ? "RocketMQ's form" : "TernMQ's form"
     this.#note(`${form}, ${copiesNeeded} copies, ${this.#isSync ? 'SYNC_FLUSH' : 'ASYNC_FLUSH'}`)
     for (const member of this.#members) member.start()
     await this.#load(500)

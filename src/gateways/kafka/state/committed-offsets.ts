@@ -49,7 +49,7 @@ export class CommittedOffsets implements LoggedEffects<TransactionState> {
     fileName: 'transactionOffsets.json',
     about: 'offsets that Kafka transactions have committed',
     journalKind: 'U',
-    isVital: false,
+    syncsAtOnce: false,
     codec: jsonEntries({
       read: (fields) => ({
         group: fields.text('group'),

@@ -35,7 +35,7 @@ export class KafkaGroups implements GroupHolder {
     about: 'members and assignments of Kafka groups',
     journalKind: 'G',
     // an older generation would let a former member commit a transaction again
-    isVital: true,
+    syncsAtOnce: true,
     groupOf: 'key',
     codec: jsonEntries({
       read: (fields) => ({

@@ -41,7 +41,7 @@ export class KafkaOffsets implements OffsetMetadata {
     fileName: 'kafkaOffsets.json',
     about: 'metadata of the offsets of Kafka groups',
     journalKind: 'O',
-    isVital: false,
+    syncsAtOnce: false,
     topicOf: (key) => key.slice(0, key.indexOf('@')),
     codec: jsonEntries({
       read: (fields) => ({

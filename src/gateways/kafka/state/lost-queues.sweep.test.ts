@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ALL, COMPACT, lossesOf, putSome, restart, STOPS } from '../../../broker/test-kit/queue-losses.ts'
-import { queueOf, TestKept } from '../../../broker/test-kit/test-retention.ts'
+import { queueOf, TestRetention } from '../../../broker/test-kit/test-retention.ts'
 import { PRODUCER_TRANSACTION_TOPIC } from '../../../protocol/model/names.ts'
 import { kafkaState } from './kafka-state.ts'
 import { NOTHING_OPEN } from './transaction-state.ts'
@@ -10,7 +10,7 @@ describe('Kafka transactions keep their state', () => {
   const state = { ...NOTHING_OPEN, id: 'tx', producerId: 1, heir: undefined, timeoutMs: 1000, beganMs: 0 }
   const place = { group: 'g', topic: 'T', queueId: 0 }
 
-  async function commit({ broker, clock }: TestKept, offset: number): Promise<void> {
+  async function commit({ broker, clock }: TestRetention, offset: number): Promise<void> {
     const { producerTransactions: transactions } = broker.feature(kafkaState)
     const next = { ...state, epoch: offset, offsets: [{ ...place, offset, metadata: '', sentAt: 0 }] }
     const change = transactions.exclusive('tx', () => transactions.change({ ...next, status: 'committed' }))
@@ -21,7 +21,7 @@ describe('Kafka transactions keep their state', () => {
     for (const stop of STOPS)
       for (const isExpired of [false, true])
         it(`without ${what} after a ${stop}${isExpired ? ', if its log files have expired' : ''}`, async () => {
-          const first = new TestKept({ features: [kafkaState] })
+          const first = new TestRetention({ features: [kafkaState] })
           first.topic('T', COMPACT)
           putSome(first, 5)
           await first.clock.settle()

@@ -32,7 +32,7 @@ export class ProducerIds {
     fileName: 'producerIds.json',
     about: 'ids that were given to Kafka producers',
     journalKind: 'I',
-    isVital: true,
+    syncsAtOnce: true,
     codec: jsonEntries({
       read: (fields) => ({ end: fields.integer('end'), validFrom: fields.integer('validFrom') }),
       write: (reservation) => ({ ...reservation }),

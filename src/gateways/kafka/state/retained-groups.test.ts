@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ConsumeProgress } from '../../../broker/admin/consume-progress.ts'
-import { putMany, restart, TestKept } from '../../../broker/test-kit/test-retention.ts'
 import { TestProducers } from '../../../broker/test-kit/test-producers.ts'
+import { putMany, restart, TestRetention } from '../../../broker/test-kit/test-retention.ts'
 import { kafkaState } from './kafka-state.ts'
 
 const COMPACT = { 'cleanup.policy': 'compact' }
@@ -10,7 +10,7 @@ const FOREVER = { 'retention.ms': '-1' }
 
 describe('records that outlive their log files', () => {
   it('are not reported as missed if a group has left only markers and aborted records', async () => {
-    const kept = new TestKept({ features: [kafkaState] })
+    const kept = new TestRetention({ features: [kafkaState] })
     const queue = kept.topic('orders', {})
     const producers = new TestProducers(kept.test)
     for (const end of ['commit', 'abort'] as const) {
@@ -29,7 +29,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('give the backlog of a Kafka group its age', async () => {
-    const kept = new TestKept({ features: [kafkaState] })
+    const kept = new TestRetention({ features: [kafkaState] })
     const queue = kept.topic('T', FOREVER)
     const firstMs = kept.clock.nowMs()
     for (const value of ['read', 'unread']) {
@@ -44,7 +44,7 @@ describe('records that outlive their log files', () => {
   })
 
   it('count as unread for a group of Kafka, and as missed for one of RocketMQ', async () => {
-    const kept = new TestKept({ features: [kafkaState] })
+    const kept = new TestRetention({ features: [kafkaState] })
     const { groups, offsets } = kept.broker
     const { kafkaGroups, kafkaOffsets } = kept.broker.feature(kafkaState)
     putMany(kept, kept.topic('T', COMPACT), 9, 9)

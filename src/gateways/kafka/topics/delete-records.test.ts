@@ -89,7 +89,7 @@ describe('DeleteRecords', () => {
     assert.deepEqual(codes, [ErrorCode.NONE, ErrorCode.TOPIC_AUTHORIZATION_FAILED])
   })
 
-  it('also applies to kept records, which Fetch and ListOffsets find', async (t) => {
+  it('also applies to retained records, which Fetch and ListOffsets find', async (t) => {
     const { expire, fetch, firstMs, offsetAt, remove } = await start(t, 'compact,delete')
     await expire()
     const offsetsFrom = async (from: number) => fetchedRecords(await fetch(from)).map(({ offset }) => offset)

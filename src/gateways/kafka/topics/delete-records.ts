@@ -58,7 +58,8 @@ export function deleteRecordsHandler(parts: GatewayParts): AnyHandler {
         moved.set(topic, starts.set(partition, lowWatermark))
         return { lowWatermark }
       })
-      for (const [topic, starts] of moved) if (!topic.isDeleted) broker.kept.starts.raise(topic.name, starts)
+      for (const [topic, starts] of moved)
+        if (!topic.isDeleted) broker.retained.starts.raise(topic.name, starts)
       let index = 0
       return {
         topics: topics.map(({ name, partitions }) => ({

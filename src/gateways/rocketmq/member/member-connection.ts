@@ -39,7 +39,7 @@ export interface Routing {
   /** `self`: that broker. Undefined while there is no leader. */
   readonly leader: Leader
   /** Set while that broker is the leader, also while it hands over. */
-  readonly gate: CommitBarrier | undefined
+  readonly barrier: CommitBarrier | undefined
   /** Whether requests wait for a leader. They do not if there has been none for a while. */
   readonly waitsForLeader: boolean
   /** Why there is no leader, for clients. */
@@ -65,7 +65,7 @@ const sink: RequestSink = {
 export class MemberConnection extends RemotingConnection {
   readonly #routing: Routing
   readonly #link: PeerLink
-  readonly #gated: BarrierConnection
+  readonly #output: BarrierConnection
   readonly #held: Held[] = []
   /** Has the memory for their frames. */
   readonly #buffers: Buffers
@@ -84,19 +84,19 @@ export class MemberConnection extends RemotingConnection {
   #isSettling = false
 
   constructor(link: PeerLink, routing: Routing) {
-    const gated = new BarrierConnection(link.connection)
-    super({ ...link, connection: gated, scan: liveScan, dispatcher: sink, limits: CONNECTION_LIMITS })
+    const output = new BarrierConnection(link.connection)
+    super({ ...link, connection: output, scan: liveScan, dispatcher: sink, limits: CONNECTION_LIMITS })
     this.#routing = routing
     this.#link = link
-    this.#gated = gated
+    this.#output = output
     this.#buffers = link.budget?.buffers ?? NEW_BUFFERS
-    gated.barrier = routing.gate
+    output.barrier = routing.barrier
   }
 
   /** Whether the broker of this member owes it responses, other than to long polls. */
   get isWaitingForOwn(): boolean {
     const isOpen = this.#relay?.isIdle !== false && this.inFlightCount > this.#held.length
-    const { isAlwaysStrict, isHolding, isStrict } = this.#gated
+    const { isAlwaysStrict, isHolding, isStrict } = this.#output
     return isOpen || isHolding || (this.output.bytes > 0 && (isStrict || isAlwaysStrict))
   }
 
@@ -132,7 +132,7 @@ export class MemberConnection extends RemotingConnection {
   }
 
   override respond(opaque: number, response: Response): void {
-    if (!this.#isOwn) this.#gated.isStrict = true
+    if (!this.#isOwn) this.#output.isStrict = true
     super.respond(opaque, response)
   }
 
@@ -142,9 +142,9 @@ export class MemberConnection extends RemotingConnection {
 
   /** Called when the broker of this member has begun or stopped to lead. */
   brokerChanged(): void {
-    const { gate } = this.#routing
-    this.#gated.barrier = gate
-    this.#gated.isAlwaysStrict = false
+    const { barrier } = this.#routing
+    this.#output.barrier = barrier
+    this.#output.isAlwaysStrict = false
     this.attachment = undefined
   }
 
@@ -246,9 +246,9 @@ export class MemberConnection extends RemotingConnection {
   #handle(header: HeaderScan, bodyAt: number, bodyEnd: number): void {
     const { own } = this.#routing
     const kind = kindOf(header.code)
-    if (kind === 'pop') this.#gated.isAlwaysStrict = true
+    if (kind === 'pop') this.#output.isAlwaysStrict = true
     else if (kind === 'table') {
-      this.#gated.isStrict ||= !header.isOneway
+      this.#output.isStrict ||= !header.isOneway
       this.#remember(header, header.buffer.subarray(bodyAt, bodyEnd), own)
     }
     own?.dispatch(this, header, bodyAt, bodyEnd)

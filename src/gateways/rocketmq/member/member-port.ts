@@ -24,7 +24,7 @@ export class MemberPort implements Router, Routing {
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
-  gate: CommitBarrier | undefined
+  barrier: CommitBarrier | undefined
   readonly #group: GroupState
   #broker: OwnBroker | undefined
   #isSettled = false
@@ -78,8 +78,8 @@ export class MemberPort implements Router, Routing {
   }
 
   /** Called when the broker of this member begins to lead. */
-  leads(gate: CommitBarrier): void {
-    this.gate = gate
+  leads(barrier: CommitBarrier): void {
+    this.barrier = barrier
     for (const connection of this.server.connections.values()) connection.brokerChanged()
   }
 
@@ -88,12 +88,12 @@ export class MemberPort implements Router, Routing {
    * a crash: nobody knows yet whether the group has their messages.
    */
   closes(): void {
-    const { gate } = this
+    const { barrier } = this
     this.#broker = undefined
     this.own = undefined
-    this.gate = undefined
+    this.barrier = undefined
     for (const connection of this.server.connections.values()) {
-      if (gate && connection.isWaitingForOwn) connection.destroy()
+      if (barrier && connection.isWaitingForOwn) connection.destroy()
       connection.brokerChanged()
     }
   }

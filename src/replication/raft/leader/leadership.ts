@@ -113,9 +113,9 @@ export class Leadership {
     const { log, peers } = this.#parts
     const roster = this.#parts.roster()
     const seats = roster.seats.filter((each) => each.name === name)
-    const [seat] = seats
-    if (!seat) throw new MqError('refused', `the group has no member ${name}, only ${namesOf(roster)}`)
-    if (seat.node === log.state.node)
+    const [member] = seats
+    if (!member) throw new MqError('refused', `the group has no member ${name}, only ${namesOf(roster)}`)
+    if (member.node === log.state.node)
       throw new MqError(
         'refused',
         `${name} is the leader. Let another member take over first: ternmq broker promote <address>`,
@@ -125,7 +125,7 @@ export class Leadership {
         'busy',
         `a new store of ${name} is copying the messages. Remove ${name} when that is done`,
       )
-    const change = removal(roster, seat)
+    const change = removal(roster, member)
     const voters = votersOf(change.roster)
     const running = 1 + peers().filter(({ report }) => report && voters.includes(report.node)).length
     if (running < majorityOf(voters.length))

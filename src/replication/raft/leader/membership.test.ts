@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import type { Roster, Seat } from '../log/roster.ts'
+import type { Roster, RosterMember } from '../log/roster.ts'
 import { nextChange, type Present, removal } from './membership.ts'
 
-const seat = (name: string, node: number, isVoter = true): Seat => ({
+const member = (name: string, node: number, isVoter = true): RosterMember => ({
   name,
   node,
   address: `${name}:1`,
@@ -14,7 +14,11 @@ function running(name: string, node: number, index = 0): Present {
   return { name, address: `${name}:1`, report: { node, last: { index, term: index } } }
 }
 
-const three: Roster = { seats: [seat('n0', 1), seat('n1', 2), seat('n2', 3)], votersAwaited: 0, removed: [] }
+const three: Roster = {
+  seats: [member('n0', 1), member('n1', 2), member('n2', 3)],
+  votersAwaited: 0,
+  removed: [],
+}
 
 /** Makes changes until there are no more. */
 function follow(
@@ -47,27 +51,27 @@ describe('the leader of a Raft group', () => {
     assert.deepEqual(follow(three, [running('n1', 4)], []).steps, ['addLearner 4'])
     const { roster, steps } = follow(three, [running('n1', 4)], [4])
     assert.deepEqual(steps, ['addLearner 4', 'addVoter 4', 'remove 2'])
-    assert.deepEqual(roster.seats, [seat('n0', 1), seat('n2', 3), seat('n1', 4)])
+    assert.deepEqual(roster.seats, [member('n0', 1), member('n2', 3), member('n1', 4)])
   })
 
   it('forgets a store that was emptied again before it had caught up', () => {
-    const copying = { ...three, seats: [...three.seats, seat('n1', 4, false)] }
+    const copying = { ...three, seats: [...three.seats, member('n1', 4, false)] }
     assert.deepEqual(follow(copying, [running('n1', 5)], []).steps, ['addLearner 5', 'remove 4'])
   })
 
   it('does not take a store back that was removed while it copied', () => {
-    const learner = seat('n3', 4, false)
+    const learner = member('n3', 4, false)
     const { roster } = removal({ ...three, seats: [...three.seats, learner] }, learner)
     assert.deepEqual(follow(roster, [running('n3', 4)], []).steps, [])
   })
 
   it('notes a new address, and keeps the vote', () => {
     const { roster } = follow(three, [{ ...running('n1', 2, 5), address: 'new:2' }], [])
-    assert.deepEqual(roster.seats[1], { ...seat('n1', 2), address: 'new:2' })
+    assert.deepEqual(roster.seats[1], { ...member('n1', 2), address: 'new:2' })
   })
 
   it('awaits the first voters of a new group, and does not count learners', () => {
-    const founded = { seats: [seat('n0', 1)], votersAwaited: 2, removed: [] }
+    const founded = { seats: [member('n0', 1)], votersAwaited: 2, removed: [] }
     assert.equal(follow(founded, [running('n1', 2), running('n2', 3)], []).roster.votersAwaited, 2)
     assert.equal(follow(founded, [running('n1', 2)], [2]).roster.votersAwaited, 0)
   })

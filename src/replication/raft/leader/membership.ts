@@ -1,6 +1,6 @@
 import type { NodeChange } from '../engine/engine.ts'
 import type { MemberReport } from '../links/member-report.ts'
-import { type Roster, type Seat, votersOf } from '../log/roster.ts'
+import { type Roster, type RosterMember, votersOf } from '../log/roster.ts'
 
 const REMOVED_MAX = 16
 
@@ -31,20 +31,20 @@ export function nextChange(
   hasCaughtUp: (node: number) => boolean,
 ): RosterChange | undefined {
   const { seats } = roster
-  const replaced = seats.find((seat, index) =>
-    seats.slice(index + 1).some(({ isVoter, name }) => name === seat.name && (isVoter || !seat.isVoter)),
+  const replaced = seats.find((member, index) =>
+    seats.slice(index + 1).some(({ isVoter, name }) => name === member.name && (isVoter || !member.isVoter)),
   )
   if (replaced)
     return { ...removal(roster, replaced), text: `the former store of ${replaced.name} has left the group` }
   const ready = seats.find(({ isVoter, node }) => !isVoter && hasCaughtUp(node))
   if (ready)
-    return withSeat(roster, { ...ready, isVoter: true }, `${ready.name} has caught up, and votes now`)
+    return withMember(roster, { ...ready, isVoter: true }, `${ready.name} has caught up, and votes now`)
   for (const { address, name, report } of present) {
-    const seat = seats.find(({ node }) => node === report.node)
-    if (seat?.name === name && seat.address !== address)
-      return withSeat(roster, { ...seat, address }, `${name} is at ${address} now`)
-    if (!seat && report.last.index === 0 && !roster.removed.includes(report.node))
-      return withSeat(
+    const member = seats.find(({ node }) => node === report.node)
+    if (member?.name === name && member.address !== address)
+      return withMember(roster, { ...member, address }, `${name} is at ${address} now`)
+    if (!member && report.last.index === 0 && !roster.removed.includes(report.node))
+      return withMember(
         roster,
         { name, node: report.node, address, isVoter: false },
         `${name} joins the group, and copies its messages`,
@@ -53,8 +53,8 @@ export function nextChange(
   return undefined
 }
 
-export function removal(roster: Roster, { name, node }: Seat): RosterChange {
-  const seats = roster.seats.filter((seat) => seat.node !== node)
+export function removal(roster: Roster, { name, node }: RosterMember): RosterChange {
+  const seats = roster.seats.filter((member) => member.node !== node)
   return {
     change: { kind: 'remove', node },
     roster: { ...roster, seats, removed: [...roster.removed, node].slice(-REMOVED_MAX) },
@@ -62,12 +62,12 @@ export function removal(roster: Roster, { name, node }: Seat): RosterChange {
   }
 }
 
-function withSeat(roster: Roster, seat: Seat, text: string): RosterChange {
-  const { isVoter, node } = seat
+function withMember(roster: Roster, member: RosterMember, text: string): RosterChange {
+  const { isVoter, node } = member
   const isNew = roster.seats.every((each) => each.node !== node)
   const seats = isNew
-    ? [...roster.seats, seat]
-    : roster.seats.map((each) => (each.node === node ? seat : each))
+    ? [...roster.seats, member]
+    : roster.seats.map((each) => (each.node === node ? member : each))
   const isFormed = votersOf({ ...roster, seats }).length >= roster.votersAwaited
   return {
     change: { kind: isVoter ? 'addVoter' : 'addLearner', node },

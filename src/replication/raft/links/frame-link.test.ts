@@ -108,7 +108,7 @@ describe('a link between members', () => {
       }
   })
 
-  it('takes a large frame only after the greeting', () => {
+  it('takes a large frame only after the handshake', () => {
     const bytes = bytesOf([
       [7, 'x'.repeat(3_000_000)],
       [6, 'next'],

@@ -10,7 +10,7 @@ import { WrappedConnection } from '../../../transport/wrapped-connection.ts'
 export const FrameKind = {
   /** Has no content. Shows that the connection works. */
   NOTHING: 0,
-  /** The next five are the greeting, in JSON. */
+  /** The next five are the handshake, in JSON. */
   HELLO: 1,
   CHALLENGE: 2,
   PROOF: 3,
@@ -37,7 +37,7 @@ export const FrameKind = {
 const HEAD_BYTES = 5
 
 /** Maximum content from someone who is not authenticated. */
-const GREETING_BYTES_MAX = 4096
+const HANDSHAKE_BYTES_MAX = 4096
 const FRAME_BYTES_MAX = 1024 * 1024 * 1024
 
 const EMPTY = Buffer.alloc(0)
@@ -68,7 +68,7 @@ export class FrameLink {
   readonly #turn: Turn
   readonly #pool: BufferPool
   readonly #output: Output
-  #bytesMax = GREETING_BYTES_MAX
+  #bytesMax = HANDSHAKE_BYTES_MAX
   #rest: Buffer = EMPTY
   #restBytes = 0
   #isDirty = false

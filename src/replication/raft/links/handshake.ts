@@ -20,7 +20,7 @@ export interface Identity {
   readonly shared: Readonly<Record<string, string>>
 }
 
-export interface GreetingParts {
+export interface HandshakeParts {
   readonly self: Identity
   readonly random: Random
   /** haSecret */
@@ -37,8 +37,8 @@ export interface GreetingParts {
  *
  * Either side can send REFUSED instead. `frame` throws MqError refused or badBody, to end the connection.
  */
-export class Greeting {
-  readonly #parts: GreetingParts
+export class Handshake {
+  readonly #parts: HandshakeParts
   readonly #link: FrameLink
   readonly #nonce: string
   /** The nonces of the caller and of the callee. */
@@ -48,7 +48,7 @@ export class Greeting {
   /** The other side, once it has proved that it belongs to the cluster. */
   other: Identity | undefined
 
-  constructor(parts: GreetingParts, link: FrameLink) {
+  constructor(parts: HandshakeParts, link: FrameLink) {
     this.#parts = parts
     this.#link = link
     this.#nonce = parts.random.bytes(16).toString('hex')
@@ -68,11 +68,11 @@ export class Greeting {
 
   /**
    * @param refusalOf why the other side cannot be a member now; undefined if it can
-   * @returns whether the greeting is complete
+   * @returns whether the handshake is complete
    */
   frame(kind: number, content: Buffer, refusalOf: (other: Identity) => string | undefined): boolean {
     if (kind !== this.#expected && kind !== FrameKind.REFUSED) throw notOfGroup()
-    const fields = JsonFields.ofBody(content, 'greeting of a member')
+    const fields = JsonFields.ofBody(content, 'handshake of a member')
     if (kind === FrameKind.REFUSED) throw new MqError('refused', fields.text('reason').slice(0, 500))
     if (kind === FrameKind.HELLO) this.#challenge(fields.text('nonce'))
     else if (kind === FrameKind.CHALLENGE) this.#prove(fields)

@@ -7,7 +7,7 @@ import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
 import { ticksOf } from '../timing.ts'
 import { FrameKind, FrameLink } from './frame-link.ts'
-import { Greeting, type GreetingParts, type Identity } from './handshake.ts'
+import { Handshake, type HandshakeParts, type Identity } from './handshake.ts'
 import { decodeReport, encodeReport, type MemberReport } from './member-report.ts'
 import { Peer } from './peer.ts'
 import type { ClientEnds } from './reported-ports.ts'
@@ -22,7 +22,7 @@ const CLIENT_CALLS_MAX = 20
 const RETRY_TICKS = ticksOf(100)
 const REFUSED_TICKS = ticksOf(1000)
 
-/** A member that closes this many connections in a row before it has greeted refuses this one. */
+/** A member that closes this many connections in a row before its handshake refuses this one. */
 const HANG_UPS_MAX = 10
 const HANGS_UP =
   'it closes each connection at once. If it is a RocketMQ broker, it cannot be in one group with TernMQ: see "From DLedger" in docs/operations/raft.md. ' +
@@ -39,7 +39,7 @@ export interface MeshEvents {
   client(connection: Connection, protocol: string | undefined): void
 }
 
-interface Parts extends GreetingParts {
+interface Parts extends HandshakeParts {
   readonly host: Host
   readonly turn: Turn
   readonly pool: BufferPool
@@ -52,7 +52,7 @@ export class Mesh {
   readonly peers = new Map<string, Peer>()
   readonly #parts: Parts
   readonly #newcomers = new Newcomers<FrameLink>()
-  readonly #greeting = new Set<FrameLink>()
+  readonly #handshake = new Set<FrameLink>()
   /** Connections on which other members pass requests on to this one, with the names of these members. */
   readonly #relayed = new Map<Connection, string>()
   /** Connections for clients that are to be opened, and the number of those under way. */
@@ -70,7 +70,7 @@ export class Mesh {
   /** @throws MqError portTaken */
   async listen(at: Endpoint): Promise<void> {
     this.#listener = await this.#parts.host.net.listen(at, (connection) => {
-      this.#greet(connection, { failed: (error) => this.#refusedStranger(connection, error) })
+      this.#beginHandshake(connection, { failed: (error) => this.#refusedStranger(connection, error) })
     })
   }
 
@@ -119,7 +119,7 @@ export class Mesh {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const link of this.#greeting) link.destroy()
+    for (const link of this.#handshake) link.destroy()
     for (const peer of this.peers.values()) peer.end()
     await this.#listener?.close()
   }
@@ -175,11 +175,11 @@ export class Mesh {
       return
     }
     if (this.#isClosed) connection.destroy()
-    else this.#greet(connection, outcomes, CONNECT_MS_MAX).call(client)
+    else this.#beginHandshake(connection, outcomes, CONNECT_MS_MAX).call(client)
   }
 
-  /** @param callMsMax time for the greeting if this member calls */
-  #greet(connection: Connection, outcomes: Outcomes, callMsMax?: number): Greeting {
+  /** @param callMsMax time for the handshake if this member calls */
+  #beginHandshake(connection: Connection, outcomes: Outcomes, callMsMax?: number): Handshake {
     const { host, pool, turn } = this.#parts
     const { remote } = connection
     const timer =
@@ -196,16 +196,16 @@ export class Mesh {
     const forget = (): void => {
       timer?.cancel()
       this.#newcomers.delete(link)
-      this.#greeting.delete(link)
+      this.#handshake.delete(link)
     }
     const link = new FrameLink(
       connection,
       { turn, pool },
       {
         frame: (kind, content) => {
-          if (!greeting.frame(kind, content, (other) => this.#refusalOf(other))) return
+          if (!handshake.frame(kind, content, (other) => this.#refusalOf(other))) return
           forget()
-          this.#greeted(link, greeting, outcomes)
+          this.#handshakeEnded(link, handshake, outcomes)
         },
         closed: (error) => {
           forget()
@@ -213,10 +213,10 @@ export class Mesh {
         },
       },
     )
-    const greeting = new Greeting(this.#parts, link)
-    this.#greeting.add(link)
+    const handshake = new Handshake(this.#parts, link)
+    this.#handshake.add(link)
     if (!timer) this.#newcomers.add(link, host.clock.monoMs())
-    return greeting
+    return handshake
   }
 
   #refusalOf({ address, instance, name, release }: Identity): string | undefined {
@@ -229,7 +229,7 @@ export class Mesh {
     return `two running members are ${name} (${places}): stop the old one, or give each its own dLegerSelfId`
   }
 
-  #greeted(link: FrameLink, { client, other }: Greeting, { linked, opened }: Outcomes): void {
+  #handshakeEnded(link: FrameLink, { client, other }: Handshake, { linked, opened }: Outcomes): void {
     const { events } = this.#parts
     const identity = other as Identity
     if (client) {
@@ -290,14 +290,14 @@ export class Mesh {
   }
 }
 
-/** The other side has closed a connection during the greeting. */
+/** The other side has closed a connection during the handshake. */
 class HangUpError extends MqError {
   constructor(cause: unknown) {
     super('connectionLost', 'the connection was closed', { cause })
   }
 }
 
-/** How a greeting can end. */
+/** How a handshake can end. */
 interface Outcomes {
   /** With a connection for this member. */
   linked?(other: Identity): void

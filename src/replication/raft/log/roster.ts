@@ -1,7 +1,7 @@
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 
 /** A member of the group. */
-export interface Seat {
+export interface RosterMember {
   /** Its dLegerSelfId. While a member is replaced, two seats have its name. */
   readonly name: string
   /** The member's id in the engine. An empty store draws a new id, so it never votes as a lost store. */
@@ -14,7 +14,7 @@ export interface Seat {
 /** The members of a group. Each entry that changes them has the whole new roster. */
 export interface Roster {
   /** Oldest first. */
-  readonly seats: readonly Seat[]
+  readonly seats: readonly RosterMember[]
   /** Voters that a new group needs before it accepts messages; 0 once it has had them. */
   readonly votersAwaited: number
   /** The last nodes that were removed. They do not join again. */
@@ -31,13 +31,13 @@ export function learnersOf({ seats }: Roster): number[] {
   return seats.filter(isLearner).map(({ node }) => node)
 }
 
-export function isLearner({ isVoter }: Seat): boolean {
+export function isLearner({ isVoter }: RosterMember): boolean {
   return !isVoter
 }
 
 /** Whether a newer store has the name of this node. */
 export function isReplaced({ seats }: Roster, node: number): boolean {
-  const index = seats.findIndex((seat) => seat.node === node)
+  const index = seats.findIndex((member) => member.node === node)
   return index >= 0 && seats.slice(index + 1).some(({ name }) => name === seats[index]?.name)
 }
 
@@ -52,11 +52,11 @@ export function decodeRoster(content: Buffer): Roster {
 
 export function readRoster(fields: JsonFields): Roster {
   return {
-    seats: fields.objects('seats', (seat) => ({
-      name: seat.text('name'),
-      node: seat.integer('node'),
-      address: seat.text('address'),
-      isVoter: seat.flag('isVoter'),
+    seats: fields.objects('seats', (member) => ({
+      name: member.text('name'),
+      node: member.integer('node'),
+      address: member.text('address'),
+      isVoter: member.flag('isVoter'),
     })),
     votersAwaited: fields.integer('votersAwaited'),
     removed: fields.list('removed', Number),
