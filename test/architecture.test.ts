@@ -92,6 +92,12 @@ const otherGateways = {
   notOf: /^protocol\/(frame|body)\//,
 } as const
 
+/** Layers that a new protocol does not change. */
+const neutralLayers = ['store', 'replication', 'broker', 'access', 'cluster', 'gateways/contract', 'server']
+
+/** Their only files that name protocols: codecs of stored or exchanged data, and the list. */
+const namingProtocols = ['src/replication/raft/links/reported-ports.ts', 'src/server/protocols.ts']
+
 /** Layers without packages at run time, which keeps the client library and the core small. */
 const withoutPackages = [
   'base',
@@ -214,7 +220,33 @@ describe('the source code', () => {
   })
 
   it('has no import cycles, including types', () => {
-    assert.deepEqual(circles(), [])
+    assert.deepEqual(cyclesOf(new Map(sources.map(({ local, path }) => [path, local]))), [])
+  })
+
+  it('has no cycles between sibling folders', () => {
+    const imports = new Map<string, Set<string>>()
+    for (const { local, path } of sources.filter((source) => isProduct(source.path)))
+      for (const [from, to] of local.flatMap((target) => siblingsOf(path, target)))
+        imports.set(from, (imports.get(from) ?? new Set<string>()).add(to))
+    assert.ok(imports.get('src/store/recovery')?.has('src/store/commit-log'))
+    assert.deepEqual(cyclesOf(imports), [])
+  })
+
+  it('names Kafka and gRPC in neutral layers only in the list of protocols and in codecs', () => {
+    const naming = sources
+      .filter(({ layer, path }) => neutralLayers.includes(layer) && isProduct(path))
+      .filter(({ path, text }) => /kafka|grpc/i.test(path + withoutComments(text)))
+    assert.deepEqual(
+      naming.map(({ path }) => path),
+      namingProtocols,
+    )
+  })
+
+  it('imports RocketmqGateway only in its own layer', () => {
+    const importing = sources.filter(
+      ({ local, path }) => isProduct(path) && local.includes('src/gateways/rocketmq/rocketmq-gateway.ts'),
+    )
+    assert.deepEqual([...new Set(importing.map(({ layer }) => layer))], ['gateways/rocketmq'])
   })
 
   it('accesses time, random numbers, files, sockets and the process only in base/host and server', () => {
@@ -338,6 +370,10 @@ function isTest(path: string): boolean {
   return /\.(test|contract)\.ts$/.test(path) || /\/test-[a-z-]+\.ts$/.test(path)
 }
 
+function isProduct(path: string): boolean {
+  return !path.endsWith('.test.ts') && !path.includes('/test-kit/')
+}
+
 function isPure({ path, layer }: Source): boolean {
   return layer !== 'server' && !path.startsWith('src/base/host/') && !isTest(path)
 }
@@ -347,19 +383,31 @@ function code(line: string): string {
   return line.replace(/'(?:[^'\\]|\\.)*'|`[^`]*`/g, "''").replace(/\/\/.*$|^\s*\*.*$|\/\*.*?\*\//g, '')
 }
 
-/** Returns each import cycle once, as a list of files that ends with the first one. */
-function circles(): string[] {
-  const byPath = new Map(sources.map((source) => [source.path, source]))
+function withoutComments(text: string): string {
+  return text.replace(/^\s*\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, '')
+}
+
+/** Returns the folders in which two paths part, or nothing if one file is in their common folder. */
+function siblingsOf(one: string, other: string): [string, string][] {
+  const [from, to] = [dirname(one).split('/'), dirname(other).split('/')]
+  const depth = from.findIndex((name, index) => name !== to[index]) + 1
+  return depth === 0 || depth > to.length
+    ? []
+    : [[from.slice(0, depth).join('/'), to.slice(0, depth).join('/')]]
+}
+
+/** Returns each cycle once, as a list of paths that ends with the first one. */
+function cyclesOf(imports: ReadonlyMap<string, Iterable<string>>): string[] {
   const done = new Set<string>()
   const found: string[] = []
   const visit = (path: string, trail: readonly string[]): void => {
     const seen = trail.indexOf(path)
     if (seen >= 0) found.push([...trail.slice(seen), path].map((each) => relative('src', each)).join(' -> '))
     if (seen >= 0 || done.has(path)) return
-    for (const next of byPath.get(path)?.local ?? []) visit(next, [...trail, path])
+    for (const next of imports.get(path) ?? []) visit(next, [...trail, path])
     done.add(path)
   }
-  for (const { path } of sources) visit(path, [])
+  for (const path of imports.keys()) visit(path, [])
   return found
 }
 
