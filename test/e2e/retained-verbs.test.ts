@@ -94,7 +94,10 @@ it('commands count retained records for the groups of Kafka clients', async (t) 
       await cli.json('group', 'create', group)
       await cli.json(...words)
       assert.equal((await lagsOf(broker())).find((each) => each.group === group)?.behind, lag)
-      assert.match((await cli.run('group', 'rescue', group, 'events')).error, /has not read the retained records/)
+      assert.match(
+        (await cli.run('group', 'rescue', group, 'events')).error,
+        /has not read the retained records/,
+      )
       await cli.json('offset', 'reset', group, 'events', '--to', 'latest')
     }
   })
