@@ -47,7 +47,7 @@ import { MessagePuller } from './pull/message-puller.ts'
 import { Pulls } from './pull/pulls.ts'
 import { ColdReads } from './quotas/cold-reads.ts'
 import { Quotas } from './quotas/quotas.ts'
-import { LogHistory } from './replication/log-history.ts'
+import { LogTakeover } from './replication/log-takeover.ts'
 import type { Replication } from './replication/replication.ts'
 import { TableCopies } from './replication/table-copies.ts'
 import { Compactor } from './retention/compactor.ts'
@@ -139,9 +139,9 @@ export class Broker extends Lifecycle {
   gatewayMetrics: readonly Metric<undefined>[] = []
   /** Set if the broker has slaves or a master. */
   replication: Replication | undefined
-  /** Set by the gateway that registers the broker. */
+  /** Set by the part that registers the broker at NameServers. */
   registrations: () => readonly RegistrationState[] = () => []
-  protected readonly history: LogHistory
+  protected readonly history: LogTakeover
   readonly #added = new Map<FeatureFactory, BrokerFeature>()
 
   /** @throws MqError internal if two tables have the same name or journal key */
@@ -214,7 +214,7 @@ export class Broker extends Lifecycle {
     this.popRequests = new PopRequests({ ...requests, pops: this.pops })
     this.popNotifications = new PopNotifications({ ...core, pops: this.pops })
     this.requestModes = new MessageRequestModes(core)
-    this.history = new LogHistory(reading)
+    this.history = new LogTakeover(reading)
     this.tableCopies = new TableCopies({ ...reading, metadata, ownCommits: this.history.ownCommits })
     const compactor = new Compactor({ ...copying, random: random.fork('kept') })
     this.#followRetention(compactor, new DeletedUnread(core))

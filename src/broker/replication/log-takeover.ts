@@ -16,7 +16,7 @@ interface Parts {
 }
 
 /** Knows whether the log may have lost its end: in a crash, by a restore, or because it is a slave's copy. */
-export class LogHistory implements BrokerFeature {
+export class LogTakeover implements BrokerFeature {
   readonly ownCommits = new OwnCommits()
   readonly #restorePoint = new RestorePoint()
   readonly tables = [this.ownCommits, this.#restorePoint]
