@@ -54,6 +54,18 @@ async function setUp(t: TestContext) {
   return { ...user, assertPartitions, call, cli, client, system }
 }
 
+it('TERN_GET_PROTOCOLS names the protocols with an open port', async (t) => {
+  for (const [kafkaListenPort, protocols] of [
+    ['0', 'rocketmq,kafka'],
+    ['-1', 'rocketmq'],
+  ] as const) {
+    const system = await TestSystem.start(t, { settings: { kafkaListenPort, grpcServerMode: 'disabled' } })
+    const { admin } = await system.client()
+    const response = await admin.ask(system.addressOf('rocketmq'), { code: RequestCode.TERN_GET_PROTOCOLS })
+    assert.equal(response.extFields?.protocols, protocols)
+  }
+})
+
 describe('the names of Kafka in the tools', () => {
   it('are accepted and shown', async (t) => {
     const { cli } = await setUp(t)

@@ -14,7 +14,7 @@ async function answersOf(
   problem?: string,
 ): Promise<string[]> {
   const broker = { replication: status && { status: () => status } } as Broker
-  const serving = { ...sourceOf(broker), problem: async () => problem }
+  const serving = { ...sourceOf(undefined), broker, problem: async () => problem }
   const http = await startHttp(serving, { host: '127.0.0.1', port: 0 }, 8)
   t.after(() => http.close())
   const ask = async (path: string): Promise<string> => {
