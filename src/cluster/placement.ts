@@ -42,6 +42,15 @@ export class Placement {
     return routedQueues(this.#topic, this.#mappings)[id]?.leader
   }
 
+  /** Ignores the order of the brokers, which differs between NameServers. */
+  hasSameQueues({ queues }: Placement): boolean {
+    const isKnown = ({ brokerName, perm, readQueueNums }: PlacedQueues): boolean =>
+      this.queues.some(
+        (own) => own.brokerName === brokerName && own.perm === perm && own.readQueueNums === readQueueNums,
+      )
+    return queues.length === this.queues.length && queues.every(isKnown)
+  }
+
   /** Whether a broker of another name has queues. */
   hasQueuesBeyond(brokerName: string): boolean {
     return this.queues.some((each) => each.brokerName !== brokerName)

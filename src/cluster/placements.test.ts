@@ -30,6 +30,27 @@ describe('Placements', () => {
     assert.deepEqual(namesOf(await placements.of('cached')), ['own', 'other'])
   })
 
+  it('reuses a result after a load that fails or confirms it, but not after a change', async () => {
+    const namesrv = new TestNamesrv()
+    const { brokersByTopic, clock, placements } = namesrv
+    const asksAgain = async (): Promise<boolean> => {
+      await clock.advance(2000)
+      const before = namesrv.routeCount
+      await placements.of('orders')
+      return namesrv.routeCount > before
+    }
+    await placements.of('orders')
+    await placements.load('orders')
+    assert.equal(await asksAgain(), false)
+    namesrv.isDown = true
+    await assert.rejects(placements.load('orders'))
+    namesrv.isDown = false
+    assert.equal(await asksAgain(), false)
+    brokersByTopic.set('orders', ['own', 'other'])
+    await placements.load('orders')
+    assert.equal(await asksAgain(), true)
+  })
+
   it('updates an entry in place, also when its topic is deleted', async () => {
     const { brokersByTopic, placements } = new TestNamesrv()
     const placed = placements.retain('orders')

@@ -78,10 +78,12 @@ export class Placements {
    * Requests the present placement. A topic that no broker has gets no entry, so unknown names evict nothing.
    * @throws MqError if no NameServer responds, or one refuses the request
    */
-  load(topic: string): Promise<Placement | undefined> {
-    // the caller may be creating the topic, so `of` must not reuse this result for long
-    this.outdate(topic)
-    return this.#load(topic)
+  async load(topic: string): Promise<Placement | undefined> {
+    const before = this.find(topic)?.placement
+    const placement = await this.#load(topic)
+    // the topic may be half created, so `of` must not reuse this result for long
+    if (!placement || !before?.hasSameQueues(placement)) this.outdate(topic)
+    return placement
   }
 
   /** Returns the entry of a topic without a request. */
@@ -94,7 +96,7 @@ export class Placements {
     return this.#use(topic)
   }
 
-  /** Makes `of` load a topic again soon, such as after a failed request to one of its brokers. */
+  /** Makes `of` load a topic again soon, such as after its creation or a failed request to one of its brokers. */
   outdate(topic: string): void {
     const refresh = this.#entries.get(topic)?.refresh
     if (refresh) refresh.ttlMs = OUTDATED_TTL_MS

@@ -211,6 +211,7 @@ export class ClusterRoutes implements GrpcCluster {
     this.#own.routeOf(topic, true)
     for (const [name, route] of await this.#ask(lacking, topic, true))
       if (!route || route.topic) others.set(name, route)
+    this.#placements.outdate(topic)
   }
 
   /** A slave asks its master like any other broker. */
