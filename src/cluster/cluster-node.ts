@@ -10,7 +10,7 @@ export interface ClusterNode {
   readonly isSelf: boolean
   /** Whether it is the master, or the leader of a Raft group. */
   readonly isLeader: boolean
-  /** Whether it has all confirmed messages. */
+  /** Whether it has all confirmed messages. In a Raft group, each use can read the log. */
   readonly isInSync: boolean
   /** Whether it has been in contact recently. */
   readonly isHeard: boolean

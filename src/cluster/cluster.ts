@@ -93,7 +93,7 @@ export class Cluster {
     return this.#membership
   }
 
-  /** Returns the brokers of this name, including this one. Reads the log, so it is too slow for each message. */
+  /** Returns the brokers of this name, including this one. Too slow for each message: a master reads the log. */
   nodes(): readonly ClusterNode[] {
     if (this.#membership) return this.#membership.nodes()
     const status = this.#broker.replication?.status()

@@ -142,13 +142,7 @@ export class GroupView {
     const own = this.#parts.report()
     const { leader } = this
     const { roster, term } = leader?.report ?? this.#bestOf(own)
-    const seated =
-      roster.seats.length > 0 ? roster.seats.map(({ name }) => name) : [...raftPeersOf(config).keys()]
-    const linked = [...this.#parts.peers.values()].filter(({ isLinked }) => isLinked).map(({ name }) => name)
-    const names = [...new Set([config.dLegerSelfId, ...seated, ...linked])].sort(
-      (one, other) => followerIdOf(one) - followerIdOf(other),
-    )
-    const members = names.map((name) => this.#statusOf(name, own, roster))
+    const members = this.#namesOf(roster).map((name) => this.#statusOf(name, own, roster))
     const self = members.find(({ name }) => name === config.dLegerSelfId) as MemberStatus
     const counts = this.#counts(own, roster)
     return {
@@ -172,24 +166,40 @@ export class GroupView {
   }
 
   nodes(): ClusterNode[] {
-    const { member, peers, report } = this.#parts
-    const { raft } = this.status()
+    const { config, member, peers } = this.#parts
+    const own = this.#parts.report()
+    const { leader } = this
+    const { roster } = leader?.report ?? this.#bestOf(own)
     const seats = member()?.node?.roster.seats ?? []
-    return (raft?.members ?? []).map(({ address, isInSync, name, role }) => {
-      const [isSelf, peer] = [name === raft?.name, peers.get(name)]
+    const statusOf = (name: string): MemberStatus => this.#statusOf(name, own, roster)
+    return this.#namesOf(roster).map((name) => {
+      const [isSelf, peer] = [name === config.dLegerSelfId, peers.get(name)]
+      const report = isSelf ? own : peer?.report
       return {
         name,
-        address,
+        address: (report ?? peer?.lastReport)?.address ?? '',
         isSelf,
-        isLeader: name === raft?.leader,
-        isInSync,
+        isLeader: own.isServing ? isSelf : name === leader?.name,
+        get isInSync() {
+          return statusOf(name).isInSync
+        },
         isHeard: isSelf || peer?.isHeard === true,
         hasFallenSilent: peer?.hasFallenSilent === true,
         isInRoster: seats.some((member) => member.name === name),
-        isRemoved: role === 'REMOVED',
-        ports: (isSelf ? report() : peer?.lastReport)?.ports,
+        isRemoved: report !== undefined && this.#roleOf(report, own, roster) === 'REMOVED',
+        ports: (isSelf ? own : peer?.lastReport)?.ports,
       }
     })
+  }
+
+  #namesOf(roster: Roster): string[] {
+    const { config } = this.#parts
+    const seated =
+      roster.seats.length > 0 ? roster.seats.map(({ name }) => name) : [...raftPeersOf(config).keys()]
+    const linked = [...this.#parts.peers.values()].filter(({ isLinked }) => isLinked).map(({ name }) => name)
+    return [...new Set([config.dLegerSelfId, ...seated, ...linked])].sort(
+      (one, other) => followerIdOf(one) - followerIdOf(other),
+    )
   }
 
   /** The members that are connected, and belong to no other group. */
