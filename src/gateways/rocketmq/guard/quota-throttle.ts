@@ -24,6 +24,7 @@ export class QuotaThrottle implements Throttle {
   readonly #parts: RequestGuardParts
   readonly #sink: RequestSink
   readonly #scan = new HeaderScan()
+  readonly #callers = new WeakMap<RemotingConnection, Caller>()
   /** True while a request that has waited is dispatched. */
   #isDispatchingHeld = false
 
@@ -37,9 +38,7 @@ export class QuotaThrottle implements Throttle {
     const { access, declarationOf } = this.#parts
     const direction = declarationOf(header.code)?.quota
     if (!direction || this.#isDispatchingHeld || !access.quotas?.has(direction)) return false
-    // the guard has checked the signature
-    const user = access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
-    const caller = new Caller(access, { address: connection.address, ip: connection.remote.host }, user)
+    const caller = this.#callerOf(connection, header)
     if (direction === 'pull') return this.#holdsPull(caller, connection, header, bodyEnd)
     const isShort = header.find('b') >= 0
     const group = header.optionalText(isShort ? 'a' : 'producerGroup')
@@ -47,6 +46,17 @@ export class QuotaThrottle implements Throttle {
     const messages = isBatch(header) ? entriesOf(header.buffer, bodyAt, bodyEnd) : 1
     caller.admitSend({ group, topic }, messages, bodyEnd - bodyAt)
     return false
+  }
+
+  #callerOf(connection: RemotingConnection, header: HeaderScan): Caller {
+    const { access } = this.#parts
+    // the guard has checked the signature, and quotas depend only on the user's name
+    const user = access.authority?.principal(header.optionalText(ACCESS_KEY) ?? '')
+    const known = this.#callers.get(connection)
+    if (known && known.user === user?.name) return known
+    const caller = new Caller(access, { address: connection.address, ip: connection.remote.host }, user)
+    this.#callers.set(connection, caller)
+    return caller
   }
 
   #holdsPull(caller: Caller, connection: RemotingConnection, header: HeaderScan, bodyEnd: number): boolean {

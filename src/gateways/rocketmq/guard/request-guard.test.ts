@@ -9,6 +9,7 @@ import { UserTable } from '../../../auth/user-table.ts'
 import { MqError } from '../../../base/errors.ts'
 import { SeededRandom } from '../../../base/host/simulated/seeded-random.ts'
 import { VirtualClock } from '../../../base/host/simulated/virtual-clock.ts'
+import { SMALL_BODY_BYTES } from '../../../base/long-requests.ts'
 import { runToEnd } from '../../../base/steps.ts'
 import { encodeBatchAcks } from '../../../protocol/body/batch-ack.ts'
 import { encodeHeartbeatData } from '../../../protocol/body/heartbeat-data.ts'
@@ -54,11 +55,14 @@ function topicOfRecord(offset: number): string | undefined {
 class Bench {
   readonly logged: unknown[] = []
   readonly guard: RequestGuard
+  readonly users: UserTable
   readonly #scan = new HeaderScan()
+  readonly #connection = { address: '10.0.0.1:5000', remote: { host: '10.0.0.1', port: 5000 } }
 
   constructor() {
     const random = new SeededRandom(1)
     const users = new UserTable(new SecretBox(random.bytes(32), random))
+    this.users = users
     const acls = new AclTable()
     for (const [name, entries] of Object.entries(policies)) {
       users.create(name, { password: name })
@@ -77,14 +81,18 @@ class Bench {
     })
   }
 
-  /** Returns the error message, or undefined if the request is allowed. */
-  refusal(frame: Buffer): string | undefined {
+  /**
+   * Returns the error message, or undefined if the request is allowed.
+   * @param meanwhile called before the check of a large body
+   */
+  refusal(frame: Buffer, meanwhile?: () => void): string | undefined {
     const headerEnd = FRAME_PREFIX_BYTES + frame.readUIntBE(5, 3)
     this.#scan.read(frame, FRAME_PREFIX_BYTES, headerEnd, frame[4] ?? 0)
-    const connection = { address: '10.0.0.1:5000', remote: { host: '10.0.0.1', port: 5000 } }
     try {
-      const check = this.guard.check(connection, this.#scan, headerEnd, frame.length)
-      if (check) runToEnd(check(frame.subarray(headerEnd)))
+      const check = this.guard.check(this.#connection, this.#scan, headerEnd, frame.length)
+      if (!check) return undefined
+      meanwhile?.()
+      runToEnd(check(frame.subarray(headerEnd)))
       return undefined
     } catch (error) {
       if (error instanceof MqError && error.kind === 'noPermission') return error.message
@@ -451,5 +459,29 @@ describe('RequestGuard', () => {
     assert.equal(bench.logged.length, 1)
     const [refused] = bench.logged.map((entry) => JSON.stringify(entry))
     assert.match(refused ?? '', /requests refused.*Cluster:c/)
+  })
+})
+
+describe('requests of one connection', () => {
+  it('are refused as soon as their user has another password or is deleted', () => {
+    const bench = new Bench()
+    const send = { code: RequestCode.SEND_MESSAGE, extFields: { topic: 'mine' } }
+    assert.ok(bench.mayDo('writer', send))
+    bench.users.update('writer', { password: 'another' })
+    assert.ok(!bench.mayDo('writer', send))
+    assert.ok(bench.mayDo('admin', send))
+    bench.users.delete('admin')
+    assert.ok(!bench.mayDo('admin', send))
+  })
+
+  it('keep their user while a large body is checked', () => {
+    const bench = new Bench()
+    const mqSet = [{ topic: 'mine', brokerName: 'b', queueId: 0 }]
+    const json = JSON.stringify({ consumerGroup: 'mine', clientId: 'c', mqSet })
+    const lock = { code: RequestCode.LOCK_BATCH_MQ, body: Buffer.from(json.padStart(SMALL_BODY_BYTES + 1)) }
+    const others: boolean[] = []
+    const refusal = bench.refusal(signed('nobody', lock), () => others.push(bench.mayDo('root', lock)))
+    assert.deepEqual(others, [true])
+    assert.match(refusal ?? '', /User:nobody has no permission/)
   })
 })

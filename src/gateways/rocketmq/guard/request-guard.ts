@@ -1,5 +1,5 @@
 import type { AccessControl } from '../../../access/access-control.ts'
-import { Caller } from '../../../access/caller.ts'
+import { Caller, type CallerSource } from '../../../access/caller.ts'
 import type { Principal } from '../../../auth/authority.ts'
 import type { Access } from '../../../auth/policy.ts'
 import type { DeclarationOf } from '../../../auth/requests/declaration.ts'
@@ -15,6 +15,14 @@ import type { SourcePeer, Sources } from './sources.ts'
 const ACCESS_KEY_LENGTH_MAX = 256
 
 type GuardedConnection = Pick<RemotingConnection, 'address'> & SourcePeer
+
+/** The caller of a connection, until the connection states another origin. */
+interface KnownCaller {
+  readonly origin: GuardedConnection['origin']
+  /** Has the code of the present request. */
+  readonly source: Omit<CallerSource, 'code'> & { code: number }
+  readonly caller: Caller
+}
 
 /** Dependencies of the guard. */
 export interface RequestGuardParts {
@@ -35,6 +43,7 @@ export interface RequestGuardParts {
  */
 export class RequestGuard implements Guard {
   readonly #parts: RequestGuardParts
+  readonly #callers = new WeakMap<GuardedConnection, KnownCaller>()
 
   constructor(parts: RequestGuardParts) {
     this.#parts = parts
@@ -52,15 +61,19 @@ export class RequestGuard implements Guard {
     bodyEnd: number,
   ): BodyCheck | undefined {
     const { code } = header
-    const { access, clusterName, declarationOf, sources, topicOfRecord } = this.#parts
-    const { claimed, ip } = sources.of(connection)
+    const { clusterName, declarationOf, topicOfRecord } = this.#parts
+    const { caller, source } = this.#callerOf(connection)
+    source.code = code
     // each request of a connection can have another user
-    const caller = new Caller(access, { address: connection.address, ip, claimed, code })
     caller.logIn(this.#signerOf(caller, header, bodyAt, bodyEnd))
     const right = declarationOf(code)?.right
     if (typeof right === 'object') {
       const check: BodyCheck = (body) => requiring(caller, right.ofBody(body))
-      if (bodyEnd - bodyAt > SMALL_BODY_BYTES) return check
+      if (bodyEnd - bodyAt > SMALL_BODY_BYTES) {
+        // later requests must not change the user of this check
+        this.#callers.delete(connection)
+        return check
+      }
       runToEnd(check(header.buffer.subarray(bodyAt, bodyEnd)))
       return undefined
     }
@@ -68,6 +81,17 @@ export class RequestGuard implements Guard {
     if (!accesses) throw caller.deny(`${caller.user} has no right to request ${code}`)
     caller.require(accesses)
     return undefined
+  }
+
+  #callerOf(connection: GuardedConnection): KnownCaller {
+    const { origin } = connection
+    const known = this.#callers.get(connection)
+    if (known && known.origin === origin) return known
+    const { claimed, ip } = this.#parts.sources.of(connection)
+    const source = { address: connection.address, ip, claimed, code: 0 }
+    const created = { origin, source, caller: new Caller(this.#parts.access, source) }
+    this.#callers.set(connection, created)
+    return created
   }
 
   #signerOf(caller: Caller, header: HeaderScan, bodyAt: number, bodyEnd: number): Principal {
