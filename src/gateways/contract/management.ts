@@ -1,5 +1,4 @@
 import type { Peer } from '../../base/peer.ts'
-import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { LeaderHistory } from '../../broker/audit/leader-history.ts'
 import type { Broker } from '../../broker/broker.ts'
 import type { HandlerFamily } from '../../protocol/frame/request.ts'
@@ -9,8 +8,6 @@ import type { DataVersion } from '../../protocol/model/data-version.ts'
 export interface Management {
   readonly config: BrokerConfigPort
   readonly leaders: LeaderHistory
-  /** Undefined if the process does not check for alerts. */
-  readonly alerting: Alerting | undefined
   /** With it, the dashboard proves the addresses of its users. */
   readonly originKey: string | undefined
   /** Whether the audit log may contain the value of a setting. */

@@ -34,7 +34,7 @@ export class RocketmqService implements Service {
 
   #gatewayOf({ access, broker, budget, cluster, turn }: GatewayContext): RocketmqGateway {
     const { management } = this.#context
-    const { alerting, config, leaders, originKey, showsSetting } = management
+    const { config, leaders, originKey, showsSetting } = management
     const sources = new Sources(originKey)
     const gateway = new RocketmqGateway(broker, {
       ...{ turn, budget, cluster, config },
@@ -47,7 +47,6 @@ export class RocketmqService implements Service {
       }),
     })
     const mayChange = ({ peer }: Request): boolean => config.mayChange(peer)
-    broker.alerting = alerting
     for (const family of management.accountHandlers(broker)) gateway.add(family)
     gateway.add(permissionTestHandlers(access.authority, sources))
     gateway.add(protocolHandlers(management.protocols))

@@ -1,5 +1,6 @@
 import type { Host } from '../../base/host.ts'
 import { endpointText } from '../../base/written/address.ts'
+import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { BrokerSetup } from '../../cluster/process-parts.ts'
 import { advertisedOf, haAddressOf } from '../config/addresses.ts'
 import { brokerSettingsOf, followConfig, storeSettingsOf } from '../config/broker-config.ts'
@@ -15,10 +16,19 @@ interface Parts {
   /** See `ListedBroker`. */
   readonly startId: string
   readonly namesrvAddrs: readonly string[]
+  /** Undefined if the process does not check for alerts. */
+  readonly alerting: Alerting | undefined
 }
 
 /** Called once per process: its brokers share the history of their registrations. */
-export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }: Parts): BrokerSetup {
+export function brokerSetupOf({
+  alerting,
+  config,
+  host,
+  namesrvAddrs,
+  processId,
+  startId,
+}: Parts): BrokerSetup {
   const { values } = config
   const history = { wasAccepted: false }
   return {
@@ -36,6 +46,7 @@ export function brokerSetupOf({ config, host, namesrvAddrs, processId, startId }
       haServerAddr: endpointText(haAddressOf(values, settings)),
     }),
     opened: (broker) => {
+      broker.alerting = alerting
       noteBrokerName(host, values.storePathRootDir, values.brokerName)
       followConfig(config, broker)
     },

@@ -30,7 +30,7 @@ export function listenersOf(parts: SharedParts, tls: ServerTls | undefined): Lis
 }
 
 function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' | 'protocols'>): Management {
-  const { alerting, auth, config, histories, mayChangeSettings } = parts
+  const { auth, config, histories, mayChangeSettings } = parts
   return {
     config: {
       get version() {
@@ -42,7 +42,6 @@ function managementOf(parts: SharedParts, ofListeners: Pick<Management, 'facts' 
       mayChange: mayChangeSettings,
     },
     leaders: histories.leaders,
-    alerting,
     originKey: auth.originKey,
     showsSetting: (name) => config.isShown(name),
     ...ofListeners,

@@ -1,7 +1,6 @@
 import type { Host } from '../../base/host.ts'
 import type { Peer } from '../../base/peer.ts'
 import type { Turn } from '../../base/turn.ts'
-import type { Alerting } from '../../broker/alerts/alerting.ts'
 import type { Auth } from '../../security/auth.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 import type { LiveConfig } from '../config/live-config.ts'
@@ -15,8 +14,6 @@ export interface SharedParts {
   readonly config: LiveConfig
   readonly auth: Auth
   readonly histories: Histories
-  /** Undefined if the process does not check for alerts. */
-  readonly alerting: Alerting | undefined
   /** See `ListedBroker`. */
   readonly startId: string
   /** Whether a client may change settings. */

@@ -359,7 +359,7 @@ export class System {
     const namesrvAddrs = this.namesrvAddrs()
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
-      setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs }),
+      setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs, alerting: this.#alerts }),
       ports,
       signer: auth.signer,
       direct: new DirectAddresses({}),
@@ -381,7 +381,6 @@ export class System {
       config,
       auth,
       histories: this.#histories,
-      alerting: this.#alerts,
       host,
       mayChangeSettings,
       startId: `${this.#options.processId}-${host.clock.nowMs()}`,
