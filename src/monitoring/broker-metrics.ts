@@ -400,7 +400,7 @@ function* contradictions({ broker: { clients, host } }: Scrape): Samples {
 }
 
 function clientLabels({ channel, language, version, versionText }: Client): Record<string, string> {
-  const numbered = channel.protocol === 'kafka' ? 'unknown' : versionName(version)
+  const numbered = channel.protocol === 'remoting' || channel.popper ? versionName(version) : 'unknown'
   return {
     language: languageName(language).toLowerCase(),
     // RocketMQ's proxy writes 5.0.8 as v5_0_8

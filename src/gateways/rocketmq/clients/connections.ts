@@ -135,7 +135,8 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
       const { popper } = client.channel
       if (popper) return asked(client, consumeResultOf(broker, popper, body))
       if (!isRemoting(client)) {
-        const remark = `group ${groupName} has Kafka members, and their protocol cannot hand them a single message`
+        const title = client.channel.protocol.replace(/^./, (first) => first.toUpperCase())
+        const remark = `group ${groupName} has ${title} members, and their protocol cannot hand them a single message`
         return { code: ResponseCode.SYSTEM_ERROR, remark }
       }
       const topic = broker.topics.get(request.optionalText('topic') ?? '')
@@ -163,7 +164,7 @@ function forwardHandlers(broker: Broker, calls: ClientCalls): HandlerFamily {
 }
 
 function isRemoting({ channel }: Client): boolean {
-  return !channel.popper && channel.protocol !== 'kafka'
+  return channel.protocol === 'remoting'
 }
 
 /** Forwards a request to a client and returns its response. */
