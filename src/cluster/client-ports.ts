@@ -28,7 +28,10 @@ export type Leader = 'self' | RemoteLeader | undefined
 export interface ClientPorts {
   /** Returns the number of the main port, which a store needs before it opens. All calls return the same. */
   reserve(): Promise<number>
-  /** Called when a broker has opened its store. The main port's gateway serves it from now on. */
+  /**
+   * Called when a broker has opened its store. The main port's gateway serves it from now on. Outside a Raft group,
+   * so do the gateways of protocols with `atFollower: 'proxy'`.
+   */
   opened(broker: Broker, cluster: Cluster): void
   /**
    * Opens the main port.

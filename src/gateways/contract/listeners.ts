@@ -109,6 +109,10 @@ export class Listeners implements ClientPorts, GroupState {
     for (const { service } of this.#all) service.opened?.(broker, cluster)
     this.report = Object.fromEntries(this.#others.map((port) => [port.protocol.name, reportOf(port, broker)]))
     this.#begin(this.#main)
+    if (this.#parts.isMember) return
+    // `serve` follows the registration, which a silent NameServer delays
+    for (const port of this.#others)
+      if (port.isServed && port.protocol.atFollower === 'proxy') this.#begin(port)
   }
 
   async listen(): Promise<Endpoint> {
@@ -121,7 +125,7 @@ export class Listeners implements ClientPorts, GroupState {
     this.#role = this.#opened?.cluster.role
     if (barrier) this.#main.router.leads?.(barrier)
     for (const port of this.#others)
-      if (port.isServed && (barrier || !port.isProxied)) this.#begin(port, barrier)
+      if (port.isServed && (barrier || port.protocol.atFollower === 'serve')) this.#begin(port, barrier)
   }
 
   drain(): void {

@@ -1,6 +1,5 @@
-import { MqError } from '../../base/errors.ts'
 import type { Endpoint } from '../../base/host.ts'
-import { KAFKA_CALL } from '../../protocol/peer/kafka-calls.ts'
+import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayContext } from '../contract/gateway.ts'
 import { BrokerCluster } from './cluster/broker-cluster.ts'
 import type { NodeHistory } from './cluster/node-history.ts'
@@ -30,10 +29,9 @@ export class ClusterGateway extends KafkaGateway {
     super(broker, { turn, budget, settings, watcher, access, cluster: view })
     this.view = view
     this.#isLeading = view.isLeader
-    cluster.calls.serve(KAFKA_CALL, (call) => {
-      if (this.#isLeading) return this.handleForwarded(call)
-      throw new MqError('notMaster', 'this broker does not lead the Kafka clients of its name at present')
-    })
+    cluster.calls.serve(KAFKA_CALL, (call) =>
+      this.#isLeading ? this.handleForwarded(call) : refuseAsFollower(),
+    )
   }
 
   tick(): void {

@@ -1,6 +1,9 @@
 import { boundTo, type Metric } from '../../base/metric.ts'
 import { endpointOf } from '../../base/written/address.ts'
+import type { Broker } from '../../broker/broker.ts'
+import type { Cluster } from '../../cluster/cluster.ts'
 import { KAFKA_ADDRESS_INFO, KAFKA_MARKS_INFO, KAFKA_REFUSED_INFO } from '../../protocol/model/port-facts.ts'
+import { KAFKA_CALL, refuseAsFollower } from '../../protocol/peer/kafka-calls.ts'
 import type { GatewayFactory } from '../contract/gateway.ts'
 import type { Service, ServiceContext } from '../contract/service.ts'
 import type { CallNotes } from './call-notes.ts'
@@ -29,6 +32,11 @@ export class KafkaService implements Service {
     this.notes = watcher
     return (context) =>
       new ClusterGateway(context, { history, own: endpointOf(port.address), settings, watcher })
+  }
+
+  /** Other brokers can forward calls before the first gateway exists. */
+  opened(_: Broker, cluster: Cluster): void {
+    if (this.#context.port.isServed) cluster.calls.serve(KAFKA_CALL, refuseAsFollower)
   }
 
   facts(): Record<string, string> {

@@ -15,6 +15,11 @@ export const KAFKA_NODES: PeerCall<undefined, KafkaNodes> = {
   unserved: () => NO_KAFKA_NODES,
 }
 
+/** The response to `KAFKA_CALL` of a broker that has the port, but does not lead. */
+export function refuseAsFollower(): never {
+  throw new MqError('notMaster', 'this broker does not lead the Kafka clients of its name at present')
+}
+
 /** Passes a client's request to the leader. The result is in Kafka's format. */
 export const KAFKA_CALL: PeerCall<ForwardedKafkaCall, Buffer> = {
   code: RequestCode.TERN_FORWARD_KAFKA_CALL,
