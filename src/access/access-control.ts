@@ -14,7 +14,7 @@ export interface AccessParts {
   readonly auditLog: Pick<AuditLog, 'add' | 'page'>
   /** Undefined at a NameServer. */
   readonly quotas: Quotas | undefined
-  /** Set at the leader of a Raft group. */
+  /** Set at the leader of a Raft group, except for the main port: its router holds the responses. */
   readonly barrier?: CommitBarrier | undefined
 }
 

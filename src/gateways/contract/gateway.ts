@@ -5,7 +5,10 @@ import type { Broker } from '../../broker/broker.ts'
 import type { Cluster } from '../../cluster/cluster.ts'
 import type { ConnectionBudget } from '../../transport/connection-budget.ts'
 
-/** Serves the clients of one protocol for one role of one broker. So its state never outlasts a leadership. */
+/**
+ * Serves the clients of one protocol for one role of one broker. So its state never outlasts a leadership.
+ * Only the gateway of the main port serves all roles of its broker.
+ */
 export interface Gateway {
   readonly connectionCount: number
   /** Serves a connection that has not been started. Never called after `drain` or `abort`. */

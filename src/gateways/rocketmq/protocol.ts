@@ -25,6 +25,5 @@ export const rocketmq: Protocol<typeof settings> = {
   },
   dialect: rocketmqDialect,
   atFollower: 'relay',
-  awaitsCommits: true,
   start: (context) => new RocketmqService(context),
 }
