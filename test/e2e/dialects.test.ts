@@ -5,6 +5,7 @@ import { callOf } from '#ternmq/admin/calls/call.ts'
 import { callVerb } from '#ternmq/admin/calls/call-verb.ts'
 import { offerNamed } from '#ternmq/admin/calls/offers.ts'
 import { RealNet } from '#ternmq/base/host/real/real-net.ts'
+import { ClientError } from '#ternmq/client/client-error.ts'
 import { Fetch } from '#ternmq/gateways/kafka/fetch/fetch-api.ts'
 import { TestKafkaClient } from '#ternmq/gateways/kafka/test-kit/test-client.ts'
 import { fieldsOf, shownRow } from '#ternmq/mcp/tool-row.ts'
@@ -130,6 +131,39 @@ describe('the names of Kafka in the tools', () => {
     assert.match(String(problem?.display?.command ?? problem?.command), /'it\|27s'/)
   })
 
+  it('apply with a broker that lacks the request for its protocols', async (t) => {
+    const { cli } = await setUp(t)
+    for (const kind of ['notSupported', 'noPermission'] as const) {
+      cli.onRequest = ({ code }) => {
+        if (code === RequestCode.TERN_GET_PROTOCOLS) throw new ClientError(kind, 'unknown request')
+      }
+      assert.match((await cli.run('topic', 'list')).out, /web\.clicks/)
+      assert.equal((await cli.run('topic', 'status', TOPIC)).exitCode, 0)
+    }
+  })
+
+  it('are translated as topics or as groups', async (t) => {
+    const { cli } = await setUp(t)
+    const { done } = await cli.json<Listed>('group', 'create', '%DLQ%a.b')
+    assert.match(String(done), /\|25DLQ\|25a%b/)
+    await cli.json('topic', 'create', 'a|3Ab')
+    await cli.json('message', 'send', 'a|3Ab', 'm')
+    await cli.json('group', 'create', 'a:b')
+    await cli.json('offset', 'reset', 'a:b', 'a|3Ab', '--to', 'earliest')
+    const rows = await cli.json<Listed[]>('group', 'queues', 'a:b')
+    assert.equal((rows.find(({ topic }) => topic === 'a|3Ab') ?? assert.fail()).display?.topic, undefined)
+  })
+
+  it('keep a blank before the star of a pattern', async (t) => {
+    const { cli, system } = await setUp(t)
+    for (const group of ['my app', 'mystery']) await cli.json('group', 'create', group)
+    const target = new TestCli(await TestSystem.start(t))
+    const { error, out } = await target.run('import', system.namesrv, '--groups', 'my *')
+    const groups = (await target.run('export')).out
+    assert.match(groups, /my\|20app/, out + error)
+    assert.doesNotMatch(groups, /mystery/)
+  })
+
   it('do not apply without a Kafka port, where % belongs to a namespace', async (t) => {
     const cli = new TestCli(await TestSystem.start(t))
     await cli.json('topic', 'create', 'shop%orders')
@@ -157,6 +191,39 @@ describe('the records of Kafka in the tools', () => {
     }
     await cli.json('message', 'send', TOPIC, 'fix', '--keys', '{"id": 5}')
     assert.deepEqual(await bodies('find', TOPIC, '{"id": 5}'), ['json key', 'fix'])
+  })
+
+  it('are exported as stored, and can be sent again', async (t) => {
+    const { cli } = await setUp(t)
+    const contents = async (topic: string): Promise<string[]> =>
+      (await cli.json<Listed[]>('message', 'print', topic))
+        .filter(({ isBodyNull }) => !isBodyNull)
+        .map((row) => JSON.stringify([row.keys, row.keyBase64, row.headerList, row.body]))
+        .sort()
+    const csv = (await cli.run('message', 'export', TOPIC, '--format', 'csv')).out
+    assert.match(csv, /^web%clicks,/m)
+    assert.doesNotMatch(csv, /web\.clicks|0x0000002a|<null>/)
+    const lines = (await cli.run('message', 'export', TOPIC)).out.split('\n')
+    // a tombstone cannot be sent
+    cli.files.set('m.ndjson', lines.filter((line) => !line.includes('isBodyNull')).join('\n'))
+    await cli.json('topic', 'create', 'copy')
+    await cli.json('message', 'send', 'copy', '--file', 'm.ndjson')
+    assert.deepEqual(await contents('copy'), await contents(TOPIC))
+  })
+
+  it('bring no control characters to the terminal', async (t) => {
+    const { cli, producer } = await setUp(t)
+    const message = { key: 'a \rb', value: 'odd', headers: { '\u001b[2J': '\u0007' } }
+    await producer.send({ topic: TOPIC, messages: [message] })
+    const [row] = await cli.json<Listed[]>('message', 'find', TOPIC, message.key)
+    for (const words of [
+      ['print', TOPIC],
+      ['get', TOPIC, String(row?.id)],
+    ]) {
+      const { out } = await cli.run('message', ...words)
+      assert.match(out, /odd/)
+      assert.doesNotMatch(out, /[^\P{Cc}\n]/u)
+    }
   })
 
   it('show their headers, and not in the body', async (t) => {
@@ -211,6 +278,17 @@ describe('a key that a tool writes', () => {
     assert.deepEqual(
       rows.filter(({ keys }) => keys === 'k').map(({ body }) => body),
       ['0', '10', '20'],
+    )
+  })
+
+  it('is rescued only to queues that can be read', async (t) => {
+    const { cli } = await setUp(t)
+    await cli.json('topic', 'create', 'narrow', '--read-queues', '1', '--write-queues', '8')
+    await cli.json('group', 'rescue', GROUP, TOPIC, '--into', 'narrow')
+    const rows = await cli.json<Listed[]>('message', 'print', 'narrow')
+    assert.deepEqual(
+      rows.map(({ queue }) => queue),
+      [0, 0, 0, 0, 0],
     )
   })
 

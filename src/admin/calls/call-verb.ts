@@ -100,7 +100,7 @@ async function contentOf(call: Call, context: VerbContext, collected: Collected)
     const text = verb.question ? spelling.inText(await verb.question(context, input)) : effectOf(call)
     return { text, ...(confirm !== undefined && { confirm }) }
   }
-  if (!isPreview && confirm !== undefined && (call.confirm && spelling.known(call.confirm)) !== confirm)
+  if (!isPreview && confirm !== undefined && !spelling.confirms(call.confirm, confirm))
     throw new MqError('invalidParameter', `${effectOf(call)} To confirm it, set confirm to "${confirm}".`)
   const output = await spelledOutput(spelling, await verb.run(context, input))
   if (output.kind === 'table' && output.note !== undefined) collected.note(textOf(output.note))

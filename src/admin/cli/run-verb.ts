@@ -75,7 +75,7 @@ export async function runVerb(
       const context = spelledContext(contextOf({ client, store, dialects, spelling }, environment, printer))
       if (name !== undefined) await confirm(verb, name, { context, input, environment })
       const output = await runInStore(verb, input, { context, environment })
-      printer.end(options.showsAliases ? output : await spelledOutput(spelling, output))
+      printer.end(await shownOutput(spelling, output, options))
       return exitCodeOf(output)
     } catch (error) {
       throw spelling.inError(client ? await withCauseOfMissingTopic(new Cluster(client), error) : error)
@@ -99,6 +99,15 @@ export async function runVerb(
 /** Prints messages beside the result on standard error. */
 function notifier(environment: CliEnvironment): (text: string) => void {
   return (text) => showError(environment, `ternmq: ${terminalMessage(text)}\n`)
+}
+
+async function shownOutput(spelling: Spelling, output: Output, options: RunOptions): Promise<Output> {
+  if (options.showsAliases) return output
+  const shown = await spelledOutput(spelling, output)
+  // in JSON, the sentence is a field
+  return options.isJson && shown.kind === 'done' && output.kind === 'done'
+    ? { ...shown, text: output.text }
+    : shown
 }
 
 function exitCodeOfError(error: unknown, { isMissingNameOk }: RunOptions): number {
@@ -337,7 +346,7 @@ async function confirm(
   const question = (await verb.question?.(context, input)) ?? effectOf(verb, input)
   const request = verb.isLossless ? 'Continue? (y/N) ' : `Type ${name} to confirm: `
   const answer = (await ask(environment, `${context.spelling.inText(question)} ${request}`)).trim()
-  if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.known(answer) === name) return
+  if (verb.isLossless ? /^y(es)?$/i.test(answer) : context.spelling.confirms(answer, name)) return
   throw new MqError('invalidParameter', 'Not confirmed. Nothing was changed.')
 }
 

@@ -1,6 +1,7 @@
 import { MqError } from '../../base/errors.ts'
 import type { WrittenFile } from '../../base/written/text.ts'
 import { ClientError } from '../../client/client-error.ts'
+import type { Dialect } from '../../protocol/model/dialect.ts'
 import type { Spelling } from '../dialects/spelling.ts'
 import { readYaml, type YamlValue } from '../yaml/yaml-value.ts'
 import { type FileAcl, readRights, readUser } from './acl-file.ts'
@@ -21,9 +22,11 @@ const PARTS = ['topics', 'groups', 'users', 'rights', 'defaultRights'] as const
 export class WantedCluster {
   readonly #fields: Record<keyof ClusterFile, YamlValue>
   readonly #spelling: Spelling
+  readonly #dialects: readonly Dialect[]
 
   /** @throws MqError invalidParameter with the place in the file */
-  constructor(file: WrittenFile, spelling: Spelling) {
+  constructor(file: WrittenFile, spelling: Spelling, dialects: readonly Dialect[]) {
+    this.#dialects = dialects
     this.#spelling = spelling
     const content = readYaml(file)
     // `export --json` repeats the content as a text
@@ -52,7 +55,7 @@ export class WantedCluster {
       now.topics,
       (entry, known, name) => {
         if (now.isSystem(name)) throw entry.error('is a system topic, which cannot be changed')
-        return readTopic(entry, known, { name, isTernmq, knowsKafka })
+        return readTopic(entry, known, { name, isTernmq, hasSettings: knowsKafka, dialects: this.#dialects })
       },
       storedTopic,
     )

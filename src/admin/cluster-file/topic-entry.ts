@@ -1,5 +1,5 @@
 import { topicAttributeRules } from '../../protocol/model/attributes.ts'
-import { checkedKafkaSetting, KAFKA_SETTINGS } from '../../protocol/model/kafka-settings.ts'
+import type { Dialect } from '../../protocol/model/dialect.ts'
 import { permissionOf } from '../../protocol/model/permission.ts'
 import {
   TOPIC_QUEUES_MAX,
@@ -30,8 +30,15 @@ export interface FileTopic {
   readonly kafka?: Named<string> | undefined
 }
 
-const NO_KAFKA =
-  'cannot be applied: the broker is RocketMQ or an earlier TernMQ, which has no settings of Kafka topics. Remove the key to apply the topic without them'
+const KEYS = ['readQueues', 'writeQueues', 'perm', 'order', 'filterType', 'sysFlag', 'attributes'] as const
+
+interface TopicRules {
+  readonly name: string
+  readonly isTernmq: boolean
+  /** Whether the broker stores the settings of protocols. */
+  readonly hasSettings: boolean
+  readonly dialects: readonly Dialect[]
+}
 
 /** What a new topic has, except for its numbers of queues. */
 export const NEW_TOPIC = topicEntry(topicConfig('', { readQueueNums: 0, writeQueueNums: 0 }))
@@ -53,27 +60,14 @@ export function topicEntry(config: TopicConfig): FileTopic {
  * @param known has what the entry does not name
  * @throws MqError invalidParameter with the place in the file
  */
-export function readTopic(
-  entry: YamlValue,
-  known: FileTopic | undefined,
-  {
-    name,
-    isTernmq,
-    knowsKafka,
-  }: { readonly name: string; readonly isTernmq: boolean; readonly knowsKafka: boolean },
-): FileTopic {
+export function readTopic(entry: YamlValue, known: FileTopic | undefined, rules: TopicRules): FileTopic {
+  const { dialects, isTernmq, name } = rules
   if (!known) checkNewName(entry, 'topic', name)
   const now = known ?? NEW_TOPIC
-  const fields = entry.fields([
-    'readQueues',
-    'writeQueues',
-    'perm',
-    'order',
-    'filterType',
-    'sysFlag',
-    'attributes',
-    'kafka',
-  ])
+  const prefixes = dialects.flatMap(({ topicSettings }) =>
+    topicSettings?.changes ? topicSettings.prefix : [],
+  )
+  const fields = entry.fields([...KEYS, ...prefixes]) as Record<(typeof KEYS)[number], YamlValue>
   const queues = (key: 'readQueues' | 'writeQueues', min: number): number =>
     known && !fields[key].given ? known[key] : fields[key].integer({ min, max: TOPIC_QUEUES_MAX })
   return {
@@ -89,7 +83,7 @@ export function readTopic(
       known?.attributes,
       isTernmq ? topicAttributeRules : undefined,
     ),
-    ...kafkaPart(fields.kafka.whole ? readKafka(fields.kafka, knowsKafka) : Object.entries(now.kafka ?? {})),
+    ...kafkaPart([...(readSettings(fields, rules).kafka ?? Object.entries(now.kafka ?? {}))]),
   }
 }
 
@@ -116,14 +110,25 @@ function kafkaPart(settings: readonly [string, string][]): Pick<FileTopic, 'kafk
   return settings.length > 0 ? { kafka: sortedTable(settings) } : {}
 }
 
-function readKafka(value: YamlValue, knowsKafka: boolean): [string, string][] {
-  if (!knowsKafka && value.table().size > 0) throw value.error(NO_KAFKA)
-  // names the setting that was probably meant
-  value.fields([...KAFKA_SETTINGS.keys()])
-  return [...value.table()].map(([name, each]) => {
-    const text = each.text()
-    return [name, each.check(() => checkedKafkaSetting(name, text))]
-  })
+/** The settings of the protocols that an entry names. */
+function readSettings(fields: Named<YamlValue>, { dialects, hasSettings }: TopicRules): Partial<TopicConfig> {
+  const config: Partial<TopicConfig> = {}
+  for (const { title, topicSettings } of dialects) {
+    const [changes, value] = [topicSettings?.changes, topicSettings && fields[topicSettings.prefix]]
+    if (!changes || !value?.whole) continue
+    if (!hasSettings && value.table().size > 0)
+      throw value.error(
+        `cannot be applied: the broker is RocketMQ or an earlier TernMQ, which has no settings of ${title} topics. Remove the key to apply the topic without them`,
+      )
+    // names the setting that was probably meant
+    value.fields(changes.names)
+    const values = [...value.table()].map(([name, each]): [string, string] => {
+      const text = each.text()
+      return [name, each.check(() => changes.check(name, text))]
+    })
+    Object.assign(config, changes.replacing(new Map(values)))
+  }
+  return config
 }
 
 function readPermission(value: YamlValue): number {

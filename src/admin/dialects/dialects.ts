@@ -3,7 +3,8 @@ import { ClientError } from '../../client/client-error.ts'
 import type { Client } from '../../client/index.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import type { Content, Dialect, NameKind, StoredMessage } from '../../protocol/model/dialect.ts'
-import { Cluster } from '../cluster/cluster.ts'
+import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
+import { Cluster, isForbidden } from '../cluster/cluster.ts'
 
 /** After the first response, the other brokers get this long. A hanging one must not delay the command. */
 const OTHERS_MS_MAX = 300
@@ -32,6 +33,12 @@ export class Dialects {
     return this.#served
   }
 
+  /** Those for which one broker has a port. None if it does not tell. */
+  async servedAt(address: string): Promise<readonly Dialect[]> {
+    const names = this.#client && (await this.#protocolsAt(new Cluster(this.#client), address))
+    return names ? this.#named(names) : []
+  }
+
   /** Undefined if the properties and the body show all of a message. */
   contentOf(message: StoredMessage): Content | undefined {
     for (const { records } of this.all) {
@@ -49,15 +56,31 @@ export class Dialects {
     let timer: Timer | undefined
     await new Promise<unknown>((resolve, reject) => {
       const requests = addresses.map(async (address) => {
-        const names = await protocolsAt(cluster, address, this.subject)
+        const names = await this.#protocolsAt(cluster, address)
         if (names && lists.push(names) === 1)
           timer = this.#clock.after(OTHERS_MS_MAX, () => resolve(undefined))
       })
       Promise.all(requests).then(resolve, reject)
     })
     timer?.cancel()
-    if (lists.length === 0) return undefined
-    return this.all.filter(({ isAlwaysServed, name }) => isAlwaysServed || lists.flat().includes(name))
+    return lists.length === 0 ? undefined : this.#named(lists.flat())
+  }
+
+  #named(names: readonly string[]): Dialect[] {
+    return this.all.filter(({ isAlwaysServed, name }) => isAlwaysServed || names.includes(name))
+  }
+
+  /** None for RocketMQ. Undefined if the broker does not tell. */
+  async #protocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
+    try {
+      const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, this.subject)
+      return extFields.protocols?.split(',') ?? []
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error
+      if (error.code === 'notSupported') return (await earlierProtocolsAt(cluster, address)) ?? []
+      // a broker may forbid the requests that it does not know
+      return isForbidden(error) ? earlierProtocolsAt(cluster, address) : undefined
+    }
   }
 }
 
@@ -73,17 +96,13 @@ async function addressesOf(cluster: Cluster, topic: string | undefined): Promise
   }
 }
 
-/** None for RocketMQ and for TernMQ 0.2, which refuse the request. Undefined without a response. */
-async function protocolsAt(
-  cluster: Cluster,
-  address: string,
-  subject: Subject,
-): Promise<string[] | undefined> {
+/** TernMQ 0.2 tells only of its Kafka port, and only with a right to the cluster. */
+async function earlierProtocolsAt(cluster: Cluster, address: string): Promise<string[] | undefined> {
   try {
-    const { extFields } = await cluster.broker(address, RequestCode.TERN_GET_PROTOCOLS, subject)
-    return extFields.protocols?.split(',') ?? []
+    const { body } = await cluster.broker(address, RequestCode.TERN_GET_KAFKA_NODES)
+    return decodeKafkaNodes(body).ownId >= 0 ? ['kafka'] : []
   } catch (error) {
-    if (!(error instanceof ClientError)) throw error
-    return error.code === 'notSupported' ? [] : undefined
+    if (error instanceof ClientError) return undefined
+    throw error
   }
 }

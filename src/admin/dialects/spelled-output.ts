@@ -56,7 +56,7 @@ export async function spelledOutput(spelling: Spelling, output: Output): Promise
   return withNames(spelling, output)
 }
 
-export function spelledRow(names: Names, row: Row): Row {
+function spelledRow(names: Names, row: Row): Row {
   const cells = changedCells(names, row)
   return cells ? withDisplay(row, cells) : row
 }

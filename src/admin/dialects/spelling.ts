@@ -93,7 +93,10 @@ export class Spelling {
   }
 
   shown(kind: NameKind, stored: string): string {
-    const name = this.#known.get(stored) ?? nameIn(this.#served ?? [], kind, stored)
+    const known = this.#known.get(stored)
+    // a topic and a group can have the same stored name, and most group ids are no names of topics
+    if (known !== undefined) return this.#aliasOf(kind, known) === stored ? known : stored
+    const name = nameIn(this.#served ?? [], kind, stored)
     if (name !== undefined) this.#known.set(stored, name)
     return name ?? stored
   }
@@ -101,6 +104,11 @@ export class Spelling {
   /** A name as `stored` or `shown` has seen it. Other words stay. */
   known(word: string): string {
     return this.#known.get(word) ?? word
+  }
+
+  /** Whether an answer is the typed name, or its alias. */
+  confirms(answer: string | undefined, typed: string): boolean {
+    return answer !== undefined && (answer === typed || this.known(answer) === typed)
   }
 
   /** Replaces the known names in a sentence. */
@@ -134,7 +142,7 @@ function translated(
   kind: NameKind,
   name: string,
 ): string | undefined {
-  if (!isDlqTopic(name)) return translate?.(kind, name)
+  if (kind === 'group' || !isDlqTopic(name)) return translate?.(kind, name)
   const group = translate?.('group', name.slice(DLQ_TOPIC_PREFIX.length))
   return group && dlqTopicOf(group)
 }

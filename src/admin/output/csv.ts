@@ -1,5 +1,4 @@
 import { JsonOnly, type Row, shownNames } from '../verb.ts'
-import { displayed } from './displayed.ts'
 
 /** Without this mark, Excel reads UTF-8 in the code page of the machine. */
 const BYTE_ORDER_MARK = '\ufeff'
@@ -41,8 +40,7 @@ export class CsvWriter {
   /** The line of a row with its line end. The first one has the header in front. */
   line(row: Row): string {
     this.#columns ??= shownNames(row)
-    const shown = displayed(row)
-    return `${this.#begin()}${this.#columns.map((name) => cellOf(shown, name)).join(',')}\r\n`
+    return `${this.#begin()}${this.#columns.map((name) => cellOf(row, name)).join(',')}\r\n`
   }
 
   /** What is left to write after the last row: the header, if there was no row. */

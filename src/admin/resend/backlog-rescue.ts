@@ -175,7 +175,7 @@ export async function rescue(context: VerbContext, order: RescueOrder): Promise<
 /**
  * Creates the target topic on the broker of a backlog, and gives the group offsets in it. Without
  * offsets its lag would not be shown, and a consumer that starts at the end would skip the messages.
- * @returns the number of its writable queues
+ * @returns the number of its queues that can be written and read
  */
 async function prepareTarget(
   { cluster }: VerbContext,
@@ -197,7 +197,7 @@ async function prepareTarget(
       await cluster.broker(address, RequestCode.UPDATE_CONSUMER_OFFSET, { ...fields, commitOffset: 0 })
     }
   })
-  return known?.writeQueueNums ?? queueCount
+  return known ? Math.min(known.writeQueueNums, known.readQueueNums) : queueCount
 }
 
 /** Counts how many of these messages the group has consumed. */

@@ -1,7 +1,5 @@
-import { ClientError } from '../../client/client-error.ts'
-import { RequestCode } from '../../protocol/frame/request-code.ts'
-import { decodeKafkaNodes } from '../../protocol/peer/kafka-nodes.ts'
-import type { BrokerAddress, BrokerChoice, Cluster } from '../cluster/cluster.ts'
+import type { BrokerAddress, BrokerChoice } from '../cluster/cluster.ts'
+import type { VerbContext } from '../verb.ts'
 
 /** Where a topic is created or changed. */
 interface Places {
@@ -10,11 +8,11 @@ interface Places {
 }
 
 /**
- * The selected masters. But Kafka clients cannot use a topic that is on several brokers. So one that they can use now
+ * The selected masters. But some clients cannot use a topic that is on several brokers. So one that they can use now
  * stays on its broker, unless the user names a cluster or a broker.
  */
 export async function mastersForTopic(
-  cluster: Cluster,
+  { cluster, dialects }: VerbContext,
   input: BrokerChoice & { readonly topic: string },
 ): Promise<Places> {
   const { topic } = input
@@ -24,19 +22,14 @@ export async function mastersForTopic(
   for (const master of masters)
     if (having.length < 2 && (await cluster.topicConfig(master.address, topic))) having.push(master)
   const [only, second] = having
-  if (!only || second || !(await servesKafka(cluster, only))) return { masters, notes: [] }
+  if (!only || second) return { masters, notes: [] }
+  const dialect = (await dialects.servedAt(only.address)).find(({ needsOneBroker }) => needsOneBroker)
+  if (!dialect) return { masters, notes: [] }
   if (input.cluster !== undefined)
-    return { masters, notes: ['Kafka clients can no longer use it, because it is on several brokers.'] }
-  const note = `It stays on ${only.brokerName} alone, because Kafka clients could not use it otherwise. To put it on all brokers, add --cluster ${only.cluster}.`
+    return {
+      masters,
+      notes: [`${dialect.title} clients can no longer use it, because it is on several brokers.`],
+    }
+  const note = `It stays on ${only.brokerName} alone, because ${dialect.title} clients could not use it otherwise. To put it on all brokers, add --cluster ${only.cluster}.`
   return { masters: [only], notes: [note] }
-}
-
-/** False also for a broker that does not know the request, or refuses it. */
-export async function servesKafka(cluster: Cluster, { address }: BrokerAddress): Promise<boolean> {
-  try {
-    return decodeKafkaNodes((await cluster.broker(address, RequestCode.TERN_GET_KAFKA_NODES)).body).ownId >= 0
-  } catch (error) {
-    if (error instanceof ClientError) return false
-    throw error
-  }
 }

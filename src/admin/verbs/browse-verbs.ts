@@ -1,5 +1,4 @@
 import { Failover } from '../cluster/failover.ts'
-import { spelledRow } from '../dialects/spelled-output.ts'
 import { filterOf, filterOptions, windowOf, windowOptions } from '../messages/message-filter.ts'
 import { exportedRow, listedRows, messageTable, shortRow } from '../messages/message-text.ts'
 import { PageCursor } from '../messages/page-cursor.ts'
@@ -149,7 +148,7 @@ const exportAll = verb('message', 'export', {
       if (scan.count % PROGRESS_COUNT === 0) context.progress(scan.count, scan.total, 'messages')
       if (!isWanted(found.message)) continue
       const row = exportedRow(found, context)
-      context.print(row, csv && new Verbatim(csv.line(spelledRow(context.spelling, row))))
+      context.print(row, csv && new Verbatim(csv.line(row)))
       await context.whenRead?.()
       if (++messages === input.max) break
     }

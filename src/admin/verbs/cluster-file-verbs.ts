@@ -114,10 +114,10 @@ export const clusterFileVerbs: readonly Verb[] = [exporting, diff, apply]
 
 /** Reads the file for all brokers first, so that a mistake in it changes none of them. */
 async function plansOf(
-  { cluster, readFile, spelling, user }: VerbContext,
+  { cluster, dialects, readFile, spelling, user }: VerbContext,
   input: { readonly file: string } & ApplyRules & BrokerChoice,
 ): Promise<BrokerPlan[]> {
-  const wanted = new WantedCluster(readFile(input.file), spelling)
+  const wanted = new WantedCluster(readFile(input.file), spelling, dialects.all)
   // a failed export leaves such a file
   if (input.prune && wanted.isEmpty)
     throw new ClientError(

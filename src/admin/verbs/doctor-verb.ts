@@ -7,7 +7,7 @@ import { extendedInfo } from '../cluster/runtime-info.ts'
 import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
-import { checkKafkaTopics, checkKafkaTransactions } from '../doctor/kafka-checks.ts'
+import { checkKafkaTransactions } from '../doctor/kafka-checks.ts'
 import {
   checkMasters,
   checkNames,
@@ -16,6 +16,7 @@ import {
   reportSameName,
 } from '../doctor/name-checks.ts'
 import { checkPortCoverage, checkPorts, type InformedBroker } from '../doctor/port-checks.ts'
+import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
 import { checkRoundTrips, DOCTOR_TOPIC } from '../doctor/round-trip.ts'
@@ -144,7 +145,7 @@ async function checkListed(
     informed.push({ ...broker, info })
     const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
     await checkPorts(context, { ...broker, info, lacksLeader }, name, report)
-    await checkKafkaTopics(cluster, { ...broker, info }, report)
+    await checkRefusedTopics(context, { ...broker, info }, report)
     if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
     return true
   } catch (error) {

@@ -70,7 +70,9 @@ function storedPatterns(
   kind: NameKind,
   list: string | undefined,
 ): string | undefined {
-  return list?.replace(/[^,*]+/g, (part) => spelling.stored(kind, part.trim()))
+  return list?.replace(/[^,]+/g, (pattern) =>
+    pattern.trim().replace(/[^*]+/g, (part) => spelling.stored(kind, part)),
+  )
 }
 
 /**

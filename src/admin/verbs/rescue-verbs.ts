@@ -25,7 +25,7 @@ const move = verb('group', 'rescue', {
   async run(context, input) {
     const { dialects, spelling } = context
     const { group, topic, queues, rate, force } = input
-    const into = input.into ?? spelling.stored('topic', `${spelling.known(topic)}-rescue`)
+    const into = input.into ?? spelling.stored('topic', `${spelling.shown('topic', topic)}-rescue`)
     const partitioning = new Partitioning(dialects, input.partitioner)
     const columns = ['broker', 'queue', 'from', 'to', 'moved', 'skipped']
     await mustExist(context.cluster, group, {})

@@ -93,7 +93,7 @@ const create = verb('topic', 'create', {
     const { cluster, dialects } = context
     const { topic, queues, readQueues, writeQueues, perm, attributes } = input
     const changes = settingChanges(dialects.all, input.config)
-    const { masters, notes } = await mastersForTopic(cluster, input)
+    const { masters, notes } = await mastersForTopic(context, input)
     await refuseStaticQueues(cluster, masters, input)
     const ordered: OrderedTopic[] = []
     let isNew = false

@@ -69,13 +69,16 @@ interface TopicSettings {
   readonly prefix: string
   /** The settings that a topic has. Undefined if its broker does not support them. */
   of(config: TopicConfig): ReadonlyMap<string, string> | undefined
-  /** For `topic create --config`. */
+  /** For `topic create --config`, and for cluster files, where `prefix` is their key. */
   readonly changes?: {
     readonly names: readonly string[]
     /** The names that forms offer. */
     readonly usual: readonly string[]
-    /** @throws MqError invalidParameter */
-    check(name: string, value: string): void
+    /**
+     * Returns the value as it is stored.
+     * @throws MqError invalidParameter
+     */
+    check(name: string, value: string): string
     /** Returns the change that replaces all of them. */
     replacing(values: ReadonlyMap<string, string>): Partial<TopicConfig>
   }

@@ -12,6 +12,8 @@ export interface PortChecks {
   readonly offKey?: string
   /** Has the marks of the last probes, joined by spaces. */
   readonly marksKey: string
+  /** `key` has the topics that are refused as static or on several brokers, joined by spaces. */
+  readonly refusedTopics?: { readonly key: string; readonly portSetting: string }
   /** Whether a Raft member reads nothing at the port while there is no leader. */
   readonly needsLeader?: boolean
   /** Returns the bytes from which the port reads a mark. */
