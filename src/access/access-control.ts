@@ -14,7 +14,7 @@ export interface AccessParts {
   readonly auditLog: Pick<AuditLog, 'add' | 'page'>
   /** Undefined at a NameServer. */
   readonly quotas: Quotas | undefined
-  /** Set at the leader of a Raft group, except for the main port: its router holds the responses. */
+  /** Set at the leader of a Raft group. */
   readonly barrier?: CommitBarrier | undefined
 }
 
@@ -25,7 +25,8 @@ export class AccessControl implements AccessParts {
   readonly authority: Authority | undefined
   readonly auditLog: AccessParts['auditLog']
   readonly quotas: Quotas | undefined
-  readonly barrier: CommitBarrier | undefined
+  /** The gateway of the main port outlasts a role, so it gets the barrier when its broker begins to lead. */
+  barrier: CommitBarrier | undefined
   /** Leaves out repeated lines, so each refusal may be logged. */
   readonly refusals: Logger
 

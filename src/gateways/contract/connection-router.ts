@@ -8,7 +8,7 @@ import { PEER_LIMITS, type PeerParts } from '../../transport/peer-link.ts'
 import { Pipe } from '../../transport/pipe.ts'
 import type { GatewaySlot } from './gateway-slot.ts'
 import type { Protocol } from './protocol.ts'
-import type { GroupState, Router } from './service.ts'
+import type { LeaderWait, Router } from './service.ts'
 
 /** After this time, a client is better off with another broker. */
 const WAIT_MS_MAX = 4000
@@ -20,7 +20,7 @@ interface Parts {
   readonly protocol: Pick<Protocol, 'listener' | 'name' | 'title'>
   readonly slot: GatewaySlot
   /** Set if connections belong to the leader of a Raft group. */
-  readonly group: Pick<GroupState, 'waitsForLeader'> | undefined
+  readonly group: Pick<LeaderWait, 'waitsForLeader'> | undefined
 }
 
 interface Held {

@@ -29,6 +29,10 @@ export class GatewaySlot {
     return this.#context !== undefined
   }
 
+  get access(): GatewayContext['access'] | undefined {
+    return this.#context?.access
+  }
+
   get isDrained(): boolean {
     return this.#draining.size === 0
   }
@@ -53,7 +57,7 @@ export class GatewaySlot {
 
   /** Passes a connection to `gateway`, which must be set. */
   accept(connection: Connection): void {
-    const access = this.#parts.awaitsCommits ? undefined : this.#context?.access
+    const access = this.#parts.awaitsCommits ? undefined : this.access
     this.gateway?.accept(access?.behindBarrier(connection) ?? connection)
   }
 

@@ -13,7 +13,7 @@ export interface Gateway {
   readonly connectionCount: number
   /** Serves a connection that has not been started. Never called after `drain` or `abort`. */
   accept(connection: Connection): void
-  /** Called once per second, if the protocol has `atFollower: 'serve'`. */
+  /** Called once per second, except at the main port. */
   tick?(): void
   /** Ends the long polls, and closes each connection when its calls have their responses. */
   drain(): Promise<void>

@@ -9,7 +9,7 @@ import type { Cluster } from '../../cluster/cluster.ts'
 import { Port, type PortParts } from './port.ts'
 import { PortReservation } from './port-reservation.ts'
 import { hasMainPort, type Protocol } from './protocol.ts'
-import type { GroupState, PortState } from './service.ts'
+import type { LeaderWait, PortState } from './service.ts'
 
 const TICK_MS = 1000
 
@@ -31,7 +31,7 @@ interface Opened {
  * The client ports of a process. The replication mode reports the roles of its brokers, and each role gets new
  * gateways. Only the main port is open just while a broker runs, and has one gateway for all roles of a broker.
  */
-export class Listeners implements ClientPorts, GroupState {
+export class Listeners implements ClientPorts, LeaderWait {
   leader: Leader
   report: ClientPorts['report'] = {}
   problem = (): string => ''
@@ -123,7 +123,11 @@ export class Listeners implements ClientPorts, GroupState {
 
   serve(barrier?: CommitBarrier): void {
     this.#role = this.#opened?.cluster.role
-    if (barrier) this.#main.router.leads?.(barrier)
+    const { access } = this.#main.slot
+    if (barrier && access) {
+      access.barrier = barrier
+      this.#main.router.leads?.()
+    }
     for (const port of this.#others)
       if (port.isServed && (barrier || port.protocol.atFollower === 'serve')) this.#begin(port, barrier)
   }
@@ -214,8 +218,7 @@ export class Listeners implements ClientPorts, GroupState {
     this.#role = role
     for (const port of this.#others) {
       port.router.tick()
-      if (port.protocol.atFollower !== 'serve' || !port.slot.hasRole) continue
-      if (hasNewRole) this.#begin(port)
+      if (hasNewRole && port.protocol.atFollower === 'serve' && port.slot.hasRole) this.#begin(port)
       else port.gateway?.tick?.()
     }
   }

@@ -13,7 +13,7 @@ import {
   type Protocol,
   type SettingTable,
 } from './protocol.ts'
-import type { GroupState, PortState, Router, Service, ServiceContext } from './service.ts'
+import type { LeaderWait, PortState, Router, Service, ServiceContext } from './service.ts'
 
 /** The network of a server, with its certificates. */
 export interface Sockets {
@@ -53,7 +53,7 @@ export class Port implements PortState {
   readonly #listeners: Listener[] = []
 
   /** @param group undefined unless the broker is a Raft member */
-  constructor(protocol: Protocol, parts: PortParts, group: GroupState | undefined) {
+  constructor(protocol: Protocol, parts: PortParts, group: LeaderWait | undefined) {
     const { atFollower, listener, title } = protocol
     const { budget, host, management, settings, turn } = parts
     this.#parts = parts

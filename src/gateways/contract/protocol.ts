@@ -28,7 +28,7 @@ export interface Protocol<Table extends SettingTable = SettingTable> {
   readonly atFollower: 'proxy' | 'serve' | 'relay'
   /**
    * Whether the gateway itself holds responses until their commit (`Caller.afterCommit`), which saves Raft entries.
-   * Default: at a Raft leader, its connections hold all output. No effect with `relay`, whose router gets the barrier.
+   * Default: at a Raft leader, its connections hold all output. No effect with `relay`, whose router holds the output.
    */
   readonly awaitsCommits?: boolean
   /** Its tables and rules in the broker. They are active also if the port is off. */

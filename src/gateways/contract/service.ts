@@ -1,4 +1,3 @@
-import type { CommitBarrier } from '../../access/commit-barrier.ts'
 import type { Connection, Endpoint, Host } from '../../base/host.ts'
 import type { Metric } from '../../base/metric.ts'
 import type { Turn } from '../../base/turn.ts'
@@ -23,7 +22,7 @@ export interface Service {
   facts?(): Readonly<Record<string, string>>
   readonly metrics?: readonly Metric<undefined>[]
   /** Called once at a Raft member, if the protocol has `atFollower: 'relay'`. */
-  relay?(group: GroupState): Router
+  relay?(group: LeaderWait): Router
 }
 
 export interface ServiceContext<Settings> {
@@ -61,7 +60,7 @@ export interface ListedPort {
 }
 
 /** A Raft group, as the ports of a member see it. */
-export interface GroupState {
+export interface LeaderWait {
   /** Whether clients wait for a leader. */
   readonly waitsForLeader: boolean
   /** Returns why there is no leader. */
@@ -76,8 +75,8 @@ export interface Router {
   readonly awaitsResponses?: boolean
   /** @param isRelayed whether another member has passed it on */
   accept(connection: Connection, isRelayed: boolean): void
-  /** Called when the own broker begins to lead. */
-  leads?(barrier: CommitBarrier): void
+  /** Called when the own broker begins to lead, and the gateway's `AccessControl` has its barrier. */
+  leads?(): void
   route(leader: Leader): void
   /** Moves on what waits. Called periodically, and when there is a new gateway. */
   tick(): void

@@ -106,6 +106,7 @@ export class RocketmqGateway implements Gateway {
     this.#addHandlers(parts)
     this.#memberPort = parts.memberPort
     this.#memberPort?.opened({
+      access: parts.guard.access,
       requests: this.#dispatcher,
       connectionClosed: (id) => broker.connectionClosed(id),
     })

@@ -2,7 +2,7 @@ import { endpointText } from '../../base/written/address.ts'
 import { ADVERTISED_INFO, TERNMQ_VERSION_INFO } from '../../protocol/body/cluster-info.ts'
 import type { Request } from '../../protocol/frame/request.ts'
 import type { GatewayContext, GatewayFactory } from '../contract/gateway.ts'
-import type { GroupState, Router, Service, ServiceContext } from '../contract/service.ts'
+import type { LeaderWait, Router, Service, ServiceContext } from '../contract/service.ts'
 import { alertHandlers } from './admin/alert-requests.ts'
 import { permissionTestHandlers } from './admin/permission-test.ts'
 import { protocolHandlers } from './admin/protocol-requests.ts'
@@ -27,7 +27,7 @@ export class RocketmqService implements Service {
     return (context) => this.#gatewayOf(context)
   }
 
-  relay(group: GroupState): Router {
+  relay(group: LeaderWait): Router {
     this.#memberPort = new MemberPort(this.#context, group)
     return this.#memberPort
   }

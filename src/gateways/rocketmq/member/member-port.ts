@@ -1,15 +1,17 @@
+import type { AccessControl } from '../../../access/access-control.ts'
 import type { CommitBarrier } from '../../../access/commit-barrier.ts'
 import type { Connection, Host } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
 import type { RequestSink } from '../../../remoting/remoting-connection.ts'
 import type { ConnectionBudget } from '../../../transport/connection-budget.ts'
 import { ConnectionServer } from '../../../transport/connection-server.ts'
-import type { GroupState, Router } from '../../contract/service.ts'
+import type { LeaderWait, Router } from '../../contract/service.ts'
 import { MemberConnection, type Routing } from './member-connection.ts'
 
 /** The broker of a member, as its port sees it. */
 export interface OwnBroker {
   readonly requests: RequestSink
+  readonly access: AccessControl
   connectionClosed(connectionId: number): void
 }
 
@@ -24,13 +26,12 @@ export class MemberPort implements Router, Routing {
   readonly server: ConnectionServer<MemberConnection>
   own: RequestSink | undefined
   leader: Routing['leader']
-  barrier: CommitBarrier | undefined
-  readonly #group: GroupState
+  readonly #group: LeaderWait
   #broker: OwnBroker | undefined
   #isSettled = false
   #isClosing = false
 
-  constructor({ budget, host, turn }: Parts, group: GroupState) {
+  constructor({ budget, host, turn }: Parts, group: LeaderWait) {
     const { clock, log, net } = host
     this.#group = group
     this.server = new ConnectionServer({
@@ -38,6 +39,10 @@ export class MemberPort implements Router, Routing {
       serve: (link) => new MemberConnection(link, this),
       onClosed: ({ id }) => this.#broker?.connectionClosed(id),
     })
+  }
+
+  get barrier(): CommitBarrier | undefined {
+    return this.#broker?.access.barrier
   }
 
   get waitsForLeader(): boolean {
@@ -78,8 +83,7 @@ export class MemberPort implements Router, Routing {
   }
 
   /** Called when the broker of this member begins to lead. */
-  leads(barrier: CommitBarrier): void {
-    this.barrier = barrier
+  leads(): void {
     for (const connection of this.server.connections.values()) connection.brokerChanged()
   }
 
@@ -91,7 +95,6 @@ export class MemberPort implements Router, Routing {
     const { barrier } = this
     this.#broker = undefined
     this.own = undefined
-    this.barrier = undefined
     for (const connection of this.server.connections.values()) {
       if (barrier && connection.isWaitingForOwn) connection.destroy()
       connection.brokerChanged()
