@@ -281,6 +281,18 @@ describe('a key that a tool writes', () => {
     )
   })
 
+  it('loses no blanks without a warning that says how to keep them', async (t) => {
+    const { assertPartitions, cli } = await setUp(t)
+    const send = async (topic: string, ...key: string[]): Promise<string> =>
+      (await cli.run('message', 'send', topic, 'fix', ...key)).error
+    assert.equal(await send(TOPIC, '--keys', 'a b'), '')
+    const keys = [' x', 'a  b', 'x ']
+    for (const key of keys)
+      await send('exact', '--key-hex', /0x\w+/.exec(await send(TOPIC, '--keys', key))?.[0] ?? assert.fail())
+    const rows = await assertPartitions('exact', 3)
+    assert.deepEqual(rows.map((row) => Buffer.from(String(row.keyBase64), 'base64').toString()).sort(), keys)
+  })
+
   it('is rescued only to queues that can be read', async (t) => {
     const { cli } = await setUp(t)
     await cli.json('topic', 'create', 'narrow', '--read-queues', '1', '--write-queues', '8')

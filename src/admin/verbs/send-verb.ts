@@ -68,6 +68,7 @@ export const sendVerb: Verb = verb('message', 'send', {
   },
   async run(context, input) {
     const { body, file: path, format, fromLine, rate, dryRun } = input
+    warnOfBlanks(context, input)
     if (path === undefined) {
       if (body === undefined)
         throw usage('Missing body: give a text, or --file. --file - reads standard input.')
@@ -135,6 +136,13 @@ function sharedOf({ clock, dialects }: VerbContext, input: Input): Omit<Message,
     ...(deliverAt !== undefined && { deliverAtMs: timeMs(deliverAt, clock.nowMs()) }),
     ...(messageGroup !== undefined && { messageGroup }),
   }
+}
+
+/** For a protocol with one key, other blanks mean another key, and so another queue. */
+function warnOfBlanks(context: VerbContext, { keys = '' }: Input): void {
+  if (!/^ | $| {2}/.test(keys)) return
+  const hex = Buffer.from(keys).toString('hex')
+  context.warn(`--keys drops leading, trailing and repeated blanks. To keep them, use --key-hex 0x${hex}`)
 }
 
 /** The properties for `--key-hex`. */
