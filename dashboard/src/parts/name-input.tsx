@@ -15,7 +15,7 @@ type Kind = 'topic' | 'group'
 export function useNames(kind: Kind, typed: string): readonly string[] | undefined {
   const verb = kind === 'topic' ? 'topic list' : 'group summary'
   const rows = useVerb<Readonly<Record<Kind, string>>>(verb, {}, { refreshMs: false }).data?.rows
-  const isAlias = /.[%|]/.test(typed.replace(/^%DLQ%/, ''))
+  const isAlias = /^[\w%|-]*$/.test(typed.trim()) && /.[%|]/.test(typed.replace(/^%DLQ%/, ''))
   return useMemo(() => rows?.map((row) => (isAlias ? asStored(row) : row)[kind]), [rows, kind, isAlias])
 }
 

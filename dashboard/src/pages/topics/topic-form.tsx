@@ -58,7 +58,7 @@ export function TopicForm({ topic }: { readonly topic?: TopicRow }): ReactNode {
           data={[{ value: '', label: t('All brokers') }, ...new Set(brokers.map(({ broker }) => broker))]}
           {...text('broker')}
         />
-        {topic && <SettingInputs topic={topic.topic} changes={changes} />}
+        {topic && <SettingInputs broker={values.broker} topic={topic.topic} changes={changes} />}
       </SimpleGrid>
       {topic && values.queues !== '' && Number(values.queues) < Number(first.queues) && (
         <Notice tone="warning">

@@ -14,12 +14,16 @@ export function useTopicSettings(topic: string): VerbQuery<TopicSettingRow> {
 /** An input for each setting of a protocol. `changes` gets only those that the user has touched. */
 export function SettingInputs({
   topic,
+  broker,
   changes,
 }: {
   readonly topic: string
+  /** Empty: all. */
+  readonly broker: string
   readonly changes: Fields<string>
 }): ReactNode {
-  const rows = useTopicSettings(topic).data?.rows ?? []
+  const rows =
+    useTopicSettings(topic).data?.rows?.filter((row) => broker === '' || row.broker === broker) ?? []
   const present = new Map(rows.flatMap(({ config, value }) => (config ? [[config, value] as const] : [])))
   return [...present].map(([name, value]) => (
     <TextInput
