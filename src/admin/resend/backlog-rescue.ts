@@ -80,7 +80,7 @@ export async function backlogsOf(
     if (address === undefined) return []
     const min = await admin.minOffset(queue)
     const committed = (await admin.committedOffset(group, queue)) ?? min
-    if (committed < min) await refuseKept(cluster, group, { queue, address }, min)
+    if (committed < min) await refuseRetained(cluster, group, { queue, address }, min)
     const from = Math.max(committed, min)
     return [{ queue, address, from, end: await admin.maxOffset(queue), isHeld: false }]
   })
@@ -101,7 +101,7 @@ export async function backlogsOf(
 }
 
 /** A rescue reads only the log, and its commits would skip the records that a Kafka group gets before `min`. */
-async function refuseKept(
+async function refuseRetained(
   cluster: Cluster,
   group: string,
   { address, queue }: QueuePlace,

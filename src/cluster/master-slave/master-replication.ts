@@ -34,7 +34,7 @@ const COPY_POLL_MS = 10
 const STOP_MS_MAX = 1000
 
 /** How long after its start a master can learn from a slave that it has lost its disk. */
-const LATE_RIVAL_MS_MAX = 60_000
+const LATE_COMPETITOR_MS_MAX = 60_000
 
 /** How a master starts. */
 export interface MasterStart {
@@ -143,7 +143,7 @@ export class MasterReplication implements Replication {
    */
   #refused({ address, epochs }: SlaveHello): void {
     const { isDecided, isEmpty, onCompetitor } = this.#start
-    const isLate = this.#parts.host.clock.monoMs() - this.#startedMs > LATE_RIVAL_MS_MAX
+    const isLate = this.#parts.host.clock.monoMs() - this.#startedMs > LATE_COMPETITOR_MS_MAX
     const isKnown = epochs.some(({ id }) => this.#epochs.list.some((own) => own.id === id))
     if (isEmpty && !isDecided && !isLate && !isKnown) onCompetitor({ address, has: 'onlyCopy' })
   }

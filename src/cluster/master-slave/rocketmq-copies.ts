@@ -2,7 +2,7 @@ import { messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import type { RemotingClient } from '../../remoting/remoting-client.ts'
-import { type PlainRefusal, SAVE_OR_DELETE } from '../../replication/master/rocketmq-slaves.ts'
+import { type RocketmqRefusal, SAVE_OR_DELETE } from '../../replication/master/rocketmq-slaves.ts'
 import type { MessageStore } from '../../store/message-store.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
@@ -60,7 +60,7 @@ export class RocketmqCopies {
    * Why the slave at a host, whose log has this end, must not copy this master; undefined if it may.
    * One with messages that cannot be compared must wait, as it would copy the rest behind other messages.
    */
-  async check(host: string, end: number): Promise<PlainRefusal | undefined> {
+  async check(host: string, end: number): Promise<RocketmqRefusal | undefined> {
     const { brokerName, log } = this.#parts
     const lines = await this.#lines
     const requests = new GroupRequests({ brokerName, client: lines.client, log })
@@ -93,7 +93,7 @@ export class RocketmqCopies {
   }
 
   /** @throws MqError connectionLost, timeout */
-  async #compare(requests: GroupRequests, slave: OtherLog): Promise<PlainRefusal | undefined> {
+  async #compare(requests: GroupRequests, slave: OtherLog): Promise<RocketmqRefusal | undefined> {
     const { log } = this.#parts.store
     const { fileBytes } = log.files
     const slaveBytes = await requests.logFileBytesAt(slave.address)

@@ -32,7 +32,7 @@ export class GroupName {
     const { brokerName } = this.#broker.settings
     const { brokerId, isSlave } = this.#broker.role
     // with id 0, it is a master that stands by
-    const isLost = isSlave === true && brokerId > 0 && !this.#broker.replication?.isMasterUp
+    const isLost = isSlave && brokerId > 0 && !this.#broker.replication?.isMasterUp
     return isLost && this.#name !== '' && this.#name !== brokerName ? this.#name : undefined
   }
 

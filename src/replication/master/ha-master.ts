@@ -22,7 +22,7 @@ import { CopyWait } from './copy-wait.ts'
 import { type HandshakeResult, MasterHandshake } from './master-handshake.ts'
 import { Newcomers } from './newcomers.ts'
 import { Refusals, type RefusedSlave } from './refusals.ts'
-import { type PlainRefusal, RocketmqSlaves } from './rocketmq-slaves.ts'
+import { type RocketmqRefusal, RocketmqSlaves } from './rocketmq-slaves.ts'
 import { SlaveLink } from './slave-link.ts'
 
 const TICK_MS = 1000
@@ -52,7 +52,7 @@ interface Parts {
   /** Called when a RocketMQ slave begins to copy. */
   readonly onRocketmqSlave?: () => void
   /** Compares a RocketMQ slave at this host, whose log has this end, with this master. */
-  readonly checkRocketmq?: (host: string, end: number) => Promise<PlainRefusal | undefined>
+  readonly checkRocketmq?: (host: string, end: number) => Promise<RocketmqRefusal | undefined>
 }
 
 /** A slave that was accepted, as operators see it. */

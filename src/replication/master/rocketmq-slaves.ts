@@ -1,5 +1,5 @@
 /** Why a RocketMQ slave is refused. */
-export interface PlainRefusal {
+export interface RocketmqRefusal {
   readonly reason: string
   /** Whether it has messages that the master does not have. */
   readonly isDiverged: boolean
@@ -28,7 +28,7 @@ export class RocketmqSlaves {
    * @param minOffset start of the master's log
    * @returns the offset at which its stream begins
    */
-  startOf(reported: number, minOffset: number): number | PlainRefusal {
+  startOf(reported: number, minOffset: number): number | RocketmqRefusal {
     // no message ends at 1: an empty TernMQ slave reports it to get the whole log
     if (reported > Math.max(this.#sentEnd, 1))
       return {

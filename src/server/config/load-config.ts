@@ -13,8 +13,8 @@ import { LiveConfig, readDynamicSettings } from './live-config.ts'
 import { checkPorts, portDefaultsOf } from './ports.ts'
 import { raftIdentityOf, warnOfRaftSettings } from './raft-config.ts'
 import { SETTINGS_FILE } from './server-files.ts'
-import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { type Config, isSettingName, settingsWith } from './settings.ts'
+import { readSettingsFile, type SettingsFile } from './settings-file.ts'
 import { BrokerRole } from './stored-role.ts'
 
 /** Settings and options of the command line. */
