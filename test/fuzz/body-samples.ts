@@ -27,6 +27,7 @@ import {
 import { decodeBatch, encodeBatch } from '#ternmq/protocol/message/message-batch.ts'
 import { decodeMessages, encodeMessage } from '#ternmq/protocol/message/message-codec.ts'
 import { decodeDataVersion, encodeDataVersion } from '#ternmq/protocol/model/data-version.ts'
+import { decodeListedClients } from '#ternmq/protocol/model/listed-client.ts'
 import { tagSubscription } from '#ternmq/protocol/model/subscription-data.ts'
 import {
   decodeSubscriptionGroupList,
@@ -115,6 +116,18 @@ function ownSamples(): BodySample[] {
     sample('correction', decodeCorrectionOffsets, encodeCorrectionOffsets, new Map([[0, 5]])),
     sample('producers', decodeProducerConnection, encodeProducerConnection, [connection]),
     sample('producer table', decodeProducerTable, encodeProducerTable, new Map([['PG', [producer]]])),
+    sample('listed clients', decodeListedClients, (listed) => encodeProducerTable(new Map(), listed), [
+      {
+        client: 'c',
+        kind: 'producer',
+        group: '',
+        address: '10.0.0.1:5',
+        language: 'OTHER',
+        version: '1',
+        protocol: 'kafka',
+        heartbeatMs: 7,
+      },
+    ]),
     sample('topic list', decodeTopicConfigList, encodeTopicConfigList, [topicConfig('T')]),
     sample('group list', decodeSubscriptionGroupList, encodeSubscriptionGroupList, [
       subscriptionGroupConfig('G'),
@@ -147,5 +160,5 @@ function sample<T>(
   encode: (value: T) => Buffer,
   value: NoInfer<T>,
 ): BodySample {
-  return { name, body: encode(value), codec: codec(decode, encode), isCuttable: false }
+  return { name, body: encode(value), codec: codec(decode, (read) => encode(read)), isCuttable: false }
 }
