@@ -228,7 +228,7 @@ class RestoreRun {
     const { rootDir } = settings
     this.#makeDir(disk, `${rootDir}/ternmq`)
     const deletions = log.deletedTopics.map(([topic, logEnd]) => `- ${topic} ${logEnd}\n`)
-    INVENTORY_FILE.in(disk, rootDir).writeSync(Buffer.from(deletions.join('')))
+    INVENTORY_FILE.in(disk, rootDir).replaceSync(Buffer.from(deletions.join('')))
     const store = new MessageStore(host, new Turn(host.clock), {
       ...{ ...settings, ...log.shape, index: log.shape.index, commitLogFileBytes: log.fileBytes },
       ...{ isRebuild: true, acceptsHole: true, acceptsLostLog: false },

@@ -51,11 +51,11 @@ export class SavedState<Value> {
     readNewest(this.#disk, this.path, (content) => take(this.#codec.decode(content)))
   }
 
-  write(value: Value): Promise<void> {
+  replace(value: Value): Promise<void> {
     return replaceFile(this.#disk, this.path, this.#codec.encode(value))
   }
 
-  writeSync(value: Value): void {
+  replaceSync(value: Value): void {
     replaceFileSync(this.#disk, this.path, this.#codec.encode(value))
   }
 

@@ -170,7 +170,7 @@ export class KvConfig {
   async #write(): Promise<void> {
     try {
       makeDirectory(this.#disk, dirname(this.#file.path))
-      await this.#file.write(this.#namespaces)
+      await this.#file.replace(this.#namespaces)
     } catch (cause) {
       throw new MqError('notWritable', `cannot write ${this.#file.path}: ${messageOf(cause)}`, { cause })
     }

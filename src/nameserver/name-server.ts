@@ -138,7 +138,7 @@ export class NameServer {
     const { host, settingsPath } = this.#options
     if (settingsPath === undefined) return
     makeDirectory(host.disk, dirname(settingsPath))
-    NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath).writeSync(content)
+    NAMESRV_SETTINGS_FILE.at(host.disk, settingsPath).replaceSync(content)
   }
 
   #isReady(): boolean {

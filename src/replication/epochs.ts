@@ -64,7 +64,7 @@ export class Epochs {
   /** Replaces all epochs, durably. */
   replace(epochs: readonly Epoch[]): void {
     this.#list = epochs.slice(-EPOCHS_MAX)
-    this.#file.writeSync(this.#list)
+    this.#file.replaceSync(this.#list)
   }
 }
 

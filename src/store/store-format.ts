@@ -52,9 +52,9 @@ export function checkStoreFormat(
 export function writeStoreFormat(disk: Disk, rootDir: string, features: GroupFeatures): void {
   const file = FORMAT_FILE.in(disk, rootDir)
   const format = { features, neededVersion: FIRST_VERSIONS[features.format] }
-  file.writeSync(format)
+  file.replaceSync(format)
   // an older program would open the store with the old backup file if the new file were damaged
-  if (disk.statSync(backupOf(file.path))) file.writeSync(format)
+  if (disk.statSync(backupOf(file.path))) file.replaceSync(format)
 }
 
 function encode({ features: { format, ...levels }, neededVersion }: Format): Buffer {

@@ -15,7 +15,7 @@ it('files that src/ does not know have their declared fates, also while their pr
   const features = [{ name: 'files', files, create: () => ({}) }]
   const test = await TestSystem.start(t, { moreProtocols: [{ ...lineProtocol, features }] })
   const disk = () => test.broker?.host.disk ?? assert.fail('the broker does not run')
-  for (const file of files) file.in(disk(), '/store').writeSync({ count: 1 })
+  for (const file of files) file.in(disk(), '/store').replaceSync({ count: 1 })
   new LogTruncation(disk(), '/store').plan({ endsAt: 0, isKept: false, completeAt: 0 })
   await test.stopBroker()
   await test.startBroker()

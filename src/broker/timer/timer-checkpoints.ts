@@ -122,7 +122,7 @@ export class TimerCheckpoints {
     index.freeze(others)
     try {
       const runs = await index.save(state.done)
-      await new SavedState(disk, `${dir}/snapshot`, SNAPSHOT_CODEC).write({ ...state, runs })
+      await new SavedState(disk, `${dir}/snapshot`, SNAPSHOT_CODEC).replace({ ...state, runs })
       index.release(runs)
       if (!scope.isClosed && !this.#state.moving) this.#merge()
     } catch (error) {

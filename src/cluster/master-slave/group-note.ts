@@ -143,7 +143,7 @@ export class GroupNote {
 
   #put(content: Content): void {
     this.#disk.mkdirSync(dirname(this.#file.path))
-    this.#file.writeSync(content)
+    this.#file.replaceSync(content)
     this.#content = content
   }
 }

@@ -67,7 +67,7 @@ export class GroupName {
   async #write(name: string): Promise<void> {
     const { log } = this.#broker.host
     try {
-      await this.#file.write(name)
+      await this.#file.replace(name)
     } catch (error) {
       log.warn({ path: this.#file.path, error: messageOf(error) }, 'could not store the name of the group')
     }

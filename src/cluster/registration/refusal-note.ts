@@ -65,7 +65,7 @@ export class RefusalNote {
     const { disk, log } = this.#broker.host
     try {
       disk.mkdirSync(dirname(this.#file.path))
-      await this.#file.write(text)
+      await this.#file.replace(text)
     } catch (error) {
       log.warn(
         { path: this.#file.path, error: messageOf(error) },

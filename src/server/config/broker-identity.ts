@@ -109,7 +109,7 @@ export function noteBrokerName(
     )
   }
   disk.mkdirSync(`${rootDir}/ternmq`)
-  BROKER_NAME_FILE.in(disk, rootDir).writeSync(brokerName)
+  BROKER_NAME_FILE.in(disk, rootDir).replaceSync(brokerName)
 }
 
 /** The name in a store, or in those of the members of `--replicas` in this folder. */

@@ -201,7 +201,7 @@ export class LiveConfig {
     unused: UnusedSettings,
     parsed: ReadonlyMap<SettingName, unknown>,
   ): void {
-    SETTINGS_FILE.at(this.#disk, this.#path).writeSync(storedSettings(changed, unused))
+    SETTINGS_FILE.at(this.#disk, this.#path).replaceSync(storedSettings(changed, unused))
     this.#changed = changed
     this.#unused = unused
     const values: Partial<Record<SettingName, unknown>> = this.values

@@ -89,7 +89,7 @@ export class LogHoles {
 
   #save(starts: readonly number[]): void {
     this.#starts = starts
-    this.#file.writeSync(starts)
+    this.#file.replaceSync(starts)
   }
 
   /** Whether the lost file was restored. */

@@ -128,7 +128,7 @@ export class QueueEnds {
   async save(): Promise<void> {
     const newest = this.#rows
     if (newest.equals(this.#savedRows)) return
-    await this.#file.write(newest)
+    await this.#file.replace(newest)
     this.#savedRows = newest
   }
 
@@ -151,7 +151,7 @@ export class QueueEnds {
   #saveSync(log: Logger): void {
     const newest = this.#rows
     try {
-      this.#file.writeSync(newest)
+      this.#file.replaceSync(newest)
       this.#savedRows = newest
     } catch (error) {
       log.warn({ error: messageOf(error) }, 'could not save the ends of queues')

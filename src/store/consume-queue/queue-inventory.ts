@@ -199,7 +199,7 @@ export class QueueInventory {
 
   #writeUnwritten(): void {
     if (!this.#unwritten) return
-    this.#file.writeSync(this.#unwritten)
+    this.#file.replaceSync(this.#unwritten)
     this.#end = this.#unwritten.length
     this.#shortEnd = this.#end
     this.#hasMore = false
@@ -258,7 +258,7 @@ export class QueueInventory {
    */
   #removeFailedAppend(): void {
     const content = readFile(this.#disk, this.#file.path) ?? Buffer.alloc(0)
-    if (!tryToWrite(() => this.#file.writeSync(content.subarray(0, this.#end)))) this.#writeInPlace()
+    if (!tryToWrite(() => this.#file.replaceSync(content.subarray(0, this.#end)))) this.#writeInPlace()
     this.#hasMore = false
   }
 
@@ -293,7 +293,7 @@ export class QueueInventory {
     for (const [topic, offset] of this.deletedTopics) lines.push(`- ${topic} ${offset}\n`)
     for (const [topic, ids] of this.#idsByTopic ?? []) for (const id of ids) lines.push(`${topic} ${id}\n`)
     const content = Buffer.from(lines.join(''))
-    this.#file.writeSync(content)
+    this.#file.replaceSync(content)
     this.#end = content.length
   }
 }

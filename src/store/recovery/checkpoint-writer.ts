@@ -166,8 +166,8 @@ export class CheckpointWriter {
   /** Saves positions durably and replaces all earlier ones. */
   replacePositions(positions: Positions): void {
     // twice, to replace the `.bak` too
-    this.#positions.writeSync(positions)
-    this.#positions.writeSync(positions)
+    this.#positions.replaceSync(positions)
+    this.#positions.replaceSync(positions)
   }
 
   /**
@@ -200,7 +200,7 @@ export class CheckpointWriter {
     for (const queue of unlisted) this.#queues.writes.noteDir(queue)
     this.#queues.writes.putBackNew(unlisted)
     this.inventory.started(this.#log, this.#queues)
-    if (!noted) this.#positions.writeSync(NOTHING_DISPATCHED)
+    if (!noted) this.#positions.replaceSync(NOTHING_DISPATCHED)
     this.notedOffset = noted?.dispatched ?? 0
   }
 
@@ -318,7 +318,7 @@ export class CheckpointWriter {
     if (this.#isStopped) await this.#noteQueueEnds()
     this.#checkOwner()
     this.#beforePositions()
-    await this.#positions.write(
+    await this.#positions.replace(
       hasLog ? { ...positions, index: this.#index?.position ?? NO_INDEX } : NOTHING_DISPATCHED,
     )
     this.#checkOwner()

@@ -180,9 +180,9 @@ describe('The crash points', () => {
     const disks = await damagedDisks()
     const more = [...(await replacedInPieces()).ops, ...listedOnFullDisk().ops]
     for (const { site } of [...disks.flatMap(opsOfStart), ...more]) cut.add(site)
-    // a tool that inspects a store takes its lock and changes nothing else; log-cut.test.ts has its
+    // a tool that inspects a store takes its lock and changes nothing else; log-truncation.test.ts has its
     // own crash points
-    const others = ['store-inspector.js', 'copy/log-cut.js', 'files/delete-below.js']
+    const others = ['store-inspector.js', 'copy/log-truncation.js', 'files/delete-below.js']
     const isPart = (name: string): boolean => !name.includes('.test.') && !others.includes(name)
     const own = callSites('store', (name) => isPart(name) && !name.startsWith('test-kit/'))
     const sites = [...own, ...callSites('base', (name) => name === 'atomic-file.js')]

@@ -38,7 +38,7 @@ export function noteLogFolders(disk: Disk, settings: StoreSettings, files: FileS
   const former = file.read() ?? []
   if (former.length === 0 && !commitLogDirs && commitLogDir === LOG_FOLDER.pathIn(rootDir)) return
   const present = [...oldest].map(([dir, name]) => ({ dir, oldest: name }))
-  if (!encode(former).equals(encode(present))) file.writeSync(present)
+  if (!encode(former).equals(encode(present))) file.replaceSync(present)
 }
 
 /** Each line has the name of a folder's oldest file, then the folder. */

@@ -73,7 +73,7 @@ export class StoreStart {
       committedEnd: settings.committedEnd,
       misplaced: settings.misplaced ?? NONE_MISPLACED,
       settle: (places) => {
-        if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).writeSync(places)
+        if (places.length > 0) SETTLED_DAMAGE_FILE.in(disk, rootDir).replaceSync(places)
       },
       confirm: (end, last) => {
         pipeline.confirmedEnd = end

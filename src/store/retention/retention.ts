@@ -225,7 +225,7 @@ export class Retention {
     const note = this.#ages?.note
     if (!note || note === this.#noted || this.#log.files.isEmpty) return
     try {
-      await AGES_FILE.in(this.#host.disk, this.#settings.rootDir).write(note)
+      await AGES_FILE.in(this.#host.disk, this.#settings.rootDir).replace(note)
       this.#noted = note
     } catch (error) {
       // a full disk has no space for it until files are deleted
