@@ -1,3 +1,4 @@
+import { Fitness } from '../../replication/raft/fitness.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -51,6 +52,7 @@ export interface MemberParts extends ProcessParts {
 export class MemberBroker {
   readonly broker: Broker
   readonly cluster: Cluster
+  readonly fitness = new Fitness()
   /** Undefined while the store belongs to no group, or is damaged. */
   node: RaftNode | undefined
   /** Why the store cannot be used. */
@@ -252,7 +254,7 @@ export class MemberBroker {
     const address = ownAddressOf(config.values)
     this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
-      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events },
+      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, fitness: this.fitness },
       log,
     )
   }

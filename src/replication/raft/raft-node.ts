@@ -6,6 +6,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import { Elections } from './elections.ts'
 import type { Ending } from './ending.ts'
 import type { Engine, EngineMessage, Ready } from './engine/engine.ts'
+import type { Fitness } from './fitness.ts'
 import { Inbox } from './inbox.ts'
 import { Leadership } from './leader/leadership.ts'
 import { Proposals } from './leader/proposals.ts'
@@ -46,6 +47,7 @@ export interface NodeParts {
   readonly address: string
   readonly peers: ReadonlyMap<string, Peer>
   readonly events: NodeEvents
+  readonly fitness: Fitness
 }
 
 /**
