@@ -52,6 +52,7 @@ const codesByTest: Readonly<Record<string, readonly RequestCodeName[]>> = {
     'TERN_HAND_OVER',
     'TERN_REBUILD_SLAVE',
     'TERN_LEAVE_MASTER',
+    'TERN_SET_REPLICAS',
   ],
   'src/gateways/rocketmq/clients/clients.test.ts': [
     'HEART_BEAT',

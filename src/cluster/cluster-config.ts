@@ -23,6 +23,7 @@ export interface ClusterSettings extends Role {
   readonly haTransferBatchSize: number
   readonly inSyncReplicas: number
   readonly slaveTimeout: number
+  readonly strictReplication: boolean
 
   readonly dLegerGroup: string
   readonly dLegerPeers: string

@@ -368,6 +368,17 @@ export class MessageStore {
     this.#pipeline.confirm(position)
   }
 
+  /** Like `confirmUncopied`, but consumers get the messages only after `confirm`. */
+  answerUncopied(position: number): void {
+    this.#pipeline.answerUnconfirmed(position, 'replicaTimeout')
+  }
+
+  /** See `AppendPipeline.groupRefusal`. */
+  refuseForGroup(reason: string | undefined, hasSomeSpace = false): void {
+    this.#pipeline.groupRefusal = reason
+    this.#pipeline.groupHasSomeSpace = hasSomeSpace
+  }
+
   /** See `AppendPipeline.copied`. */
   get copied(): AppendPipeline['copied'] {
     return this.#pipeline.copied

@@ -31,6 +31,7 @@ export async function checkReplication(
       continue
     }
     checkCopies(group, report)
+    checkCount(group, report)
     const hasMaster = group.members.some(({ role }) => role !== undefined && role !== 'SLAVE')
     const slaves = group.members.filter(({ role }) => role === 'SLAVE')
     const address = hasMaster ? undefined : withMostMessages(slaves)?.address
@@ -52,10 +53,20 @@ function checkCopies(group: ReplicationGroup, report: Report): void {
   if (copiesNeeded <= 1)
     report(
       what,
-      'brokerRole is SYNC_MASTER, but sends wait for no slave, because inSyncReplicas is 1',
-      'set inSyncReplicas to 2, so that each message is on two brokers before its send is confirmed. Or set brokerRole to ASYNC_MASTER',
+      'brokerRole is SYNC_MASTER, but sends wait for no slave, because inSyncReplicas is 1, or the number of replicas was lowered to 1',
+      'set inSyncReplicas to 2 and start a slave, so that each message is on two brokers before its send is confirmed. Or set brokerRole to ASYNC_MASTER',
     )
   else if (missing !== '') report(what, missing, 'start the missing slaves, or lower inSyncReplicas')
+}
+
+/** Reports slaves that were gone before the start of their master, which therefore does not list them. */
+function checkCount({ brokerName, members, replicaCount = 1 }: ReplicationGroup, report: Report): void {
+  if (replicaCount > members.length)
+    report(
+      `replicas of ${brokerName}`,
+      `${replicaCount - members.length} of ${replicaCount} missing`,
+      `start the missing slaves. If they are gone for good, run: ternmq broker set-replicas ${brokerName} ${members.length}`,
+    )
 }
 
 /** @param masterAdvice what to do if there is no master; undefined if there is one */

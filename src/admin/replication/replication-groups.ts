@@ -37,6 +37,8 @@ export interface ReplicationGroup {
   readonly members: readonly GroupMember[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
+  /** See `ReplicationStatus.replicaCount`. */
+  readonly replicaCount?: number | undefined
   /** Undefined for a master and its slaves. */
   readonly raft?: RaftGroup
 }
@@ -131,6 +133,7 @@ function groupOf(registered: readonly Registered[], elsewhere: BrokerReport | un
     brokerName: first.brokerName,
     members: [...masters.map(masterOf), ...slaves, ...(master ? unmatched.map(unregistered) : [])],
     copiesNeeded: master?.copiesNeeded ?? 1,
+    replicaCount: master?.replicaCount,
   }
 }
 

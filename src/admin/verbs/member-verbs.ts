@@ -1,13 +1,14 @@
 import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
+import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { type Cluster, isMaster } from '../cluster/cluster.ts'
 import { statusAt } from '../cluster/refused-brokers.ts'
 import { deletion } from '../deletion.ts'
-import { required, text } from '../option.ts'
+import { required, requiredInteger, text } from '../option.ts'
 import { counted } from '../output/rows.ts'
 import { removeMember } from '../replication/raft-changes.ts'
-import { done, NothingDeletedError, type Verb } from '../verb.ts'
+import { done, NothingDeletedError, type Verb, verb } from '../verb.ts'
 
 const remove = deletion('broker', 'remove-member', {
   about: 'remove a member from its Raft group, so that it no longer counts for the majority',
@@ -43,7 +44,31 @@ const remove = deletion('broker', 'remove-member', {
   },
 })
 
-export const memberVerbs: readonly Verb[] = [remove]
+const setReplicas = verb('broker', 'set-replicas', {
+  about: 'lower the number of replicas of a master, so that it no longer waits for slaves that are gone',
+  options: {
+    broker: required('broker', 'brokerName, or host:port of the master'),
+    count: requiredInteger({ min: 1, max: 100 }, 'number of brokers that remain, including the master'),
+  },
+  positional: ['broker', 'count'],
+  destroys: ({ broker }) => broker,
+  isLossless: true,
+  effect: ({ broker, count }) =>
+    `Until a slave joins, ${broker} will confirm messages with at most ${counted(count, 'replica')}, and skip damaged ones that only absent slaves have.`,
+  needs: 'Only TernMQ 0.4.0 and newer store this number',
+  async run({ cluster }, { broker, count }) {
+    const chosen = await cluster.chosen({ broker })
+    const { address } = chosen.find(isMaster) ?? chosen[0] ?? { address: broker }
+    if ((await statusAt(cluster, address))?.raft)
+      throw new ClientError('refused', `${broker} is a Raft group. Use: ternmq broker remove-member`)
+    await cluster.broker(address, RequestCode.TERN_SET_REPLICAS, { count })
+    return done(`${broker} has ${counted(count, 'replica')} now. The number rises when a slave has caught up.`, {
+      replicas: count,
+    })
+  },
+})
+
+export const memberVerbs: readonly Verb[] = [remove, setReplicas]
 
 /**
  * The chosen Raft group, and the member to ask: the leader, if it is registered. `isCertain`: whether the
@@ -79,6 +104,6 @@ async function groupOf(
   if (first) return { ...first, isCertain: reports.every(({ brokerName }) => responding.has(brokerName)) }
   throw new ClientError(
     'notFound',
-    `No member of a Raft group responds${broker === undefined ? '' : ` as ${broker}`}. ternmq broker replication shows the brokers. A slave needs no removal: just stop it.`,
+    `No member of a Raft group responds${broker === undefined ? '' : ` as ${broker}`}. ternmq broker replication shows the brokers. To remove a slave, stop it, and run: ternmq broker set-replicas`,
   )
 }

@@ -8,6 +8,8 @@ export interface Replication {
   status(): ReplicationStatus
   /** Whether this slave is connected to its master. */
   readonly isMasterUp: boolean
+  /** The stored number of replicas, with this broker. Only an operator lowers it. Default: 1. */
+  readonly replicaCount?: number
   /** Whether its master refuses this slave, so that clients should read from another one. */
   readonly isRefused?: boolean
   /** Whether another slave has more messages, while there is no master. */

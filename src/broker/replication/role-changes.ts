@@ -20,6 +20,11 @@ export interface RoleChanges {
    * @throws MqError refused when it does not copy this master
    */
   handOver(slaveAddress: string): void
+  /**
+   * Lowers the stored number of replicas of this master.
+   * @throws MqError refused
+   */
+  setReplicas(count: number): void
   /** Whether a TernMQ slave at this IP address copies this master now. */
   hasSlaveAt(ip: string): boolean
   /**

@@ -22,6 +22,12 @@ interface Content {
   readonly others: readonly string[]
   /** Whether this broker was a slave when it last ran. */
   readonly wasSlave: boolean
+  /** See `ReplicaCount`. A slave has that of its master. */
+  readonly replicaCount: number
+  /** Whether an operator has set it at this master. */
+  readonly isCountLowered: boolean
+  /** See `EarlyDeletion`. */
+  readonly masterLogStart: number | undefined
 }
 
 /** An operator's decision that this broker is the master, whatever messages others have. */
@@ -33,7 +39,7 @@ interface Decision {
 }
 
 export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
-  about: 'other brokers that have a copy of the log, such as former slaves',
+  about: 'other brokers that have a copy of the log, such as former slaves, and their number',
   codec: { encode: jsonLine, decode },
 })
 
@@ -60,6 +66,9 @@ export class GroupNote {
       replacedBy: '',
       others: [],
       wasSlave: false,
+      replicaCount: 1,
+      isCountLowered: false,
+      masterLogStart: undefined,
     }
   }
 
@@ -88,6 +97,27 @@ export class GroupNote {
       this.#put({ ...this.#content, others: others.slice(-SLAVES_MAX) })
   }
 
+  get replicaCount(): number {
+    return this.#content.replicaCount
+  }
+
+  get isCountLowered(): boolean {
+    return this.#content.isCountLowered
+  }
+
+  setReplicaCount(replicaCount: number, isCountLowered = false): void {
+    if (replicaCount !== this.replicaCount || isCountLowered !== this.isCountLowered)
+      this.#put({ ...this.#content, replicaCount, isCountLowered })
+  }
+
+  get masterLogStart(): number | undefined {
+    return this.#content.masterLogStart
+  }
+
+  setMasterLogStart(masterLogStart: number | undefined): void {
+    if (masterLogStart !== this.masterLogStart) this.#put({ ...this.#content, masterLogStart })
+  }
+
   /** Ids of the slaves. */
   get slaveIds(): readonly number[] {
     return this.#content.slaveIds
@@ -104,7 +134,7 @@ export class GroupNote {
 
   /** Called when this broker begins as a master or a slave. */
   began(isSlave: boolean): void {
-    if (this.wasSlave !== isSlave) this.#put({ ...this.#content, wasSlave: isSlave })
+    if (this.wasSlave !== isSlave) this.#put({ ...this.#content, wasSlave: isSlave, masterLogStart: undefined })
   }
 
   /** Whether a broker has copied this one since its last start. */
@@ -150,13 +180,16 @@ export class GroupNote {
 
 function decode(content: Buffer): Content {
   const fields = JsonFields.ofBody(content, 'note about the group')
-  // the last five are missing in files of earlier versions
+  // files of the first version have only the first two fields
   const decision = fields.optionalObject('decision')
   return {
     slaves: fields.texts('slaves'),
     replacedBy: fields.text('replacedBy'),
     others: fields.texts('others'),
     wasSlave: fields.flag('wasSlave', false),
+    replicaCount: fields.integer('replicaCount', 1),
+    isCountLowered: fields.flag('isCountLowered', false),
+    masterLogStart: fields.has('masterLogStart') ? fields.integer('masterLogStart') : undefined,
     slaveIds: fields.list('slaveIds', readInteger),
     registered: fields.texts('registered'),
     decision: decision && { epoch: decision.text('epoch'), logEnd: decision.integer('logEnd') },

@@ -19,6 +19,7 @@ import type { Competitor } from './competitor.ts'
 import { missingSinceMs } from './missing-since.ts'
 import { MissingSlaves } from './missing-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
+import { ReplicaCount } from './replica-count.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
 import { RocketmqCopies } from './rocketmq-copies.ts'
 import { readAtSlaves } from './slave-read-requests.ts'
@@ -56,6 +57,7 @@ export class MasterReplication implements Replication {
   readonly #startedMs: number
   readonly #rocketmqCopies: RocketmqCopies
   readonly #lags: LagReader
+  readonly #count: ReplicaCount
   readonly #missing = new MissingSlaves()
   #client: Pick<RemotingClient, 'invoke'> | undefined
 
@@ -72,18 +74,29 @@ export class MasterReplication implements Replication {
       brokerName: parts.config.brokerName,
     })
     const common = sharedParts(parts)
-    const { brokerRole, haTransferBatchSize, inSyncReplicas, slaveTimeout } = parts.config
+    const { haTransferBatchSize, slaveTimeout, strictReplication } = parts.config
+    this.#count = new ReplicaCount({
+      note: parts.note,
+      config: parts.config,
+      log: host.log,
+      onChange: () => {
+        this.#master.need(this.#count.copiesNeeded)
+        this.#master.sendReplicas()
+      },
+    })
     this.#epochs = common.epochs
     this.#master = new HaMaster({
       ...common,
       onSlave: (slave) => this.#noteSlave(slave),
       replicas: () => parts.note.replicas,
+      count: this.#count,
       onDiverged: (slave) => this.#refused(slave),
       onRocketmqSlave: () => void this.#rocketmqCopies.learn().then(() => this.#master.sendReplicas()),
       checkRocketmq: (remoteHost, end) => this.#rocketmqCopies.check(remoteHost, end),
       settings: {
         ...common.settings,
-        copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
+        copiesNeeded: this.#count.copiesNeeded,
+        isStrict: strictReplication,
         slaveTimeoutMs: slaveTimeout,
         frameBytesMax: haTransferBatchSize,
       },
@@ -117,6 +130,21 @@ export class MasterReplication implements Replication {
 
   stop(): Promise<void> {
     return this.#master.stop()
+  }
+
+  /** Called when the client ports are closed. The store can close only without held messages. */
+  release(): void {
+    this.#master.release()
+  }
+
+  get replicaCount(): number {
+    return this.#count.value
+  }
+
+  /** @throws MqError refused; the disk's error */
+  lowerReplicas(count: number): void {
+    this.#count.lower(count, this.#master.caughtUpCount)
+    if (count <= this.#master.caughtUpCount) this.#missing.forget(this.#master.slaves.map(({ member }) => member?.address))
   }
 
   /** Ids of the periods of the log. */
@@ -209,7 +237,6 @@ export class MasterReplication implements Replication {
 
   status(): ReplicationStatus {
     const { broker, config, note, processId, store } = this.#parts
-    const { inSyncReplicas, brokerRole } = config
     const refused = this.#master.refused.map(
       ({ address, isDiverged, reason }): ReplicaStatus => ({
         ...NO_REPLICA,
@@ -221,11 +248,12 @@ export class MasterReplication implements Replication {
     const present = [...this.#master.slaves.map((slave) => this.#statusOf(slave)), ...refused]
     return {
       ...NO_MASTER,
-      role: brokerRole,
+      role: config.brokerRole,
       self: { ...NO_REPLICA, ...ownStatus(broker, processId, store) },
       slaves: [...present, ...this.#missing.list(present)],
       formerReplicas: note.replicas,
-      copiesNeeded: brokerRole === 'SYNC_MASTER' ? inSyncReplicas : 1,
+      copiesNeeded: this.#count.copiesNeeded,
+      replicaCount: this.replicaCount,
       ...epochStatus(this.#epochs, store),
     }
   }

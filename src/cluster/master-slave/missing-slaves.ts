@@ -6,7 +6,7 @@ type Slave = Pick<Member, 'address' | 'brokerId'>
 
 const PROBLEM =
   'it is not connected any more. Start it, or another slave with its brokerId. ' +
-  'If it was removed on purpose, this report ends with the next start of the master'
+  'If it was removed on purpose, lower the number of replicas: ternmq broker set-replicas'
 
 /**
  * The TernMQ slaves since the start of this master. NameServers forget one that is down, so only its
@@ -19,6 +19,11 @@ export class MissingSlaves {
   add({ address, brokerId }: Slave): void {
     const others = this.#slaves.filter((slave) => slave.address !== address && slave.brokerId !== brokerId)
     this.#slaves = [...others, { address, brokerId }]
+  }
+
+  /** Forgets all slaves except those with these addresses. */
+  forget(except: readonly (string | undefined)[]): void {
+    this.#slaves = this.#slaves.filter(({ address }) => except.includes(address))
   }
 
   /** @param present the slaves that are connected or refused now */

@@ -14,11 +14,15 @@ import type { Refusal } from '../../replication/stream/handshake.ts'
 import type { Cluster } from '../cluster.ts'
 import { GroupRequests } from '../registration/group-requests.ts'
 import { CommitForwarder } from './commit-forwarder.ts'
+import { EarlyDeletion } from './early-deletion.ts'
 import { OtherSlaves } from './other-slaves.ts'
 import { epochStatus, ownStatus } from './own-status.ts'
 import { type ReplicationParts, sharedParts } from './replication-parts.ts'
 
 const REQUEST_MS = 3000
+
+/** A slave and its master. */
+const PAIR = 2
 
 interface Lines {
   readonly cluster: Cluster
@@ -27,6 +31,7 @@ interface Lines {
 
 /** Copies the log and the tables of the master. */
 export class SlaveReplication implements Replication {
+  readonly earlyDeletion: EarlyDeletion
   readonly #parts: ReplicationParts
   readonly #slave: HaSlave
   readonly #epochs: Epochs
@@ -55,8 +60,14 @@ export class SlaveReplication implements Replication {
       invoke: (address, request) => this.#invoke(address, request),
       plainMaster: () => this.#plainMaster,
     })
+    this.earlyDeletion = new EarlyDeletion({
+      ...parts,
+      isStrict: parts.config.strictReplication,
+      masterLogStart: () => this.masterLogStart(),
+    })
     this.#slave = new HaSlave({
       ...shared,
+      forcibleEnd: () => this.earlyDeletion.forcibleEnd(),
       requests: this.#requests,
       findMaster: () => this.#findMaster(),
       onBegun: () => {
@@ -64,8 +75,13 @@ export class SlaveReplication implements Replication {
         parts.broker.slaveReads.begin()
         const address = this.#slave.master?.address
         if (address !== undefined) parts.note.addOthers([address])
+        // an older master sends no number
+        parts.note.setReplicaCount(Math.max(parts.note.replicaCount, PAIR))
       },
-      onReplicas: (addresses) => parts.note.addOthers(addresses),
+      onReplicas: ({ count, replicas }) => {
+        parts.note.addOthers(replicas)
+        if (count !== undefined) parts.note.setReplicaCount(Math.max(count, PAIR))
+      },
       onPlainMaster: (address) => {
         this.#plainMaster = address
         if (address !== undefined) this.#tableRequests.renew()
@@ -92,14 +108,20 @@ export class SlaveReplication implements Replication {
       own: () => this.status(),
     })
     this.#slave.start()
+    this.earlyDeletion.start()
     this.#forwarder.start()
     this.#tableRequests.start()
   }
 
   async stop(): Promise<void> {
+    this.earlyDeletion.stop()
     this.#forwarder.stop()
     this.#tableRequests.stop()
     this.#slave.stop()
+  }
+
+  get replicaCount(): number {
+    return this.#parts.note.replicaCount
   }
 
   get isMasterUp(): boolean {

@@ -58,6 +58,13 @@ export class BrokerRoles implements RoleChanges {
     return store.log.end
   }
 
+  setReplicas(count: number): void {
+    const { replication } = this.#parts
+    if (!(replication instanceof MasterReplication))
+      throw new MqError('refused', 'this broker is a slave: set the number of replicas at its master')
+    replication.lowerReplicas(count)
+  }
+
   isMember(proof: string, master: string): boolean {
     const { haSecret } = this.#parts.config.values
     return haSecret !== '' && isProof(proof, proofOf(haSecret, 'successor', [master]))

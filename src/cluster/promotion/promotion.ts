@@ -13,6 +13,7 @@ import { StandbyReplication } from '../master-slave/standby-replication.ts'
 import type { GroupRequests } from '../registration/group-requests.ts'
 import { registeredMembers } from '../registration/registered-members.ts'
 import { noteForShards } from '../shard-folder.ts'
+import { roleAfterFailure } from './role-after-failure.ts'
 import type { RoleParts } from './role-parts.ts'
 import { commitsAtSlaves } from './slave-commits.ts'
 
@@ -291,12 +292,8 @@ export class Promotion {
       notes.push(
         'Topics, groups and offsets that changed in the last 5 s before the old master stopped can be missing here.',
       )
-    const toWait =
-      config.givenRole.brokerRole === 'SYNC_MASTER'
-        ? 'From its next restart on, it is a SYNC_MASTER, as in its settings: restart it when a slave follows it.'
-        : 'If each message must be on two brokers, set brokerRole=SYNC_MASTER and inSyncReplicas=2 when a slave follows it, and restart it.'
-    notes.push(`It is an ASYNC_MASTER: sends wait for no slave, as none may be left. ${toWait}`)
-    return this.#become({ brokerRole: 'ASYNC_MASTER', brokerId: 0 }, notes, former)
+    const { brokerRole, note } = roleAfterFailure(config)
+    return this.#become({ brokerRole, brokerId: 0 }, [...notes, note], former)
   }
 
   /** The master runs, and becomes a slave when this one has all of its messages. */

@@ -159,6 +159,7 @@ export class RunningBroker {
     await this.cluster?.registration.unregister()
     await ports.stop()
     await this.cluster?.close()
+    master?.release()
     await this.broker?.close()
     // slaves also need the last messages of the broker itself: otherwise, this log would have
     // messages that a slave which takes over does not have

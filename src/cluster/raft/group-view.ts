@@ -91,6 +91,13 @@ export class GroupView {
     return new Map([...seats.map(({ address, name }) => [name, address] as const), ...raftPeersOf(config)])
   }
 
+  /** The members that vote. One that is being replaced counts once. */
+  get replicaCount(): number {
+    const { config, member } = this.#parts
+    const voters = member()?.node?.roster.seats.filter(({ isVoter }) => isVoter) ?? []
+    return new Set(voters.map(({ name }) => name)).size || raftPeersOf(config).size
+  }
+
   /** Offset from which on the members that copy the log still need it. */
   get neededFrom(): number {
     const seats = this.#parts.member()?.node?.roster.seats ?? []
@@ -152,6 +159,7 @@ export class GroupView {
       masterAddress: own.isServing ? '' : (leader?.report?.address ?? ''),
       slaves: own.isServing ? members.filter((each) => each !== self) : [],
       copiesNeeded: majorityOf(counts.voterCount),
+      replicaCount: this.replicaCount,
       raft: {
         ...counts,
         group: config.dLegerGroup,

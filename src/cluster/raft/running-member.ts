@@ -349,6 +349,9 @@ export class RunningMember {
       get isMasterUp() {
         return ports.leader !== undefined
       },
+      get replicaCount() {
+        return view.replicaCount
+      },
       get term() {
         return view.term
       },

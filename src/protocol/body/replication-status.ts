@@ -105,6 +105,8 @@ export interface ReplicationStatus {
   readonly formerReplicas?: readonly string[]
   /** Number of brokers that must have a message before its send is confirmed. */
   readonly copiesNeeded: number
+  /** The stored number of replicas of a master or leader, with itself. Undefined before 0.4.0. */
+  readonly replicaCount?: number
   /**
    * Ids of the last periods (`Epoch`) of its log, oldest first. Empty if a RocketMQ broker has written
    * it.
@@ -150,6 +152,7 @@ export function decodeReplicationStatus(body: JsonBody): ReplicationStatus {
     slaves: fields.objects('slaves', readReplica),
     ...(fields.has('formerReplicas') && { formerReplicas: fields.texts('formerReplicas') }),
     copiesNeeded: fields.integer('copiesNeeded'),
+    ...(fields.has('replicaCount') && { replicaCount: fields.integer('replicaCount') }),
     epochs: fields.texts('epochs'),
     ...(lastWritten !== '' && { lastWritten }),
     ...(waitsFor !== '' && { waitsFor }),

@@ -8,7 +8,7 @@ interface Waiting {
  * connections: callers pass in the time and the offsets that the slaves have reported.
  */
 export class CopyWait {
-  readonly #slavesNeeded: number
+  slavesNeeded: number
   readonly #timeoutMs: number
   /** Ends of the writes that still wait, oldest first. */
   readonly #waiting: Waiting[] = []
@@ -18,7 +18,7 @@ export class CopyWait {
    * @param timeoutMs how long a message waits for them
    */
   constructor(slavesNeeded: number, timeoutMs: number) {
-    this.#slavesNeeded = slavesNeeded
+    this.slavesNeeded = slavesNeeded
     this.#timeoutMs = timeoutMs
   }
 
@@ -32,8 +32,8 @@ export class CopyWait {
    * @param acked the offset that each slave has reported
    */
   copiedEnd(acked: readonly number[]): number {
-    if (acked.length < this.#slavesNeeded) return 0
-    return [...acked].sort((one, other) => other - one)[this.#slavesNeeded - 1] ?? 0
+    if (acked.length < this.slavesNeeded) return 0
+    return [...acked].sort((one, other) => other - one)[this.slavesNeeded - 1] ?? 0
   }
 
   /** Called when everything before `end` is confirmed. */

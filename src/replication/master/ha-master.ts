@@ -19,6 +19,7 @@ import {
 } from '../stream/handshake.ts'
 import type { Own } from './admission.ts'
 import { CopyWait } from './copy-wait.ts'
+import { HeldMessages } from './held-messages.ts'
 import { type HandshakeResult, MasterHandshake } from './master-handshake.ts'
 import { Newcomers } from './newcomers.ts'
 import { Refusals, type RefusedSlave } from './refusals.ts'
@@ -27,9 +28,14 @@ import { SlaveLink } from './slave-link.ts'
 
 const TICK_MS = 1000
 
+/** A new slave counts as a replica when it lacks no more than this, so that sends do not wait for its first copy. */
+const CAUGHT_UP_BYTES = 4 * 1024 * 1024
+
 export interface MasterSettings extends ReplicationSettings {
   /** Number of copies that a message needs, including that of the master. 1: slaves do not count. */
   readonly copiesNeeded: number
+  /** Whether consumers get only messages that have these copies (strictReplication). */
+  readonly isStrict?: boolean
   /** How long a message waits for its copies (slaveTimeout). */
   readonly slaveTimeoutMs: number
   /** Maximum size of a frame for RocketMQ slaves (haTransferBatchSize). */
@@ -47,6 +53,8 @@ interface Parts {
   readonly onSlave?: (slave: Member) => void
   /** Returns the addresses of all known replicas. */
   readonly replicas?: () => readonly string[]
+  /** The stored number of replicas. `seen` gets `caughtUpCount` when that may be higher. */
+  readonly count?: { readonly value: number; seen(count: number): void }
   /** Called when a TernMQ slave has messages that this master does not have. */
   readonly onDiverged?: (slave: SlaveHello) => void
   /** Called when a RocketMQ slave begins to copy. */
@@ -75,6 +83,7 @@ export class HaMaster implements CopyRule {
   readonly #refusals = new Refusals()
   readonly #wait: CopyWait
   readonly #timer: DeadlineTimer
+  #held: HeldMessages | undefined
   #listener: Listener | undefined
   #tick: Timer | undefined
   #unfollow: (() => void) | undefined
@@ -84,18 +93,38 @@ export class HaMaster implements CopyRule {
     this.#parts = parts
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
     this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
+    if (parts.settings.isStrict) this.#held = new HeldMessages(parts.store, parts.host.log)
     this.#timer = new DeadlineTimer(parts.host.clock, () => this.#expire())
     parts.store.features.onChange = () => this.#sendFeatures()
   }
 
   get waits(): boolean {
-    return this.#parts.settings.copiesNeeded > 1
+    return this.#wait.slavesNeeded > 0
   }
 
   get lacksSlaves(): boolean {
-    let missingCount = this.#parts.settings.copiesNeeded - 1
+    let missingCount = this.#wait.slavesNeeded
     if (missingCount > 0) for (const { ackedEnd } of this.#links) if (ackedEnd >= 0) missingCount--
     return missingCount > 0
+  }
+
+  /** Changes `copiesNeeded`, also for the messages that wait. */
+  need(copies: number): void {
+    this.#wait.slavesNeeded = copies - 1
+    this.#confirm(this.copiedEnd() ?? this.#parts.store.storedEnd)
+  }
+
+  /** Ends `isStrict`. No consumer may be left. */
+  release(): void {
+    this.#confirm(this.#held?.end ?? 0)
+    this.#held = undefined
+  }
+
+  /** Replicas that have nearly the whole log, with this master. A RocketMQ slave can have a stale second connection. */
+  get caughtUpCount(): number {
+    const from = Math.max(this.#parts.store.storedEnd - CAUGHT_UP_BYTES, 0)
+    const links = [...this.#links].filter(({ ackedEnd }) => ackedEnd >= from)
+    return 1 + new Set(links.map(({ connection, member }) => member?.address ?? connection.remote.host)).size
   }
 
   /** Accepts slaves at an address. */
@@ -128,7 +157,7 @@ export class HaMaster implements CopyRule {
   /** Sends the known replicas to all TernMQ slaves. */
   sendReplicas(): void {
     const replicas = this.#parts.replicas?.()
-    if (replicas) this.#writeToAll(encodeControl(ControlKind.REPLICAS, { replicas }))
+    if (replicas) this.#writeToAll(encodeControl(ControlKind.REPLICAS, { replicas, count: this.#parts.count?.value }))
   }
 
   /** Sends a frame ahead of all later data, to the TernMQ slaves whose stream has begun. */
@@ -151,10 +180,16 @@ export class HaMaster implements CopyRule {
   }
 
   #settle(): void {
+    const { count } = this.#parts
+    if (count && this.#links.size >= count.value) count.seen(this.caughtUpCount)
     const copied = this.copiedEnd()
-    if (copied === undefined) return
+    if (copied !== undefined) this.#confirm(copied)
+  }
+
+  #confirm(copied: number): void {
     const { store } = this.#parts
     const end = Math.min(copied, store.storedEnd)
+    this.#held?.copied(end)
     if (end <= store.confirmedEnd) return
     store.confirm(end)
     this.#wait.confirmed(end)
@@ -164,7 +199,10 @@ export class HaMaster implements CopyRule {
   #expire(): number | undefined {
     const { host, store } = this.#parts
     const end = this.#wait.lateEnd(host.clock.monoMs())
-    if (end > store.confirmedEnd) store.confirmUncopied(end)
+    if (end > store.confirmedEnd) {
+      if (this.#held) this.#held.hold(end)
+      else store.confirmUncopied(end)
+    }
     this.#wait.confirmed(end)
     return this.#wait.nextDueMs
   }

@@ -190,7 +190,7 @@ export class RaftNode {
       this.#drain()
       this.#inbox.copy?.tick()
       this.leadership?.tick()
-      this.#parts.follower.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace ?? false)
+      this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace)
       this.#snapshots.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
     })

@@ -7,7 +7,7 @@ import type { MessageStore } from '../../store/message-store.ts'
 import type { Epochs } from '../epochs.ts'
 import type { ReplicaTables } from '../replica-tables.ts'
 import type { ReplicationSettings } from '../replication-settings.ts'
-import type { Member, Refusal } from '../stream/handshake.ts'
+import type { KnownReplicas, Member, Refusal } from '../stream/handshake.ts'
 import { MasterLink } from './master-link.ts'
 import { PlainStart } from './plain-start.ts'
 import { SlaveHandshake } from './slave-handshake.ts'
@@ -63,8 +63,9 @@ interface Parts {
   readonly findMaster: () => Promise<MasterAddress | undefined>
   /** Called when this slave begins to copy a master. */
   readonly onBegun?: () => void
-  /** Called with the addresses of the replicas that the master knows. */
-  readonly onReplicas?: (addresses: readonly string[]) => void
+  readonly onReplicas?: (known: KnownReplicas) => void
+  /** See `CopyRule.forcibleEnd`. */
+  readonly forcibleEnd?: () => number
   /** Called when the log of a RocketMQ master is copied, and with undefined when that ends. */
   readonly onPlainMaster: (address: string | undefined) => void
 }
@@ -150,6 +151,10 @@ export class HaSlave implements CopyRule {
   /** Called when this machine has everything before `position`: reports it to the master. */
   stored(position: number): void {
     this.#confirms.stored(position)
+  }
+
+  forcibleEnd(): number {
+    return this.#parts.forcibleEnd?.() ?? Number.POSITIVE_INFINITY
   }
 
   async #connect(): Promise<void> {

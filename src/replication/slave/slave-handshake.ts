@@ -17,6 +17,7 @@ import {
   encodeSlaveMessage,
   HANDSHAKE,
   isProof,
+  type KnownReplicas,
   type Member,
   NOT_AUTHENTICATED,
   proofOf,
@@ -38,7 +39,7 @@ interface Parts {
   /** Whether this process has saved the ends of a master's expired queues. */
   readonly hasExpired: boolean
   readonly onExpired: () => void
-  readonly onReplicas?: (addresses: readonly string[]) => void
+  readonly onReplicas?: (known: KnownReplicas) => void
   readonly onWelcome: () => void
   readonly onRefused: (refusal: Refusal) => void
 }

@@ -201,9 +201,18 @@ export function decodeFeatures(content: Buffer): GroupFeatures {
   return readGroupFeatures(JsonFields.ofBody(content, 'features of the master'))
 }
 
+/** What a master knows of its group. */
+export interface KnownReplicas {
+  /** `host:port` of all brokers that have had a copy of its log. */
+  readonly replicas: readonly string[]
+  /** The stored number of replicas. Undefined before 0.4.0. */
+  readonly count: number | undefined
+}
+
 /** @throws MqError badBody */
-export function decodeReplicas(content: Buffer): string[] {
-  return JsonFields.ofBody(content, 'replicas of the master').texts('replicas')
+export function decodeReplicas(content: Buffer): KnownReplicas {
+  const fields = JsonFields.ofBody(content, 'replicas of the master')
+  return { replicas: fields.texts('replicas'), count: fields.has('count') ? fields.integer('count') : undefined }
 }
 
 /** @throws MqError badBody */

@@ -134,6 +134,11 @@ export const settings = {
     { min: 1, max: 600_000, unit: 'ms' },
     'longest time that a send waits for slaves. Clients wait 3 s for the response by default',
   ),
+  strictReplication: flag(
+    false,
+    'masters and slaves stop rather than continue with fewer copies: consumers get only what inSyncReplicas brokers have, ' +
+      'a promoted slave waits for as many, and a slave with a full disk keeps what its master has',
+  ),
   haTransferBatchSize: integer(
     32 * 1024,
     { min: 1, max: 4 * MIB, unit: 'bytes' },

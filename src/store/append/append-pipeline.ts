@@ -44,7 +44,7 @@ export class AppendPipeline {
    * append: a record of this machine would end up where the other log has its next one.
    */
   isCopy = false
-  /** Why the other members of a Raft group cannot store messages; undefined while they can. */
+  /** Why the other replicas cannot store messages; undefined while they can. */
   groupRefusal: string | undefined
   /** Whether they can still store a few small records then. */
   groupHasSomeSpace = false
@@ -75,8 +75,6 @@ export class AppendPipeline {
   readonly #touched: ConsumeQueue[] = []
   #durability: Durability | undefined
   #copyRule: CopyRule | undefined
-  /** Whether messages with the property WAIT=false are answered as soon as they are written. */
-  #mayAnswerWritten = false
   /** Whether messages that are not confirmed can still be removed, so that nobody may rely on them. */
   #isRevocable = false
   #isScheduled = false
@@ -130,7 +128,6 @@ export class AppendPipeline {
     this.#durability = durability
     this.#copyRule = copyRule
     this.#isRevocable = copyRule?.isRevocable === true
-    this.#mayAnswerWritten = !this.#isRevocable && (durability.mayAnswerWritten || copyRule?.waits === true)
     this.#time.open(this.confirmedMs)
     this.#answeredEnd = this.confirmedEnd
   }
@@ -438,7 +435,7 @@ export class AppendPipeline {
   }
 
   #written(): void {
-    if (this.#mayAnswerWritten) this.#answerWritten()
+    if (!this.#isRevocable && (this.#durability?.mayAnswerWritten || this.#copyRule?.waits)) this.#answerWritten()
     this.#durability?.written(this.#log.writtenEnd)
   }
 

@@ -122,13 +122,6 @@ export class LogFollower {
     pipeline.isCopy = false
   }
 
-  /** See `AppendPipeline.groupRefusal`. */
-  refuseForGroup(reason: string | undefined, hasSomeSpace: boolean): void {
-    const { pipeline } = this.#parts
-    pipeline.groupRefusal = reason
-    pipeline.groupHasSomeSpace = hasSomeSpace
-  }
-
   /** Accepts nothing more, and forgets what is not confirmed. The store must be closed next. */
   abandon(): void {
     const { intake, log, mark, pipeline } = this.#parts

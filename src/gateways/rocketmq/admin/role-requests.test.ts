@@ -13,6 +13,7 @@ describe('roleHandlers', () => {
       return done
     },
     handOver: (address: string) => void calls.push(address),
+    setReplicas: (count: number) => void calls.push(count),
     hasSlaveAt: (ip: string) => ip === '10.0.0.2',
     leaveMaster: () => 7,
     isMember: (proof: string) => proof === 'right',
@@ -34,7 +35,8 @@ describe('roleHandlers', () => {
     assert.deepEqual(await ask(RequestCode.TERN_PROMOTE_SLAVE, { isForced: 'true' }), done)
     assert.equal(await ask(RequestCode.TERN_HAND_OVER, { slaveAddress: '10.0.0.2:10911' }), undefined)
     assert.deepEqual(await ask(RequestCode.TERN_REBUILD_SLAVE, {}), done)
-    assert.deepEqual(calls, [true, '10.0.0.2:10911', false])
+    await ask(RequestCode.TERN_SET_REPLICAS, { count: '2' })
+    assert.deepEqual(calls, [true, '10.0.0.2:10911', false, 2])
   })
 
   it('let a slave take over without users, as it has proved that it belongs to the cluster', async () => {
@@ -67,6 +69,7 @@ describe('roleHandlers', () => {
       RequestCode.TERN_PROMOTE_SLAVE,
       RequestCode.TERN_HAND_OVER,
       RequestCode.TERN_REBUILD_SLAVE,
+      RequestCode.TERN_SET_REPLICAS,
     ])
       await assert.rejects(() => ask(code, {}, false), { kind: 'noPermission' })
   })

@@ -11,6 +11,7 @@ export const roleRequests = {
   TERN_HAND_OVER: asLocalChange(onCluster('Update')),
   TERN_LEAVE_MASTER: asLocalChange(onCluster('Update')),
   TERN_REBUILD_SLAVE: asLocalChange(onCluster('Update')),
+  TERN_SET_REPLICAS: asLocalChange(onCluster('Update')),
 } satisfies Declarations
 
 /**
@@ -38,6 +39,11 @@ export function roleHandlers(roles: RoleChanges, mayChange: (request: Request) =
       // older versions do not send it
       const successor = address === undefined ? undefined : { address, logEnd: request.integer('logEnd') }
       return { extFields: { logEnd: String(roles.leaveMaster(master, successor)) } }
+    },
+    [RequestCode.TERN_SET_REPLICAS]: (request) => {
+      check(request)
+      roles.setReplicas(request.integer('count'))
+      return {}
     },
     [RequestCode.TERN_REBUILD_SLAVE]: async (request) => {
       check(request)

@@ -1,0 +1,80 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Host, Timer } from '../../base/host.ts'
+import type { MessageStore } from '../../store/message-store.ts'
+import type { GroupNote } from './group-note.ts'
+
+const INTERVAL_MS = 5000
+
+interface Parts {
+  readonly host: Pick<Host, 'clock' | 'log'>
+  readonly store: MessageStore
+  readonly note: GroupNote
+  /** Whether the slave rather stops copying than deletes what its master has. */
+  readonly isStrict: boolean
+  /** Returns the last known start of the master's log. Never rejects. */
+  readonly masterLogStart: () => Promise<number>
+}
+
+/** Limits what a slave with a full disk deletes before its master, and remembers what it lacks then. */
+export class EarlyDeletion {
+  readonly #parts: Parts
+  /** The master's log may begin here. Undefined while this slave has space and lacks nothing. */
+  #keptFrom: number | undefined
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#keptFrom = parts.note.masterLogStart
+  }
+
+  start(): void {
+    if (this.#keptFrom !== undefined) this.#arm()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /** What this slave lacks; undefined if nothing. */
+  get problem(): string | undefined {
+    const { minOffset } = this.#parts.store.log
+    const bytes = minOffset - (this.#keptFrom ?? minOffset)
+    if (bytes <= 0) return undefined
+    return `its disk was full, so it has deleted the oldest ${bytes} bytes of messages before its master`
+  }
+
+  /** See `CopyRule.forcibleEnd`. */
+  forcibleEnd(): number {
+    const keptFrom = this.#keptFrom ?? this.#parts.store.log.minOffset
+    this.#save(keptFrom)
+    this.#arm()
+    return this.#parts.isStrict ? keptFrom : Number.POSITIVE_INFINITY
+  }
+
+  #arm(): void {
+    if (this.#isStopped) return
+    this.#timer ??= this.#parts.host.clock.after(INTERVAL_MS, () => void this.#refresh())
+  }
+
+  async #refresh(): Promise<void> {
+    const { masterLogStart, store } = this.#parts
+    const keptFrom = Math.max(await masterLogStart(), this.#keptFrom ?? 0)
+    this.#timer = undefined
+    if (this.#isStopped) return
+    const isOver = keptFrom >= store.log.minOffset && !store.needsSpace
+    this.#save(isOver ? undefined : keptFrom)
+    if (!isOver) this.#arm()
+  }
+
+  #save(keptFrom: number | undefined): void {
+    const { host, note } = this.#parts
+    this.#keptFrom = keptFrom
+    try {
+      note.setMasterLogStart(keptFrom)
+    } catch (error) {
+      host.log.warn({ error: messageOf(error) }, "could not save the start of the master's log; retrying")
+    }
+  }
+}
