@@ -1,5 +1,6 @@
 import { STATE_DIRS } from '#ternmq/base/file-catalogue.ts'
-import type { BackupFate, LogRemoval, StoreFile } from '#ternmq/base/store-file.ts'
+import type { BackupFate, Detection, LogRemoval, Protection, RepairSource, StoreFile } from '#ternmq/base/store-file.ts'
+import { TABLE_PROTECTION } from '#ternmq/broker/metadata/table-files.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTables } from '#ternmq/server/test-kit/declared-tables.ts'
@@ -11,12 +12,25 @@ const IN_BACKUP: Record<BackupFate, string> = {
   leftOut: 'no',
 }
 const REMOVED: Record<LogRemoval, string> = { truncation: 'truncation, reset', logReset: 'reset' }
+const DETECTED: Record<Detection, string> = {
+  checksums: 'checksums',
+  twin: 'its twin',
+  log: 'the log',
+  nothing: 'not checked',
+}
+const REPAIRED: Record<RepairSource, string> = {
+  replica: 'a replica',
+  log: 'the log',
+  twin: 'its twin',
+  scratch: 'written anew',
+  nowhere: 'not repaired',
+}
 
 /** The text of docs/reference/store-files.md. */
 export function storeFilesDoc(): string {
   const tables = declaredTables().map(({ about, fileName, isOwn }) => {
     if (!about) throw new Error(`the table ${fileName} has no description: add \`about\``)
-    return `| \`config/${fileName}\` | ${about} | ${isOwn ? 'no' : 'yes'} |`
+    return `| \`config/${fileName}\` | ${about} | ${cellsOf(TABLE_PROTECTION)} | ${isOwn ? 'no' : 'yes'} |`
   })
   return [
     '# Store files',
@@ -27,8 +41,8 @@ export function storeFilesDoc(): string {
     '',
     'A replica whose log differs from that of its master removes the end of the log (truncation), or the whole log (reset). The last column is about copies of the files themselves: tables, users and settings reach replicas as changes.',
     '',
-    '| path | content | in backups | removed by | copied to Raft followers |',
-    '|---|---|---|---|---|',
+    '| path | content | damage is found by | repaired from | in backups | removed by | copied to Raft followers |',
+    '|---|---|---|---|---|---|---|',
     ...catalogueOf(protocols).all.map(rowOf).sort(),
     '',
     `Unknown files in ${STATE_DIRS.map((dir) => `\`${dir}/\``).join(', ')} are in backups, and are neither removed nor copied. A file in a folder of the table shares the fate of that folder.`,
@@ -37,15 +51,20 @@ export function storeFilesDoc(): string {
     '',
     'All tables are in backups. Some have no file before their first entry.',
     '',
-    '| path | content | replicated |',
-    '|---|---|---|',
+    '| path | content | damage is found by | repaired from | replicated |',
+    '|---|---|---|---|---|',
     ...tables.sort(),
     '',
   ].join('\n')
 }
 
-function rowOf({ pattern, rules: { about, backup = 'copied', removedBy, toFollowers } }: StoreFile): string {
+function cellsOf({ detectedBy, repairedFrom }: Protection): string {
+  return `${DETECTED[detectedBy]} | ${REPAIRED[repairedFrom]}`
+}
+
+function rowOf({ pattern, rules }: StoreFile): string {
+  const { about, backup = 'copied', removedBy, toFollowers } = rules
   const atReplicas =
     backup === 'log' ? ['reset', 'yes'] : [removedBy ? REMOVED[removedBy] : '', toFollowers ? 'yes' : '']
-  return `| ${[`\`${pattern}\``, about, IN_BACKUP[backup], ...atReplicas].join(' | ')} |`
+  return `| ${[`\`${pattern}\``, about, cellsOf(rules), IN_BACKUP[backup], ...atReplicas].join(' | ')} |`
 }

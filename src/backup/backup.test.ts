@@ -377,8 +377,8 @@ describe('a restore', () => {
     for (const name of names) replaceFileSync(machine.disk, `/store/${name}`, Buffer.from(name))
     const files = new FileCatalogue([
       ...configOf('/store').files.all,
-      new StoreFile('ternmq/cache', { about: '', backup: 'leftOut' }),
-      new StoreFile('ternmq/sessions', { about: '' }),
+      new StoreFile('ternmq/cache', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch', backup: 'leftOut' }),
+      new StoreFile('ternmq/sessions', { about: '', detectedBy: 'nothing', repairedFrom: 'scratch' }),
     ])
     await machine.backup({ config: configOf('/store', { files }) })
     await machine.restore('/new')

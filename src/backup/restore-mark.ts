@@ -4,11 +4,15 @@ import { StoreFile } from '../base/store-file.ts'
 
 export const RESTORE_MARK_FILE = new StoreFile('restore-unfinished', {
   about: 'written first and deleted last by a restore: the folders that get the log',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 
 export const RESTORED_SETTINGS_FOLDER = new StoreFile('restored-settings/', {
   about: 'restored settings, accounts and certificates that were outside of the store',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 

@@ -13,11 +13,15 @@ export interface StoreDirs {
 
 export const LOCK_FILE = new StoreFile('lock', {
   about: 'locked by the process that uses the store',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 
 export const LOCK_OWNER_FILES = new StoreFile('ternmq/lock-owner*', {
   about: '[owner](../decisions/0018-a-store-has-one-owner.md) of the store',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 

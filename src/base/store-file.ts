@@ -13,8 +13,29 @@ export type BackupFate = 'copied' | 'restoredFirst' | 'leftOut' | 'log'
 /** `truncation`: a replica removes any part of its log. `logReset`: it removes the whole log. */
 export type LogRemoval = 'truncation' | 'logReset'
 
+/**
+ * How damage or absence is found.
+ * - `checksums`: by checksums in or beside the file, and by another file that tells how much must exist.
+ * - `twin`: by a comparison with its twin, a second copy with a checksum.
+ * - `log`: by a comparison with the log.
+ * - `nothing`: the file does not decide what consumers get.
+ */
+export type Detection = 'checksums' | 'twin' | 'log' | 'nothing'
+
+/**
+ * Where the right content comes from.
+ * - `scratch`: the program writes a new file.
+ * - `nowhere`: the file is only for people, or for one run of a tool.
+ */
+export type RepairSource = 'replica' | 'log' | 'twin' | 'scratch' | 'nowhere'
+
+export interface Protection {
+  readonly detectedBy: Detection
+  readonly repairedFrom: RepairSource
+}
+
 /** What happens to a file. The defaults also apply to files that this program does not know. */
-export interface FileRules {
+export interface FileRules extends Protection {
   /** The content, for docs/reference/store-files.md. */
   readonly about: string
   /** Default: `copied`. */

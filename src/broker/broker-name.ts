@@ -9,6 +9,8 @@ export const BROKER_NAME_RULE = {
 
 export const BROKER_NAME_FILE = new StateFile<string>('ternmq/broker-name', {
   about: 'name of the broker',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: {
     encode: (name) => Buffer.from(`${name}\n`),
     decode: (content) =>

@@ -36,6 +36,8 @@ type Namespaces = Map<string, Map<string, string>>
 
 export const KV_FILE = new StateFile<Namespaces>('namesrv/kvConfig.json', {
   about: 'key-value configuration of the NameServer, unless `kvConfigPath` names another file',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode: (configTable) => fastJsonBytes({ configTable }), decode: decodeNamespaces },
 })
 

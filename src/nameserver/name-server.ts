@@ -46,6 +46,8 @@ export interface NameServerOptions {
 
 export const NAMESRV_SETTINGS_FILE = new StateFile<object>('namesrv/dynamic.json', {
   about: 'NameServer settings that were changed at run time',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: INDENTED_JSON,
 })
 

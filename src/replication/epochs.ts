@@ -20,6 +20,8 @@ const EPOCHS_MAX = 1000
 
 export const EPOCHS_FILE = new StateFile<readonly Epoch[]>('ternmq/epochs.json', {
   about: 'periods in which one master wrote the log',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   removedBy: 'logReset',
   codec: { encode: encodeEpochs, decode: decodeEpochs },
 })

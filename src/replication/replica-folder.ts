@@ -4,6 +4,8 @@ import { StoreFile } from '../base/store-file.ts'
 export const RAFT_FOLDER = new StoreFile('ternmq/raft/', {
   about:
     '[Raft log](../internals/raft.md) of a member: its vote, a snapshot of the tables, and the entries since',
+  detectedBy: 'checksums',
+  repairedFrom: 'replica',
   backup: 'leftOut',
 })
 

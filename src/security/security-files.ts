@@ -2,15 +2,21 @@ import { StoreFile } from '../base/store-file.ts'
 
 export const AUTH_FOLDER = new StoreFile('auth/', {
   about: 'users and permissions, with their journal and the key of their passwords',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
 })
 
 export const NAMESRV_AUTH_FOLDER = new StoreFile('namesrv/auth/', {
   about: 'as `auth/`, for a NameServer without a broker',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
 })
 
 export const CERTIFICATE_FILE = new StoreFile('tls/self-signed.pem', {
   about:
     'certificate and key [for gRPC](../operations/security.md#the-port-for-grpc), if none is set. It may be deleted',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
 })
 
 /** The files of this layer. */

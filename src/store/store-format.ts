@@ -19,6 +19,8 @@ interface Format {
 export const FORMAT_FILE = new StateFile<Format>('ternmq/format.json', {
   about:
     'format of the store, the version that it requires, and the [feature level](../decisions/0027-feature-levels.md) of its group',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'restoredFirst',
   codec: { encode, decode },
 })

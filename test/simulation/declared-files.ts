@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict'
 import { FileCatalogue } from '#ternmq/base/file-catalogue.ts'
-import { StoreFile } from '#ternmq/base/store-file.ts'
 import { protocols } from '#ternmq/server/protocols.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
-import { declaredTables } from '#ternmq/server/test-kit/declared-tables.ts'
+import { declaredTableFiles } from '#ternmq/server/test-kit/declared-tables.ts'
 
 const STORE = '/store/'
 
 const declared = new FileCatalogue([
   ...catalogueOf(protocols).all,
-  ...declaredTables().map(({ about = '', fileName }) => new StoreFile(`config/${fileName}`, { about })),
+  ...declaredTableFiles(),
 ])
 
 /** A thread runs one schedule at a time. */

@@ -43,6 +43,8 @@ export interface AuditQuery extends AuditFilter {
 
 export const AUDIT_FOLDER = new StoreFile('ternmq/audit/', {
   about: '[audit log](../tools/audit-log.md#files) of the broker, and leader changes',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
 })
 
 /** Records the changes, reads and refusals of a server with their users (docs/tools/audit-log.md). */

@@ -11,6 +11,8 @@ const ENTRY_BYTES = 16
 
 export const DEDUP_FOLDER = new StoreFile('ternmq/dedup/', {
   about: 'keys of deduplication',
+  detectedBy: 'checksums',
+  repairedFrom: 'log',
   toFollowers: true,
 })
 

@@ -1,3 +1,4 @@
+import { type Protection } from '../../base/store-file.ts'
 import {
   backupOf,
   isBlank,
@@ -23,6 +24,9 @@ export interface FiledTable {
    */
   content(): FastJsonObject
 }
+
+/** No table can do without it: `TableFiles` writes the files of all. */
+export const TABLE_PROTECTION: Protection = { detectedBy: 'twin', repairedFrom: 'twin' }
 
 /** A file up to this size is cheap enough to be written after each change. */
 const SMALL_BYTES_MAX = 256 * 1024

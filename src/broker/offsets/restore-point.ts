@@ -26,6 +26,8 @@ const codec: TableCodec<Point> = {
 
 export const RESTORED_FILE = new StoreFile('ternmq/restored', {
   about: 'left by a restore until a broker accepts messages',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 

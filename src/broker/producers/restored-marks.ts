@@ -12,6 +12,8 @@ function pathOf({ settings }: MessageStore): string {
 export const RESTORED_MARKS_FILE = new StoreFile('ternmq/restored-marks', {
   about:
     'left by a restore until the log has grown: the first record of an idempotent producer in each queue',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 

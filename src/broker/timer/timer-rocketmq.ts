@@ -5,6 +5,8 @@ import { int64At } from '../../protocol/bytes/big-endian.ts'
 
 export const TIMER_CHECK_FILE = new StoreFile('config/timercheck', {
   about: "progress of RocketMQ's timers, from a RocketMQ store or master",
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
 })
 
 /**

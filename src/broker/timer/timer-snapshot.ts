@@ -22,6 +22,8 @@ export interface TimerSnapshot {
 
 export const TIMERS_FOLDER = new StoreFile('ternmq/timers/', {
   about: 'index of timer messages',
+  detectedBy: 'checksums',
+  repairedFrom: 'log',
   // it can have removed messages, and is read from the log again
   removedBy: 'truncation',
   toFollowers: true,

@@ -40,6 +40,8 @@ interface Decision {
 
 export const GROUP_FILE = new StateFile<Content>('ternmq/group.json', {
   about: 'other brokers that have a copy of the log, such as former slaves, and their number',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode: jsonLine, decode },
 })
 

@@ -5,6 +5,8 @@ import type { Broker } from '../../broker/broker.ts'
 
 export const GROUP_NAME_FILE = new StateFile<string>('ternmq/group-name', {
   about: 'name with which the broker last was a master or copied one',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode: (name) => Buffer.from(`${name}\n`), decode: (content) => content.toString().trim() },
 })
 

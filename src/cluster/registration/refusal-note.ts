@@ -9,6 +9,8 @@ const YIELD_MS = 30_000
 
 export const REFUSAL_FILE = new StateFile<string>('ternmq/name-refused', {
   about: 'address of another broker that uses the name of this one',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
   codec: { encode: (text) => Buffer.from(text), decode: (content) => content.toString() },
 })

@@ -4,20 +4,28 @@ import { ROLE_FILE } from './stored-role.ts'
 
 export const SETTINGS_FILE = new StateFile<object>('config/dynamic.json', {
   about: 'broker settings that were changed at run time',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: INDENTED_JSON,
 })
 
 export const NAMESRV_AUDIT_FOLDER = new StoreFile('namesrv/audit/', {
   about: '[audit log](../tools/audit-log.md#files) of the NameServer',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
 })
 
 export const ASIDE_FOLDER = new StoreFile('ternmq/aside/', {
   about: 'misplaced files that `ternmq store rebuild` has moved out of `consumequeue/`',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 
 export const GIT_IGNORE_FILE = new StoreFile('.gitignore', {
   about: 'keeps a new store out of git',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 

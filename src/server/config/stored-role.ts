@@ -17,6 +17,8 @@ interface StoredRole {
 
 export const ROLE_FILE = new StateFile<StoredRole>('ternmq/role.json', {
   about: 'role that an operator gave to the running broker',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode: jsonLine, decode },
 })
 

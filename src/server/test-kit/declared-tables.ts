@@ -1,3 +1,5 @@
+import { StoreFile } from '../../base/store-file.ts'
+import { TABLE_PROTECTION } from '../../broker/metadata/table-files.ts'
 import type { StoredTable } from '../../broker/metadata/metadata.ts'
 import { BrokerFixture } from '../../broker/test-kit/broker-fixture.ts'
 import { protocols } from '../protocols.ts'
@@ -7,4 +9,11 @@ export function declaredTables(): readonly StoredTable[] {
   const features = protocols.flatMap((protocol) => protocol.features ?? [])
   // only a Raft member has all tables
   return BrokerFixture.make({ features, settings: { isRaftMember: true } }).broker.tables
+}
+
+/** The files of these tables, declared like the other files of a store. */
+export function declaredTableFiles(): StoreFile[] {
+  return declaredTables().map(
+    ({ about = '', fileName }) => new StoreFile(`config/${fileName}`, { about, ...TABLE_PROTECTION }),
+  )
 }

@@ -30,6 +30,8 @@ export interface CutReport {
 
 export const CUT_FOLDER = new StoreFile('ternmq/cut/', {
   about: 'copies of bytes that were removed from the log',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'restoredFirst',
 })
 

@@ -8,6 +8,8 @@ import { type FileSequence, writeAll } from '../files/file-sequence.ts'
 
 export const HOLES_FILE = new StateFile<readonly number[]>('ternmq/holes', {
   about: 'log files that an operator has accepted as lost',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'restoredFirst',
   removedBy: 'logReset',
   codec: { encode: (starts) => Buffer.from(starts.join('\n')), decode },

@@ -5,6 +5,8 @@ import { writeAll } from '../files/file-sequence.ts'
 
 export const SYNC_FAILED_FILE = new StoreFile('ternmq/sync-failed', {
   about: 'present after a [failed sync](../decisions/0020-after-a-failed-datasync-the-log-is-cut-first.md)',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
   removedBy: 'logReset',
 })

@@ -22,6 +22,8 @@ export interface LogPart {
 export const UNSAVED_FILE = new StoreFile('ternmq/unsaved', {
   about:
     'copy of the end of the log after a [failed sync](../decisions/0020-after-a-failed-datasync-the-log-is-cut-first.md)',
+  detectedBy: 'checksums',
+  repairedFrom: 'replica',
   backup: 'leftOut',
   removedBy: 'logReset',
 })

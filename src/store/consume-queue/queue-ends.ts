@@ -38,6 +38,8 @@ const PART_BITS = 10
 
 export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
   about: 'ends of the queues at the last clean stop, or when the disk lost a page of one',
+  detectedBy: 'checksums',
+  repairedFrom: 'log',
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode: withCrc, decode: checked },

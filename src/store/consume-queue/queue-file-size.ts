@@ -5,6 +5,8 @@ import type { ConsumeQueueTable } from './consume-queue-table.ts'
 
 export const QUEUE_SIZE_FILE = new StoreFile('ternmq/queue-file-size', {
   about: 'size of the queue files',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
   removedBy: 'logReset',
 })

@@ -23,6 +23,8 @@ const BYTES_MIN = 16 * 1024
 
 export const INVENTORY_FILE = new StateFile<Buffer>('ternmq/queues', {
   about: 'existing queues and deleted topics',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode: (lines) => lines, decode: (content) => content },

@@ -31,11 +31,15 @@ interface Plan {
 
 export const TRUNCATION_FILE = new StateFile<Plan>('ternmq/log-cut.json', {
   about: 'what a rebuild of a replica still has to do',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode: jsonLine, decode },
 })
 
 export const EXPIRED_FOLDER = new StoreFile('ternmq/expired/', {
   about: 'old log of a slave that was rebuilt because it was too far behind',
+  detectedBy: 'nothing',
+  repairedFrom: 'nowhere',
   backup: 'leftOut',
 })
 

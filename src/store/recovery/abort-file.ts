@@ -4,6 +4,8 @@ import { StoreFile } from '../../base/store-file.ts'
 
 export const ABORT_FILE = new StoreFile('abort', {
   about: 'present until a clean stop',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 

@@ -16,6 +16,8 @@ export interface NotedFolder {
 
 export const LOG_FOLDERS_FILE = new StateFile<readonly NotedFolder[]>('ternmq/log-folders', {
   about: 'folders of the log at the last start, unless it was always in `commitlog/`',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode, decode },

@@ -28,6 +28,8 @@ const HEAD_BYTES = 36
 /** A line of JSON and its CRC-32. Written after the datasync of the data that it describes. */
 export const POSITIONS_FILE = new StateFile<Positions>('ternmq/positions', {
   about: 'up to where log, queues and key index are durable',
+  detectedBy: 'checksums',
+  repairedFrom: 'log',
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: { encode, decode },

@@ -16,6 +16,8 @@ export interface CheckpointTimes {
 
 export const CHECKPOINT_FILE = new StoreFile('checkpoint', {
   about: 'times of the last sync, for RocketMQ',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 

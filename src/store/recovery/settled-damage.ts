@@ -8,6 +8,8 @@ export interface DamagedPlace {
 
 export const SETTLED_DAMAGE_FILE = new StateFile<readonly DamagedPlace[]>('ternmq/settled-damage', {
   about: 'damaged parts of the log that are no longer reported after `ternmq store rebuild`',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   backup: 'leftOut',
   removedBy: 'logReset',
   codec: {

@@ -21,6 +21,8 @@ export interface AgesNote {
 
 export const AGES_FILE = new StateFile<AgesNote>('ternmq/clock', {
   about: 'state of the clock, for the ages of log files',
+  detectedBy: 'twin',
+  repairedFrom: 'twin',
   codec: { encode, decode },
 })
 

@@ -7,11 +7,15 @@ let zeros = Buffer.alloc(0)
 
 export const RESERVE_FILE = new StoreFile('ternmq/reserve', {
   about: 'space for the tables on a full disk',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 
 export const START_RESERVE_FILE = new StoreFile('ternmq/reserve-start', {
   about: 'space for a start on a full disk',
+  detectedBy: 'nothing',
+  repairedFrom: 'scratch',
   backup: 'leftOut',
 })
 
