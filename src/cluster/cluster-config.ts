@@ -30,6 +30,7 @@ export interface ClusterSettings extends Role {
   readonly dLegerSelfId: string
   readonly preferredLeaderId: string
   readonly raftAckFrom: 'DISK' | 'PAGE_CACHE'
+  readonly raftElectionTimeoutMs: number
   readonly raftLingerMs: number
 }
 

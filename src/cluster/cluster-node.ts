@@ -16,6 +16,8 @@ export interface ClusterNode {
   readonly isHeard: boolean
   /** Whether the contact has ended without a closed connection, so that clients would wait for it. */
   readonly hasFallenSilent: boolean
+  /** Whether it is a Raft member with a slow disk, whose syncs can hold up the requests that it passes on. */
+  readonly isSlow?: boolean
   /** Whether the roster of the Raft group has it. True for masters and slaves. */
   readonly isInRoster: boolean
   readonly isRemoved: boolean

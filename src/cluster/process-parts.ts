@@ -1,3 +1,4 @@
+import type { GroupClock } from '../base/group-clock.ts'
 import type { UserCopies } from '../auth/user-copies.ts'
 import type { FileCatalogue } from '../base/file-catalogue.ts'
 import type { Endpoint, Host } from '../base/host.ts'
@@ -16,6 +17,7 @@ import type { RegistrationSettings } from './registration/broker-registration.ts
 /** What both replication modes get from their process. All of it outlasts a broker. */
 export interface ProcessParts {
   readonly host: Host
+  readonly groupClock: GroupClock
   readonly turn: Turn
   readonly processId: number
   readonly budget: ConnectionBudget

@@ -1,3 +1,4 @@
+import { GroupClock } from '../base/group-clock.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, DiskLock, DiskSpace, Host } from '../base/host.ts'
@@ -101,6 +102,8 @@ export class MessageStore {
   readonly tagsCode: TagsCode
   /** The machine's clock. Detects when the clock is set. */
   readonly clock: WatchedClock
+  /** The source of `clock`. Times of files are those of the machine instead. */
+  readonly groupClock: GroupClock
   readonly time: StoreClock
   /**
    * Called at most once per turn for each queue that has new messages and waiting consumers. Set by
@@ -160,14 +163,16 @@ export class MessageStore {
 
   /** @throws MqError badSetting when sizes do not fit their formats */
   // biome-ignore lint/complexity/noExcessiveLinesPerFunction: creates the parts, one after the other
-  constructor(host: Host, turn: Turn, settings: StoreSettings) {
+  constructor(host: Host, turn: Turn, settings: StoreSettings, groupClock: GroupClock = new GroupClock(host.clock)) {
     checkStoreSettings(settings)
     this.#host = host
     this.settings = settings
     this.features = new FeatureLevel(host, settings.rootDir)
     const { clock, disk, log: logger } = host
-    this.clock = new WatchedClock(clock)
+    this.groupClock = groupClock
+    this.clock = new WatchedClock(groupClock)
     this.time = new StoreClock(this.clock)
+    this.clock.onSet(() => this.#pipeline.clockSet())
     const { rootDir, index: shape } = settings
     // a failed synchronous read is repeated asynchronously, and only then checked for lost data
     const worn = new WornDisk(disk, logger, () => !quickReads.isReading)
@@ -243,6 +248,7 @@ export class MessageStore {
     this.#retention = new Retention({
       ...parts,
       neededFrom: () => checkpointer.neededFrom,
+      startedAheadMs: () => groupClock.startedAheadMs,
       waitingFrom: (minOffset, isForced) => this.waitingFrom(minOffset, isForced),
       forcibleEnd: () => this.copyRule?.forcibleEnd?.() ?? Number.POSITIVE_INFINITY,
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),

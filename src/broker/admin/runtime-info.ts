@@ -128,6 +128,7 @@ function log({ host, store }: Broker): Pairs {
     ...damage(store.damaged),
     ...cut(store.recovery?.cut?.recordCount),
     ...future(store.time.reportedAheadMs),
+    ...wrongClock(store.groupClock.aheadMs),
   ]
 }
 
@@ -172,6 +173,11 @@ function cut(recordCount = 0): Pairs {
 /** Not in RocketMQ. Only present if the store time is ahead of the clock. */
 function future(aheadMs: number | undefined): Pairs {
   return aheadMs === undefined ? [] : [['storeTimeAheadMs', String(aheadMs)]]
+}
+
+/** Not in RocketMQ. Only present if the broker uses the time of its replicas instead of that of its machine. */
+function wrongClock(aheadMs: number): Pairs {
+  return aheadMs === 0 ? [] : [['clockAheadMs', String(aheadMs)]]
 }
 
 function disk({ host, store }: Broker): Pairs {

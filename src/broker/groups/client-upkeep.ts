@@ -30,6 +30,7 @@ interface Parts {
 /** Keeps filters, queue locks and rebalances in step with the connected clients, and removes silent clients. */
 export class ClientUpkeep implements BrokerFeature {
   readonly tables: readonly StoredTable[]
+  readonly hasOwnTimes = true
   readonly #parts: Parts
   readonly #contradictions: ContradictionWatch
 

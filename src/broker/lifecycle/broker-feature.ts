@@ -37,6 +37,8 @@ export interface BrokerFeature extends DeletionListener {
   start?(takeover: Takeover): void
   /** Called when the wall clock was set. Stored times must move by the same amount. */
   clockSet?(byMs: number): void
+  /** Whether `clockSet` is called at a replica too. Times in copied tables move only at their master. */
+  readonly hasOwnTimes?: boolean
   /** Called when an admin sets or deletes the offset of a group. */
   offsetReplaced?(group: string, queue: TopicQueue): void
   connectionClosed?(connectionId: number): void

@@ -193,9 +193,10 @@ export abstract class Lifecycle {
   }
 
   #clockSet(byMs: number): void {
-    this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
+    const { isSlave } = this.#role
+    if (!isSlave) this.host.log.warn({ byMs }, 'the system clock was set; delays and timeouts keep their remaining time')
     this.#startedMs += byMs
     this.#roleBeganMs += byMs
-    for (const feature of this.#features) feature.clockSet?.(byMs)
+    for (const feature of this.#features) if (!isSlave || feature.hasOwnTimes) feature.clockSet?.(byMs)
   }
 }

@@ -1,3 +1,4 @@
+import { MasterTime } from './master-time.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import { endpointOf, endpointText, isLoopback } from '../../base/written/address.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
@@ -36,6 +37,7 @@ export class SlaveReplication implements Replication {
   readonly #slave: HaSlave
   readonly #epochs: Epochs
   readonly #forwarder: CommitForwarder
+  readonly #time: MasterTime
   readonly #tableRequests: TableRequests
   /** The master, if it is a RocketMQ broker. */
   #plainMaster: string | undefined
@@ -50,6 +52,7 @@ export class SlaveReplication implements Replication {
   constructor(parts: ReplicationParts) {
     this.#parts = parts
     this.#openedMs = parts.host.clock.monoMs()
+    this.#time = new MasterTime(parts.store.groupClock, parts.host.log)
     const shared = sharedParts(parts)
     this.#epochs = shared.epochs
     this.#tableRequests = new TableRequests({
@@ -110,12 +113,17 @@ export class SlaveReplication implements Replication {
     this.#slave.start()
     this.earlyDeletion.start()
     this.#forwarder.start()
+    this.#time.start(() => {
+      const address = this.isMasterUp && !this.#isMasterRocketmq ? this.#slave.master?.address : undefined
+      return address === undefined ? undefined : this.#requests.isTernmq(address)
+    })
     this.#tableRequests.start()
   }
 
   async stop(): Promise<void> {
     this.earlyDeletion.stop()
     this.#forwarder.stop()
+    this.#time.stop()
     this.#tableRequests.stop()
     this.#slave.stop()
   }
@@ -285,7 +293,9 @@ export class SlaveReplication implements Replication {
 
   readonly #requests: MasterRequests = {
     isTernmq: async (address) => {
-      const { code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
+      const askedMs = this.#parts.host.clock.monoMs()
+      const { body, code, remark } = await this.#invoke(address, { code: RequestCode.TERN_GET_REPLICATION })
+      if (code === ResponseCode.SUCCESS) this.#time.take(body, askedMs)
       const isRocketmq = code === ResponseCode.REQUEST_CODE_NOT_SUPPORTED
       if (isRocketmq || code === ResponseCode.SUCCESS) {
         this.#isMasterRocketmq = isRocketmq

@@ -102,7 +102,7 @@ export class RunningBroker {
     const role = { isSlave, brokerId: values.brokerId }
     const cut = new LogTruncation(host.disk, values.storePathRootDir)
     await cut.finish(host, turn, storeSettings, this.recovery, setup.files)
-    const store = new MessageStore(host, turn, storeSettings)
+    const store = new MessageStore(host, turn, storeSettings, this.#parts.groupClock)
     const broker = new Broker({ settings, role, host, turn, store, processId, features: setup.features })
     const replication = makeReplication(
       { host, config: values, store, broker, processId, note, users },

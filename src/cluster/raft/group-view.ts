@@ -193,6 +193,7 @@ export class GroupView {
         },
         isHeard: isSelf || peer?.isHeard === true,
         hasFallenSilent: peer?.hasFallenSilent === true,
+        isSlow: peer?.lastReport?.isSlow === true,
         isInRoster: seats.some((member) => member.name === name),
         isRemoved: report !== undefined && this.#roleOf(report, own, roster) === 'REMOVED',
         ports: (isSelf ? own : peer?.lastReport)?.ports,
@@ -275,7 +276,8 @@ export class GroupView {
       logEnd,
       lagBytes,
       lagMs,
-      isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying,
+      isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
+      ...(report?.syncMs !== undefined && { syncMs: Math.round(report.syncMs * 100) / 100 }),
       problem,
     }
   }

@@ -1,3 +1,8 @@
+import { votersOf } from '../../replication/raft/log/roster.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
+import { HandOverPauses } from './hand-over-pauses.ts'
+import { BARRED, type Handicap, isMild } from '../../replication/raft/fitness.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import { waitUntil } from '../../base/wait-until.ts'
@@ -15,11 +20,12 @@ const ELECTION_MS_MAX = 1000
 /** Time for a successor to catch up when this member stops. */
 const SUCCESSOR_MS_MAX = 1000
 
-/** Minimum time between two hand-overs that nobody has requested. */
-const PAUSE_MS = 5000
+/** A process has 10 s for its stop, so a long election timeout extends each of these times only so far. */
+const STEP_MS_MAX = 2500
 
 interface Parts {
   readonly host: Host
+  readonly timing: Timing
   readonly config: ClusterSettings
   readonly ports: Pick<ClientPorts, 'drain' | 'isDrained'>
   readonly peers: ReadonlyMap<string, Peer>
@@ -36,10 +42,11 @@ export class HandOver {
   /** Resolves when the node of the leader has ended. */
   #running: Promise<void> | undefined
   #requested: Peer | undefined
-  #lastMs = Number.NEGATIVE_INFINITY
+  readonly #pauses: HandOverPauses
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.#pauses = new HandOverPauses(parts.timing)
   }
 
   get isRunning(): boolean {
@@ -82,49 +89,70 @@ export class HandOver {
         'refused',
         `${dLegerSelfId} would take over again, because of preferredLeaderId. Run instead: ternmq broker set preferredLeaderId ${name} --broker ${this.#parts.config.brokerName}`,
       )
-    this.#requested = node.leadership?.successors.find((peer) => peer.name === name)
-    if (!this.#requested)
-      throw new MqError(
-        'busy',
-        `${name} cannot take over now: it is down, behind or stopping, or its disk is full. See ternmq broker replication`,
-      )
+    this.#requested = this.#successorsOf(node).find((peer) => peer.name === name)
+    if (this.#requested) return
+    const reason = this.#parts.peers.get(name)?.report?.problem || 'it is down, behind or stopping'
+    throw new MqError('busy', `${name} cannot take over now: ${reason}. See ternmq broker replication`)
   }
 
   /** Called while this member serves. Hands over if another one should lead. */
   tick(member: MemberBroker, node: RaftNode): void {
-    const { host } = this.#parts
     const requested = this.#requested
     this.#requested = undefined
     if (this.#running) return
+    const { handicap } = member.fitness
     if (requested) this.#begin(member, requested, 'an operator has requested it')
-    else if (host.clock.monoMs() - this.#lastMs > PAUSE_MS) {
-      const best = this.#bestOf(node)
-      if (best && !node.isFit)
-        this.#begin(
-          member,
-          best,
-          'the disk of this member is full, slow or has failed, or its process was paused',
-        )
-      else if (best && this.#isPreferred(best)) this.#begin(member, best, 'preferredLeaderId')
+    else if (handicap) this.#giveWay(member, node, handicap)
+    else {
+      const [best] = this.#successorsOf(node)
+      if (!best || !this.#isPreferred(best)) return
+      const pause = `preferred ${best.name}`
+      if (this.#allows(pause)) this.#begin(member, best, 'preferredLeaderId', pause)
     }
   }
 
   /** Called at a stop. Hands over if this member serves, and another one can. */
   async leave(member: MemberBroker | undefined): Promise<void> {
-    const { host, peers } = this.#parts
     const node = member?.node
-    const isUseless = (): boolean =>
-      !node?.report.isServing || ![...peers.values()].some(({ report }) => report?.isFit)
-    await waitUntil(host.clock, () => isUseless() || this.#bestOf(node) !== undefined, SUCCESSOR_MS_MAX)
-    const best = isUseless() ? undefined : this.#bestOf(node)
-    if (member && best && !this.#running) this.#begin(member, best, 'this member stops')
+    if (member && node) {
+      const isUseless = (): boolean =>
+        !node.report.isServing ||
+        [...this.#parts.peers.values()].every((peer) => weightOf(peer) >= member.fitness.weight)
+      await this.#wait(() => isUseless() || this.#successorsOf(node).length > 0, SUCCESSOR_MS_MAX)
+      const [best] = isUseless() ? [] : this.#successorsOf(node)
+      if (best && !this.#running) this.#begin(member, best, 'this member stops')
+    }
     await this.#running
   }
 
-  #bestOf(node: RaftNode | undefined): Peer | undefined {
-    return node?.leadership?.successors.sort(
-      (one, other) => this.#rankOf(one.name) - this.#rankOf(other.name),
-    )[0]
+  #giveWay(member: MemberBroker, node: RaftNode, handicap: Handicap): void {
+    const successors = this.#successorsOf(node)
+    const [best] = successors
+    const isBarred = member.fitness.weight >= BARRED
+    if (!best) {
+      if (isBarred) node.end({ kind: 'outdated' })
+    } else if (!isMild(handicap)) {
+      if (isBarred || this.#allows(undefined)) this.#begin(member, best, handicap.text)
+    }
+    // if each commit needs this member, its restart would only stop the group
+    else if (successors.length >= majorityOf(votersOf(node.roster).length) && this.#allows(handicap.kind))
+      this.#begin(member, best, handicap.text, handicap.kind)
+  }
+
+  #allows(pause: string | undefined): boolean {
+    return this.#pauses.allows(pause, this.#parts.host.clock.monoMs())
+  }
+
+  /** The members that are fit, or at least better than this one. The best is first. */
+  #successorsOf({ leadership, report }: RaftNode): Peer[] {
+    return (leadership?.successorsBelow(report.weight) ?? []).sort(
+      (one, other) => weightOf(one) - weightOf(other) || this.#rankOf(one.name) - this.#rankOf(other.name),
+    )
+  }
+
+  #wait(isDone: () => boolean, defaultMs: number): Promise<void> {
+    const { host, timing } = this.#parts
+    return waitUntil(host.clock, isDone, Math.min(timing.ms(defaultMs), STEP_MS_MAX))
   }
 
   /** Both members must prefer the peer, and the peer must have space. Otherwise hand-overs would never end. */
@@ -139,10 +167,11 @@ export class HandOver {
     return preferred.includes(name) ? preferred.indexOf(name) : preferred.length
   }
 
-  #begin(member: MemberBroker, successor: Peer, reason: string): void {
+  /** @param pause the reason for `HandOverPauses` */
+  #begin(member: MemberBroker, successor: Peer, reason: string, pause?: string): void {
     const { began, host } = this.#parts
     host.log.info({ successor: successor.name, reason }, 'handing over the leadership')
-    this.#lastMs = host.clock.monoMs()
+    this.#pauses.began(pause, host.clock.monoMs())
     this.#running = this.#run(member, successor).finally(() => {
       this.#running = undefined
     })
@@ -150,14 +179,18 @@ export class HandOver {
   }
 
   async #run({ broker, node }: MemberBroker, successor: Peer): Promise<void> {
-    const { host, ports } = this.#parts
+    const { ports } = this.#parts
     const hasEnded = (): boolean => !node?.report.isServing
     ports.drain()
     broker.refuseWaiting()
-    await waitUntil(host.clock, () => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
+    await this.#wait(() => hasEnded() || ports.isDrained, RESPONSES_MS_MAX)
     node?.transfer(successor)
-    await waitUntil(host.clock, hasEnded, ELECTION_MS_MAX)
+    await this.#wait(hasEnded, ELECTION_MS_MAX)
     // end the node even if the transfer failed: its broker now refuses all long polls
     node?.end({ kind: 'outdated' })
   }
+}
+
+function weightOf({ report }: Peer): number {
+  return report?.weight ?? BARRED
 }

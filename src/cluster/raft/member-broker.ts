@@ -1,4 +1,4 @@
-import { Fitness } from '../../replication/raft/fitness.ts'
+import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { StepRunner, Steps } from '../../base/steps.ts'
@@ -16,7 +16,7 @@ import type { Journaled } from '../../replication/raft/log/journal-format.ts'
 import type { Found, RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import { RaftLog, type RaftLogParts } from '../../replication/raft/log/raft-log.ts'
 import { NO_SNAPSHOT, type Snapshot } from '../../replication/raft/log/snapshot.ts'
-import { type NodeEvents, RaftNode } from '../../replication/raft/raft-node.ts'
+import { type NodeEvents, type NodeParts, RaftNode } from '../../replication/raft/raft-node.ts'
 import { restoreTables } from '../../replication/raft/raft-tables.ts'
 import { encodeTablesSync } from '../../replication/replica-tables.ts'
 import type { LogFollower } from '../../store/copy/log-follower.ts'
@@ -28,7 +28,9 @@ import { ownAddressOf } from './member-mesh.ts'
 import { MemberTables } from './member-tables.ts'
 import { followerIdOf, raftPeersOf } from './raft-peers.ts'
 
-export interface MemberParts extends ProcessParts {
+export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' | 'timing'> {
+  /** Returns the handicap of the process and its machine. */
+  readonly handicap: () => Handicap | undefined
   /** Monotonic time of the start of the member. */
   readonly bootMonoMs: number
   /** Address for clients. */
@@ -78,7 +80,7 @@ export class MemberBroker {
     await cut.finish(host, turn, settings, recovery, setup.files)
     const found = await recovery.run(folder.read())
     const committedEnd = found.kind === 'journal' ? found.committedEnd : undefined
-    const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }))
+    const opened = new MemberBroker(parts, new MessageStore(host, turn, { ...settings, committedEnd }, parts.groupClock))
     // a new broker has taken its share of this turn
     await new WorkSlices(host.clock).pause()
     await recovery.run(opened.broker.openingStore())
@@ -120,6 +122,8 @@ export class MemberBroker {
     store.damaged.text = 'found a message that is damaged on the disk of this member'
     this.#derived = new DerivedFiles(host, config.values.storePathRootDir, parts.setup.files)
     this.#follower = store.followLog()
+    this.fitness.add(parts.handicap)
+    this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
     this.#tables = new MemberTables(broker, users, config)
     const { direct, membership, signer } = parts
     const registration = setup.registration(broker)
@@ -250,11 +254,11 @@ export class MemberBroker {
   }
 
   #startNode(log: RaftLog): void {
-    const { config, events, host, peers, turn } = this.#parts
+    const { config, events, host, peers, syncTimes, timing, turn } = this.#parts
     const address = ownAddressOf(config.values)
     this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
-      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, fitness: this.fitness },
+      { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, syncTimes, timing, fitness: this.fitness },
       log,
     )
   }
@@ -267,6 +271,10 @@ export class MemberBroker {
   #drawNode(): number {
     return Math.max(this.#parts.host.random.u32(), 1)
   }
+}
+
+function fullDisk({ refusal }: Broker): Handicap {
+  return { kind: 'fullDisk', text: `it cannot store messages: ${refusal}. Check its disk, and free space` }
 }
 
 /** A broker that is abandoned would warn of each write that its store refuses. The next leader does that work. */

@@ -1,3 +1,4 @@
+import type { Timing } from '../../replication/raft/timing.ts'
 import { RELEASE } from '../../base/release.ts'
 import { endpointOf } from '../../base/written/address.ts'
 import { Mesh, type MeshEvents } from '../../replication/raft/links/mesh.ts'
@@ -7,7 +8,7 @@ import { isTrusted } from '../replicas/trust.ts'
 import { raftPeersOf } from './raft-peers.ts'
 
 /** Creates the connections of a member from its settings. */
-export function meshOf({ budget, config, host, turn }: ProcessParts, events: MeshEvents): Mesh {
+export function meshOf({ budget, config, host, turn }: ProcessParts, timing: Timing, events: MeshEvents): Mesh {
   const { values } = config
   const { brokerClusterName, brokerName, dLegerGroup, dLegerSelfId, mappedFileSizeCommitLog } = values
   const shared = {
@@ -18,7 +19,7 @@ export function meshOf({ budget, config, host, turn }: ProcessParts, events: Mes
   }
   const instance = host.random.bytes(8).toString('hex')
   return new Mesh({
-    ...{ host, turn, events, pool: budget.pool, random: host.random, secret: values.haSecret },
+    ...{ host, turn, timing, events, pool: budget.pool, random: host.random, secret: values.haSecret },
     self: {
       name: dLegerSelfId,
       address: ownAddressOf(values),

@@ -26,7 +26,6 @@ export function memberProblem(member: MemberBroker | undefined, isRemoved: boole
   if (isRemoved) return REMOVED
   if (member.node?.isInDoubt)
     return 'it may have lost messages that it had confirmed, by a power loss or damage. It votes again when it reaches a leader, or all other members'
-  return member.node?.report.isFull
-    ? `it cannot store messages: ${member.broker.refusal}. Check its disk, and free space`
-    : ''
+  const { handicap } = member.fitness
+  return handicap && handicap.kind !== 'stopping' ? handicap.text : ''
 }

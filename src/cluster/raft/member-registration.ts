@@ -1,3 +1,4 @@
+import type { Timing } from '../../replication/raft/timing.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Host } from '../../base/host.ts'
 import type { Cluster } from '../cluster.ts'
@@ -13,6 +14,7 @@ const KEPT_MS_MAX = 4000
  */
 export class MemberRegistration {
   readonly #host: Host
+  readonly #timing: Timing
   /** The connections of closed brokers. A NameServer drops an entry when its connection closes. */
   #former: Cluster[] = []
   #present: Cluster | undefined
@@ -22,7 +24,8 @@ export class MemberRegistration {
   #isLeaving = false
   #announcing: Promise<void> = Promise.resolve()
 
-  constructor(host: Host) {
+  constructor(host: Host, timing: Timing) {
+    this.#timing = timing
     this.#host = host
   }
 
@@ -45,7 +48,7 @@ export class MemberRegistration {
 
   /** Called when the broker is about to be closed. */
   closes(wasLeader: boolean): void {
-    if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + KEPT_MS_MAX
+    if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + this.#timing.ms(KEPT_MS_MAX)
     this.#present?.registration.pause()
     if (this.#present && this.#isAnnounced) this.#former.push(this.#present)
     else if (this.#present) void this.#close([this.#present])
@@ -55,7 +58,7 @@ export class MemberRegistration {
   /** Called when another member has begun to lead. */
   successorServes(): void {
     if (this.#keptUntilMs !== undefined)
-      this.#keptUntilMs = Math.min(this.#keptUntilMs, this.#host.clock.monoMs() + SUCCESSOR_MS)
+      this.#keptUntilMs = Math.min(this.#keptUntilMs, this.#host.clock.monoMs() + this.#timing.ms(SUCCESSOR_MS))
   }
 
   tick(): void {

@@ -20,9 +20,14 @@ export class MemberRestart {
     this.#open = open
   }
 
-  /** @param prepare called while the store is closed */
-  begin(old: MemberBroker, prepare: () => void, pauseMs: number): void {
-    this.#running = this.#reopen(old, prepare, pauseMs)
+  /**
+   * @param prepare called while the store is closed
+   * @param rest the old broker does no more work, but its store stays open until this resolves
+   */
+  begin(old: MemberBroker, prepare: () => void, pauseMs: number, rest?: Promise<void>): void {
+    const reopen = (): Promise<void> => this.#reopen(old, prepare, pauseMs)
+    if (rest) old.broker.scope.close()
+    this.#running = rest ? rest.then(reopen) : reopen()
   }
 
   /** Makes no further attempt, and resolves when the present one has ended. */

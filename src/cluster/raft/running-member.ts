@@ -1,3 +1,5 @@
+import { MemberHealth } from './member-health.ts'
+import { type Handicap, staysReady } from '../../replication/raft/fitness.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Endpoint, Timer } from '../../base/host.ts'
 import { StepRunner } from '../../base/steps.ts'
@@ -12,7 +14,7 @@ import type { Mesh } from '../../replication/raft/links/mesh.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { RaftFolder } from '../../replication/raft/log/raft-folder.ts'
 import type { RaftNode } from '../../replication/raft/raft-node.ts'
-import { TICK_MS } from '../../replication/raft/timing.ts'
+import { TICK_MS, Timing } from '../../replication/raft/timing.ts'
 import type { ClientPorts } from '../client-ports.ts'
 import type { Cluster, Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
@@ -26,6 +28,8 @@ import { memberProblem, REMOVED } from './member-problem.ts'
 import { MemberRegistration } from './member-registration.ts'
 import { MemberRestart, RETRY_MS } from './member-restart.ts'
 import { preferredLeadersOf, raftPeersOf } from './raft-peers.ts'
+
+const STOPPING: Handicap = { kind: 'stopping', text: 'this member stops' }
 
 /**
  * A member of a Raft group, from the start of its process to the stop. Its ports stay open all the time. Its
@@ -45,6 +49,8 @@ export class RunningMember {
   readonly #view: GroupView
   readonly #bootstrap: Bootstrap
   readonly #handOver: HandOver
+  readonly #health: MemberHealth
+  readonly #timing: Timing
   readonly #registration: MemberRegistration
   readonly #leaderRoute: LeaderRoute
   readonly #restarts: MemberRestart
@@ -72,7 +78,9 @@ export class RunningMember {
     this.#bootId = host.bootId ?? host.random.bytes(8).toString('hex')
     this.#ports = ports
     ports.joinGroup(() => this.#view.leaderProblem)
-    this.#mesh = meshOf(parts, {
+    const timing = new Timing(config.values.raftElectionTimeoutMs)
+    this.#timing = timing
+    this.#mesh = meshOf(parts, timing, {
       report: () => this.#report,
       changed: (peer) => this.#peerChanged(peer),
       frame: (peer, kind, content) => this.#member?.frame(peer, kind, content),
@@ -86,10 +94,11 @@ export class RunningMember {
       member: () => this.#member,
       report: () => this.#report,
     })
-    this.#handOver = new HandOver({ ...common, host, ports, began: () => this.#changed() })
+    this.#health = new MemberHealth({ ...parts, timing, peers, roster: () => this.#node?.roster })
+    this.#handOver = new HandOver({ ...common, host, ports, timing, began: () => this.#changed() })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
     this.#bootstrap = new Bootstrap({ ...common, host, folder: this.#folder })
-    this.#registration = new MemberRegistration(host)
+    this.#registration = new MemberRegistration(host, timing)
     const onSuccessor = (): void => this.#registration.successorServes()
     this.#leaderRoute = new LeaderRoute({ ...parts, mesh: this.#mesh, view: this.#view, onSuccessor })
     this.#restarts = new MemberRestart(host, async () => this.#opened(await this.#open()))
@@ -106,7 +115,10 @@ export class RunningMember {
   /** Why clients should use another broker; undefined if they can use this one. */
   get refusal(): string | undefined {
     if (this.#ports.leader === undefined) return this.#view.leaderProblem
-    return this.#report.problem || this.broker?.refusal
+    const { problem } = this.#report
+    const handicap = this.#member?.fitness.handicap
+    const isReady = problem === '' || (problem === handicap?.text && staysReady(handicap))
+    return isReady ? this.broker?.refusal : problem
   }
 
   /** Opens the store and all ports. If that fails, `close` stops what runs already. */
@@ -126,7 +138,6 @@ export class RunningMember {
   async close(): Promise<void> {
     this.#isLeaving = true
     this.#registration.leave()
-    if (this.#node) this.#node.isLeaving = true
     if (this.#timer) {
       this.#mesh.report()
       await this.#handOver.leave(this.#member)
@@ -160,6 +171,7 @@ export class RunningMember {
       standing,
       // not first: Node.js 20 is very slow to add fields to a copy that a leading spread has made
       ...node,
+      ...this.#health.report,
       isServing: node.isServing && !this.#handOver.isRunning,
       address: endpointText(this.#advertised),
       ports: ports.report,
@@ -194,6 +206,7 @@ export class RunningMember {
     const { clock, tickClock = clock } = this.#parts.host
     this.#timer = tickClock.after(TICK_MS, this.#tick)
     this.#mesh.tick(this.#view.addresses)
+    this.#health.tick()
     const member = this.#member
     if (member && !member.node && !this.#isLeaving) this.#enter(member)
     member?.tick(this.#view.leader)
@@ -238,6 +251,7 @@ export class RunningMember {
 
   #peerChanged(peer: Peer): void {
     if (peer.report) this.#damages.add(peer.report.damagedAt)
+    if (this.#health.peerChanged(peer, peer === this.#view.leader)) this.#mesh.report()
     this.#node?.peerChanged(peer)
     this.#route()
   }
@@ -298,8 +312,11 @@ export class RunningMember {
     this.#member = undefined
     member.abandon()
     this.#registration.closes(wasLeader)
+    const { handicap } = this.#health
+    const rests = wasLeader && handicap?.kind === 'slowDisk'
+    if (rests) this.#restarts.problem ||= handicap.text
     this.#changed()
-    this.#restarts.begin(member, prepare, pauseMs)
+    this.#restarts.begin(member, prepare, pauseMs, rests ? this.#health.rest(() => this.#isLeaving) : undefined)
   }
 
   #open(): Promise<MemberBroker> {
@@ -310,6 +327,9 @@ export class RunningMember {
       bootId: this.#bootId,
       bootMonoMs: this.#bootMonoMs,
       peers: this.#mesh.peers,
+      timing: this.#timing,
+      syncTimes: this.#health.syncTimes,
+      handicap: () => (this.#isLeaving ? STOPPING : this.#health.handicap),
       replication: this.#replication(),
       membership: this.#membership(),
       onDamage: (logOffset) => this.#damaged(logOffset),
@@ -330,7 +350,6 @@ export class RunningMember {
     this.#member = member
     this.#restarts.problem = ''
     broker.store.features.onChange = () => this.#mesh.report()
-    if (node) node.isLeaving = this.#isLeaving
     const { problem } = this.#report
     if (problem !== '' && problem !== REMOVED)
       this.#parts.host.log.warn({}, `this member has a problem: ${problem}`)

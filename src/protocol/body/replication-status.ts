@@ -66,6 +66,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly role: (typeof MEMBER_ROLES)[number]
   /** 0 if it is unknown. */
   readonly term: number
+  /** How long a sync of its log takes. Absent if it has not reported that. */
+  readonly syncMs?: number
 }
 
 /** A Raft group, as one of its members sees it. */
@@ -131,7 +133,8 @@ export interface ReplicationStatus {
   readonly raft?: RaftStatus | undefined
 }
 
-export function encodeReplicationStatus(status: ReplicationStatus): Buffer {
+/** @param status its `timeMs` is the broker's time, which only its slaves read */
+export function encodeReplicationStatus(status: ReplicationStatus & { readonly timeMs?: number }): Buffer {
   return Buffer.from(JSON.stringify(status))
 }
 
@@ -177,6 +180,7 @@ function readRaft(fields: JsonFields): RaftStatus {
       raftAddress: member.text('raftAddress'),
       role: member.word('role', MEMBER_ROLES),
       term: member.integer('term'),
+      ...(member.has('syncMs') && { syncMs: member.number('syncMs') }),
     })),
   }
 }

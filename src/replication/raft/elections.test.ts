@@ -1,3 +1,4 @@
+import { Timing } from './timing.ts'
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { Elections } from './elections.ts'
@@ -40,7 +41,8 @@ function indexMin(
     roster: () => roster,
     peers: () => reports.map((each) => ({ report: { roster, ...each } }) as Peer),
     reachesAll: () => reachesAll,
-    isFit: () => true,
+    fitness: { weight: 0 },
+    timing: new Timing(),
   }).tick(false)
   return state.isInDoubt ? undefined : state.positionMin.index
 }

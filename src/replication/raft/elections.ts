@@ -1,17 +1,18 @@
 import type { Logger } from '../../base/host.ts'
 import type { LogPosition } from './engine/engine.ts'
+import { BARRED, type Fitness } from './fitness.ts'
 import type { Peer } from './links/peer.ts'
 import { isBefore, laterOf } from './log/entry.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import { isReplaced, type Roster, votersOf } from './log/roster.ts'
-import { ticksOf } from './timing.ts'
+import type { Timing } from './timing.ts'
 
 /** When the leader is known to be gone, the engine gets this many ticks for each one, for a while. */
 const HURRY_FACTOR = 3
-const HURRY_TICKS = ticksOf(1000)
+const HURRY_MS = 1000
 
 /** A member that is not fit leaves the leadership to the others for this long. */
-const UNFIT_TICKS = ticksOf(3000)
+const UNFIT_MS = 3000
 
 interface Parts {
   readonly log: Pick<RaftLog, 'state' | 'last' | 'change'>
@@ -20,7 +21,8 @@ interface Parts {
   readonly peers: () => readonly Peer[]
   /** Whether all members of the roster and of dLegerPeers are connected, and have opened their stores. */
   readonly reachesAll: () => boolean
-  readonly isFit: () => boolean
+  readonly fitness: Pick<Fitness, 'weight'>
+  readonly timing: Timing
 }
 
 /**
@@ -31,20 +33,35 @@ export class Elections {
   readonly #parts: Parts
   #leaderlessTicks = 0
   #hurryTicks = 0
+  /** Ticks for which this member may stand, because the leader has handed over to it. */
+  #invitedTicks = 0
 
   constructor(parts: Parts) {
     this.#parts = parts
   }
 
+  /** See `Fitness.weight`. A member that may lack entries is barred too. */
+  get weight(): number {
+    const { fitness, log } = this.#parts
+    return this.mayVoteFor(log.last) ? fitness.weight : BARRED
+  }
+
   /** Whether this member may ask for votes. */
   get mayStand(): boolean {
-    const { isFit, log } = this.#parts
-    return this.mayVoteFor(log.last) && (isFit() || this.#leaderlessTicks > UNFIT_TICKS)
+    const { weight } = this
+    const isNeeded = this.#invitedTicks > 0 || this.#leaderlessTicks > this.#parts.timing.ticks(UNFIT_MS)
+    return weight === 0 || (weight < BARRED && isNeeded)
+  }
+
+  /** Called when a leader of this weight hands over. @returns whether this member takes over */
+  invited(leaderWeight: number): boolean {
+    if (this.weight < leaderWeight) this.#invitedTicks = this.#parts.timing.electionTicks.min
+    return this.mayStand
   }
 
   /** Whether this member would win without asking anybody, and may. */
   get mayLeadAlone(): boolean {
-    return this.#isOnlyVoter(this.#parts.roster()) && this.mayVoteFor(this.#parts.log.last)
+    return this.#isOnlyVoter(this.#parts.roster()) && this.weight < BARRED
   }
 
   /** @param last the last entry of the candidate */
@@ -55,7 +72,7 @@ export class Elections {
 
   /** Called when the leader has closed its connection, or has said that it leads no more. */
   leaderGone(): void {
-    if (this.#hurryTicks === 0) this.#hurryTicks = HURRY_TICKS
+    if (this.#hurryTicks === 0) this.#hurryTicks = this.#parts.timing.ticks(HURRY_MS)
   }
 
   /** Called when a leader is known again. */
@@ -66,6 +83,7 @@ export class Elections {
   /** @returns the number of ticks for the engine */
   tick(hasLeader: boolean): number {
     this.#leaderlessTicks = hasLeader ? 0 : this.#leaderlessTicks + 1
+    if (this.#invitedTicks > 0) this.#invitedTicks--
     if (this.#parts.log.state.isInDoubt) this.#findPositionMin()
     // such an election has no messages that `mayStand` could hold back
     if (this.#isOnlyVoter(this.#parts.roster()) && !this.mayLeadAlone) return 0

@@ -44,12 +44,30 @@ export class Fitness {
     return worst
   }
 
+  /** Whether its store lacks something that the group has committed. */
+  get lacksData(): boolean {
+    return this.#sources.some((source) => {
+      const handicap = source()
+      return handicap?.kind === 'incomplete' || weightOf(handicap) >= BARRED
+    })
+  }
+
   /** 0 if the member is fit. */
   get weight(): number {
     return weightOf(this.handicap)
   }
 }
 
-export function weightOf(handicap: Pick<Handicap, 'kind'> | undefined): number {
+/** Whether a leader with this handicap still handles all requests. */
+export function isMild(handicap: Handicap): boolean {
+  return weightOf(handicap) <= WEIGHTS.slowDisk
+}
+
+/** Whether a member with this handicap is still ready for clients, because it passes their requests on. */
+export function staysReady(handicap: Handicap): boolean {
+  return weightOf(handicap) <= WEIGHTS.incomplete
+}
+
+function weightOf(handicap: Handicap | undefined): number {
   return handicap ? WEIGHTS[handicap.kind] : 0
 }

@@ -69,7 +69,7 @@ export class Inbox {
   #admits({ report }: Peer, { beside, kind, position, term }: Envelope): boolean {
     const { elections, end, follower, isServing, store } = this.#parts
     if (kind === 'vote') return elections.mayVoteFor(position)
-    if (kind === 'timeoutNow') return elections.mayStand
+    if (kind === 'timeoutNow') return elections.invited(report?.weight ?? 0)
     if (kind === 'other') return true
     // the next heartbeat ends this leader, whose commit log has more than its entries
     if (isServing()) return false

@@ -18,14 +18,13 @@ import { LINES, type RaftEntry } from './log/entry.ts'
 import { Persistence } from './log/persistence.ts'
 import type { LogBytes, RaftLog } from './log/raft-log.ts'
 import type { Roster } from './log/roster.ts'
+import type { SyncTimes } from './log/sync-times.ts'
 import { Outbox } from './outbox.ts'
 import { checkEntries, type RaftTables } from './raft-tables.ts'
 import { Snapshots } from './snapshots.ts'
 import { startEngine } from './start-engine.ts'
 import { StateMachine } from './state-machine.ts'
-
-/** A member whose sync takes longer is no good leader. */
-const STALLED_MS = 3000
+import type { Timing } from './timing.ts'
 
 export interface NodeEvents {
   /** Called when this member is the leader and has applied all earlier entries. Its broker begins to work. */
@@ -48,6 +47,8 @@ export interface NodeParts {
   readonly peers: ReadonlyMap<string, Peer>
   readonly events: NodeEvents
   readonly fitness: Fitness
+  readonly syncTimes: SyncTimes
+  readonly timing: Timing
 }
 
 /**
@@ -56,8 +57,6 @@ export interface NodeParts {
  * entries, so the node ends with its leadership.
  */
 export class RaftNode {
-  /** Set when the process is about to stop. */
-  isLeaving = false
   /** Undefined unless the engine has made this member the leader. */
   leadership: Leadership | undefined
   readonly #parts: NodeParts
@@ -98,7 +97,7 @@ export class RaftNode {
     try {
       this.#machine = new StateMachine({ clock: host.clock, log, store, follower, tables, resume })
       log.open()
-      this.#engine = startEngine(host, log, this.roster)
+      this.#engine = startEngine(host, log, this.roster, parts.timing)
     } catch (error) {
       log.close()
       throw error
@@ -117,7 +116,7 @@ export class RaftNode {
     const roster = (): Roster => this.roster
     const persisted = (number: number): void => run(() => this.#onPersisted(number))
     const unreadable = (entry: RaftEntry, isDamaged: boolean): void => this.#unreadable(entry, isDamaged)
-    this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted })
+    this.#persistence = new Persistence({ ...shared, clock: host.clock, isLazy, persisted, syncTimes: parts.syncTimes })
     this.#outbox = new Outbox({ ...shared, peerOf: (node) => this.#peerOf(node), unreadable })
     this.#snapshots = new Snapshots({ ...shared, clock: host.clock, tables, roster })
     const reachesAll = (): boolean =>
@@ -127,7 +126,8 @@ export class RaftNode {
       roster,
       reachesAll,
       peers: this.#peers,
-      isFit: () => this.isFit,
+      fitness: parts.fitness,
+      timing: parts.timing,
     })
     this.#inbox = new Inbox({
       ...shared,
@@ -148,18 +148,11 @@ export class RaftNode {
     return this.#log.state.isInDoubt
   }
 
-  get isFit(): boolean {
-    return (
-      !this.isLeaving &&
-      this.#parts.follower.refusal === undefined &&
-      this.#persistence.stalledMs < STALLED_MS
-    )
-  }
-
   get report(): NodeReport {
     const { follower, store } = this.#parts
     const { last, state } = this.#log
     const isServing = this.#proposals !== undefined && !this.#hasEnded
+    const { weight } = this.#elections
     return {
       groupId: state.groupId,
       node: state.node,
@@ -169,7 +162,9 @@ export class RaftNode {
       isLeader: this.leadership !== undefined,
       isServing,
       isAccepting: isServing && store.refusal === undefined,
-      isFit: this.isFit && this.#elections.mayStand,
+      isFit: weight === 0,
+      weight,
+      lacksData: this.#parts.fitness.lacksData,
       isFull: follower.refusal !== undefined,
       hasSomeSpace: store.hasSomeSpace,
       needsSpace: store.needsSpace,
@@ -192,6 +187,7 @@ export class RaftNode {
       this.leadership?.tick()
       this.#parts.store.refuseForGroup(this.leadership?.refusal, this.leadership?.hasSomeSpace)
       this.#snapshots.tick()
+      this.#persistence.tick()
       if (this.#proposals || this.#snapshots.isDue) this.#schedule()
     })
   }
@@ -404,6 +400,7 @@ export class RaftNode {
         log,
         logger: host.log,
         address,
+        timing: this.#parts.timing,
         roster: () => this.roster,
         peers: this.#peers,
       }

@@ -3,14 +3,14 @@ import type { Engine } from './engine/engine.ts'
 import { WasmEngine } from './engine/wasm-engine.ts'
 import type { RaftLog } from './log/raft-log.ts'
 import { learnersOf, type Roster, votersOf } from './log/roster.ts'
-import { ELECTION_TICKS, HEARTBEAT_TICKS } from './timing.ts'
+import { HEARTBEAT_TICKS, type Timing } from './timing.ts'
 
 /** Together, they limit what is under way to one member. */
 const IN_FLIGHT_MAX = 32
 const MESSAGE_BYTES_MAX = 512 * 1024
 
 /** @param roster the members after the last applied entry */
-export function startEngine(host: Host, log: RaftLog, roster: Roster): Engine {
+export function startEngine(host: Host, log: RaftLog, roster: Roster, timing: Timing): Engine {
   const { applied, snapshot, state } = log
   const entries = log.entriesAfter(snapshot.index)
   // a leader proposes a change only after the one before it is committed. A member that had forgotten two
@@ -21,7 +21,7 @@ export function startEngine(host: Host, log: RaftLog, roster: Roster): Engine {
     random: host.random,
     log: host.log,
     heartbeatTicks: HEARTBEAT_TICKS,
-    electionTicks: ELECTION_TICKS,
+    electionTicks: timing.electionTicks,
     inFlightMax: IN_FLIGHT_MAX,
     messageBytesMax: MESSAGE_BYTES_MAX,
     stored: {

@@ -172,6 +172,11 @@ export const settings = {
     ['DISK', 'PAGE_CACHE'],
     'where a majority must have a message before its send is confirmed. With PAGE_CACHE, a power loss of a majority can lose confirmed messages',
   ),
+  raftElectionTimeoutMs: integer(
+    800,
+    { min: 500, max: 30_000, unit: 'ms' },
+    'shortest silence of the Raft leader after which a member begins an election. The other timeouts between members grow with it',
+  ),
   raftLingerMs: integer(
     31_000,
     { min: 0, max: 600_000, unit: 'ms' },

@@ -1,3 +1,4 @@
+import { GroupClock } from '../../base/group-clock.ts'
 import { LazyAlerts } from '../../alerts/lazy-alerts.ts'
 import type { Authority } from '../../auth/authority.ts'
 import { isDiskFull, messageOf } from '../../base/errors.ts'
@@ -359,6 +360,7 @@ export class System {
     const namesrvAddrs = this.namesrvAddrs()
     return {
       ...{ host, turn, processId, budget, config, namesrvAddrs },
+      groupClock: new GroupClock(host.clock),
       setup: brokerSetupOf({ host, config, processId, startId, namesrvAddrs, alerting: this.#alerts }),
       ports,
       signer: auth.signer,

@@ -132,12 +132,19 @@ export class AppendPipeline {
     this.#answeredEnd = this.confirmedEnd
   }
 
+  /** A copy has stored nothing with its own time, so that time may also go back. */
+  clockSet(): void {
+    if (this.isCopy) this.#time.open(this.confirmedMs)
+  }
+
   /**
    * Store time at which the next start continues. If the store time is ahead of the wall clock, the
    * current time is used, so that delays do not start again.
    */
   get resumeMs(): number {
-    return this.#time.aheadMs > 0 ? this.#time.nowMs() : this.confirmedMs
+    // this reading can notice a step, which changes `aheadMs`
+    const nowMs = this.#time.nowMs()
+    return this.#time.aheadMs > 0 ? nowMs : this.confirmedMs
   }
 
   /** Messages that were appended and not answered yet. */

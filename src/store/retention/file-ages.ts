@@ -34,7 +34,9 @@ export class FileAges {
   doubtedMs = 0
   readonly #bootId: string | undefined
   /** By start offset; `writtenMs` is monotonic time. */
-  #known = new Map<number, { readonly modifiedMs: number; readonly writtenMs: number }>()
+  #known = new Map<number, { readonly modifiedMs: number; writtenMs: number }>()
+  /** After a reboot: the files then, the time since their last write by the wall clock, and the part of it that is wrong. */
+  #reboot: { readonly files: { writtenMs: number }[]; readonly offMs: number; wrongMs: number } | undefined
 
   /** @param bootId see `Host.bootId` */
   constructor(bootId?: string, note?: AgesNote) {
@@ -78,10 +80,22 @@ export class FileAges {
       agesMs.unshift(monoMs - file.writtenMs)
     }
     this.#known = known
-    if (!isMeasured) this.doubtedMs = silences.doubtedMs ?? 0
+    if (!isMeasured) {
+      this.doubtedMs = silences.doubtedMs ?? 0
+      this.#reboot = { files: [...known.values()], offMs: agesMs.at(-1) ?? 0, wrongMs: 0 }
+    }
     const sinceBootMs = Math.round(monoMs)
     this.#updateNote({ bootId: this.#bootId, sinceBootMs, aheadMs: Math.round(aheadMs), forwardMs })
     return agesMs
+  }
+
+  /** Other replicas can show that the clock was ahead after a reboot. That much time has not passed. */
+  startedAhead(aheadMs: number): void {
+    const reboot = this.#reboot
+    if (!reboot) return
+    const wrongMs = Math.min(Math.max(aheadMs, 0), reboot.offMs)
+    for (const file of reboot.files) file.writtenMs += wrongMs - reboot.wrongMs
+    reboot.wrongMs = wrongMs
   }
 
   /** A container may count from its own start. Its time is then shorter than that of the note. */

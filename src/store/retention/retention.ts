@@ -38,6 +38,7 @@ export class Retention {
   readonly #index: IndexService | undefined
   readonly #settings: StoreSettings
   readonly #neededFrom: () => number
+  readonly #startedAheadMs: () => number
   readonly #waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
   readonly #forcibleEnd: () => number
   readonly #beforeDeletion: (minOffset: number) => void
@@ -57,6 +58,8 @@ export class Retention {
     settings: StoreSettings
     /** Offset of the log from which on its files must be kept. */
     neededFrom: () => number
+    /** See `GroupClock`. */
+    startedAheadMs: () => number
     /** See `MessageStore.waitingFrom`. */
     waitingFrom: (minOffset: number, isForced: boolean) => Promise<number>
     /** See `CopyRule.forcibleEnd`. */
@@ -73,6 +76,7 @@ export class Retention {
     this.#queues = parts.queues
     this.#index = parts.index
     this.#settings = parts.settings
+    this.#startedAheadMs = parts.startedAheadMs
     this.#neededFrom = parts.neededFrom
     this.#waitingFrom = parts.waitingFrom
     this.#forcibleEnd = parts.forcibleEnd
@@ -217,6 +221,7 @@ export class Retention {
     }
     const files = starts.map((start) => ({ start, modifiedMs: this.#log.files.modifiedMs(start) }))
     const time = { monoMs: clock.monoMs() + (clock.sleptMs?.() ?? 0), nowMs: clock.nowMs() }
+    this.#ages.startedAhead(this.#startedAheadMs())
     return this.#ages.agesOf(files, time, reservedMsOf(retention) * BELIEVED_PART)
   }
 

@@ -5,19 +5,20 @@ import type { Engine } from '../engine/engine.ts'
 import type { Peer } from '../links/peer.ts'
 import type { RaftLog } from '../log/raft-log.ts'
 import { encodeRoster, type Roster, votersOf } from '../log/roster.ts'
-import { ticksOf } from '../timing.ts'
+import type { Timing } from '../timing.ts'
 import { nextChange, type Present, type RosterChange, removal } from './membership.ts'
 
 /** A member has caught up if it has the entries that the leader had this long ago. */
-const CAUGHT_UP_TICKS = ticksOf(250)
+const CAUGHT_UP_MS = 250
 
 /** A snapshot is sent again if its receiver does not copy its messages for this long. */
-const SNAPSHOT_TICKS_MAX = ticksOf(2000)
+const SNAPSHOT_MS_MAX = 2000
 
 interface Parts {
   readonly engine: Engine
   readonly log: RaftLog
   readonly logger: Logger
+  readonly timing: Timing
   /** `host:port` of this member for the others. */
   readonly address: string
   readonly roster: () => Roster
@@ -40,7 +41,7 @@ export class Leadership {
   tick(): void {
     const { address, log, peers, roster } = this.#parts
     this.#lasts.push(log.last.index)
-    if (this.#lasts.length > CAUGHT_UP_TICKS) this.#lasts.shift()
+    if (this.#lasts.length > this.#parts.timing.ticks(CAUGHT_UP_MS)) this.#lasts.shift()
     for (const peer of peers()) this.#watchSnapshot(peer)
     const present: Present[] = [
       { name: log.state.name, address, report: { node: log.state.node, last: log.last } },
@@ -68,8 +69,13 @@ export class Leadership {
     return (engine.progressOf(node)?.matched ?? 0) >= (this.#lasts[0] ?? log.last.index)
   }
 
-  /** The other voters that could take over at once, the most complete first. */
+  /** The other voters that are fit, and could take over at once. The most complete is first. */
   get successors(): Peer[] {
+    return this.successorsBelow(0)
+  }
+
+  /** Like `successors`, with the unfit ones whose weight is less than this. See `Fitness`. */
+  successorsBelow(weight: number): Peer[] {
     const voters = votersOf(this.#parts.roster())
     const matchedOf = ({ report }: Peer): number =>
       this.#parts.engine.progressOf(report?.node ?? 0)?.matched ?? 0
@@ -77,7 +83,7 @@ export class Leadership {
       .peers()
       .filter(
         ({ isHeard, report }) =>
-          isHeard && report?.isFit && voters.includes(report.node) && this.hasCaughtUp(report.node),
+          isHeard && report && (report.isFit || report.weight < weight) && voters.includes(report.node) && this.hasCaughtUp(report.node),
       )
       .sort((one, other) => matchedOf(other) - matchedOf(one))
   }
@@ -148,11 +154,12 @@ export class Leadership {
 
   #watchSnapshot({ report }: Peer): void {
     if (!report) return
-    const { engine } = this.#parts
+    const { engine, timing } = this.#parts
+    const ticksMax = timing.ticks(SNAPSHOT_MS_MAX)
     const isUnused = engine.progressOf(report.node)?.awaitsSnapshot === true && !report.isCopying
     const ticks = isUnused ? (this.#snapshotTicks.get(report.node) ?? 0) + 1 : 0
-    this.#snapshotTicks.set(report.node, ticks % SNAPSHOT_TICKS_MAX)
-    if (ticks === SNAPSHOT_TICKS_MAX) engine.snapshotFailed(report.node)
+    this.#snapshotTicks.set(report.node, ticks % ticksMax)
+    if (ticks === ticksMax) engine.snapshotFailed(report.node)
   }
 }
 

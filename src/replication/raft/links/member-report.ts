@@ -1,8 +1,10 @@
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
+import { BARRED } from '../fitness.ts'
 import { NO_POSITION } from '../log/entry.ts'
 import { NO_ROSTER, type Roster, readRoster } from '../log/roster.ts'
+import { type ReportedClock, readClock } from './reported-clock.ts'
 import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
 
 /**
@@ -11,8 +13,17 @@ import { portsJson, type ReportedPorts, readPorts } from './reported-ports.ts'
  */
 const STANDINGS = ['new', 'running', 'paused', 'damaged'] as const
 
+/** The clock and the disk of a member. Releases before 0.4.0 report neither. */
+export interface MemberHealthReport {
+  readonly clock?: ReportedClock | undefined
+  /** See `SyncTimes.typicalMs`. */
+  readonly syncMs?: number | undefined
+  /** Whether its syncs are persistently slower than those of the others. */
+  readonly isSlow?: boolean
+}
+
 /** What each member reports to the others, a few times per second and after each change of its role. */
-export interface MemberReport {
+export interface MemberReport extends MemberHealthReport {
   readonly standing: (typeof STANDINGS)[number]
   /** `host:port` for clients. */
   readonly address: string
@@ -48,8 +59,11 @@ export interface MemberReport {
   readonly isServing: boolean
   /** Whether it is the leader, and accepts messages. */
   readonly isAccepting: boolean
-  /** Whether it would be a good leader: it is not stopping, and its disk works. */
+  /** Whether it would be a good leader: its weight is 0. */
   readonly isFit: boolean
+  /** See `Fitness` for both. */
+  readonly weight: number
+  readonly lacksData: boolean
   /** Whether its store accepts no messages. */
   readonly isFull: boolean
   /** See `MessageStore.hasSomeSpace`. */
@@ -65,6 +79,7 @@ export type NodeReport = typeof NO_NODE
 
 export const NO_NODE: Omit<
   MemberReport,
+  | keyof MemberHealthReport
   | 'standing'
   | 'address'
   | 'ports'
@@ -89,6 +104,8 @@ export const NO_NODE: Omit<
   isServing: false,
   isAccepting: false,
   isFit: false,
+  weight: BARRED,
+  lacksData: false,
   isFull: false,
   hasSomeSpace: false,
   needsSpace: false,
@@ -127,6 +144,11 @@ export function decodeReport(content: Buffer): MemberReport {
     isServing: fields.flag('isServing'),
     isAccepting: fields.flag('isAccepting'),
     isFit: fields.flag('isFit'),
+    weight: fields.integer('weight', fields.flag('isFit') ? 0 : BARRED),
+    lacksData: fields.flag('lacksData', false),
+    clock: readClock(fields),
+    syncMs: fields.has('syncMs') ? fields.number('syncMs') : undefined,
+    isSlow: fields.flag('isSlow', false),
     isFull: fields.flag('isFull'),
     hasSomeSpace: fields.flag('hasSomeSpace', false),
     needsSpace: fields.flag('needsSpace'),

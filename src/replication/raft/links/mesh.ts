@@ -5,7 +5,7 @@ import { endpointOf } from '../../../base/written/address.ts'
 import { unsupportedBy } from '../../../protocol/model/group-features.ts'
 import type { BufferPool } from '../../../transport/buffer-pool.ts'
 import { Newcomers } from '../../master/newcomers.ts'
-import { ticksOf } from '../timing.ts'
+import { type Timing, ticksOf } from '../timing.ts'
 import { FrameKind, FrameLink } from './frame-link.ts'
 import { Handshake, type HandshakeParts, type Identity } from './handshake.ts'
 import { decodeReport, encodeReport, type MemberReport } from './member-report.ts'
@@ -43,6 +43,7 @@ interface Parts extends HandshakeParts {
   readonly host: Host
   readonly turn: Turn
   readonly pool: BufferPool
+  readonly timing: Timing
   readonly events: MeshEvents
 }
 
@@ -132,7 +133,7 @@ export class Mesh {
   }
 
   #peer(name: string, address: string): Peer {
-    const peer = this.peers.get(name) ?? new Peer(name, address)
+    const peer = this.peers.get(name) ?? new Peer(name, address, this.#parts.timing)
     this.peers.set(name, peer)
     return peer
   }
@@ -167,15 +168,16 @@ export class Mesh {
   }
 
   async #call(address: string, client: ClientEnds | undefined, outcomes: Outcomes): Promise<void> {
+    const timeoutMs = this.#parts.timing.ms(CONNECT_MS_MAX)
     let connection: Connection
     try {
-      connection = await this.#parts.host.net.connect(endpointOf(address), CONNECT_MS_MAX)
+      connection = await this.#parts.host.net.connect(endpointOf(address), timeoutMs)
     } catch (error) {
       outcomes.failed(error)
       return
     }
     if (this.#isClosed) connection.destroy()
-    else this.#beginHandshake(connection, outcomes, CONNECT_MS_MAX).call(client)
+    else this.#beginHandshake(connection, outcomes, timeoutMs).call(client)
   }
 
   /** @param callMsMax time for the handshake if this member calls */

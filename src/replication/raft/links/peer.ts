@@ -1,16 +1,16 @@
 import { MqError } from '../../../base/errors.ts'
 import { lowestOf } from '../../../base/lists.ts'
 import type { Release } from '../../../base/release.ts'
-import { ticksOf } from '../timing.ts'
+import { Timing } from '../timing.ts'
 import { FrameKind, type FrameLink } from './frame-link.ts'
 import type { Identity } from './handshake.ts'
 import type { MemberReport } from './member-report.ts'
 
 /** A connection without a report for this long is closed. */
-const SILENT_TICKS_MAX = ticksOf(3000)
+const SILENT_MS_MAX = 3000
 
 /** A member that is silent for this long is probably suspended, or cut off. */
-const SUSPECT_TICKS = ticksOf(700)
+const SUSPECT_MS = 700
 
 /** Frames are dropped while a connection has this many unsent bytes. */
 const UNSENT_BYTES_MAX = 128 * 1024 * 1024
@@ -39,8 +39,10 @@ export class Peer {
   /** The connections, oldest first, and for how many ticks each has been silent. */
   readonly #links = new Map<FrameLink, number>()
   #first: FrameLink | undefined
+  readonly #timing: Timing
 
-  constructor(name: string, address: string) {
+  constructor(name: string, address: string, timing: Timing = new Timing()) {
+    this.#timing = timing
     this.name = name
     this.address = address
   }
@@ -51,7 +53,7 @@ export class Peer {
 
   /** Whether it has sent something lately. */
   get isHeard(): boolean {
-    return lowestOf(this.#links.values()) < SUSPECT_TICKS
+    return lowestOf(this.#links.values()) < this.#timing.ticks(SUSPECT_MS)
   }
 
   /** Bytes for it that the kernel has not accepted. */
@@ -108,9 +110,9 @@ export class Peer {
     for (const [link, silentTicks] of this.#links) {
       this.#links.set(link, link.isHeard ? 0 : silentTicks + 1)
       link.isHeard = false
-      if (silentTicks < SILENT_TICKS_MAX) continue
+      if (silentTicks < this.#timing.ticks(SILENT_MS_MAX)) continue
       this.hasFallenSilent = !this.isHeard
-      link.destroy(new MqError('timeout', 'it has been silent for 3 s'))
+      link.destroy(new MqError('timeout', `it has been silent for ${this.#timing.ms(SILENT_MS_MAX) / 1000} s`))
     }
   }
 

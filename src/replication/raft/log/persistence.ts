@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '../../../base/host.ts'
 import type { MessageStore } from '../../../store/message-store.ts'
 import type { RaftLog } from './raft-log.ts'
+import type { SyncTimes } from './sync-times.ts'
 
 /** Unsynced bytes from which on a member that confirms from the page cache syncs at once. */
 const FLUSH_BYTES = 32 * 1024 * 1024
@@ -10,6 +11,7 @@ interface Parts {
   readonly log: RaftLog
   readonly store: MessageStore
   readonly isLazy: boolean
+  readonly syncTimes: SyncTimes
   /** Called when the readies up to this one count as persisted. */
   readonly persisted: (number: number) => void
   readonly failed: (error: unknown) => void
@@ -23,7 +25,6 @@ export class Persistence {
   readonly #parts: Parts
   #wanted = 0
   #syncing: Promise<void> | undefined
-  #syncingSinceMs = 0
   #timer: Timer | undefined
   #isStopped = false
 
@@ -31,9 +32,9 @@ export class Persistence {
     this.#parts = parts
   }
 
-  /** How long the sync under way has taken so far. */
-  get stalledMs(): number {
-    return this.#syncing ? this.#parts.clock.monoMs() - this.#syncingSinceMs : 0
+  /** See `SyncTimes.isProbeDue`. */
+  tick(): void {
+    if (!this.#syncing && !this.#isStopped && this.#parts.syncTimes.isProbeDue) this.#sync()
   }
 
   /**
@@ -67,19 +68,23 @@ export class Persistence {
   }
 
   #sync(): void {
-    const { clock, failed, log } = this.#parts
+    const { failed, log, syncTimes } = this.#parts
     const number = this.#wanted
     this.#timer?.cancel()
     this.#timer = undefined
-    this.#syncingSinceMs = clock.monoMs()
+    syncTimes.began()
     this.#syncing = log
       .sync()
       .then(() => this.#synced(number))
-      .catch(failed)
+      .catch((error) => {
+        syncTimes.ended()
+        failed(error)
+      })
   }
 
   #synced(number: number): void {
-    const { log, persisted } = this.#parts
+    const { log, persisted, syncTimes } = this.#parts
+    syncTimes.ended()
     this.#syncing = undefined
     if (this.#isStopped) return
     if (this.#isLazy) {

@@ -1,0 +1,56 @@
+import { messageOf } from '../../base/errors.ts'
+import { differenceText, type GroupClock, readingOf } from '../../base/group-clock.ts'
+import type { Logger, Timer } from '../../base/host.ts'
+import { JsonFields } from '../../protocol/json/json-fields.ts'
+
+const INTERVAL_MS = 10_000
+
+/** Keeps the time of the master at a slave, so that a promotion is no step of the clock (decision 0040). */
+export class MasterTime {
+  readonly #clock: GroupClock
+  readonly #log: Logger
+  #timer: Timer | undefined
+  #isWrong = false
+  #isStopped = false
+
+  constructor(clock: GroupClock, log: Logger) {
+    this.#clock = clock
+    this.#log = log
+  }
+
+  /** @param ask requests the master's status, and passes it to `take` */
+  start(ask: () => Promise<unknown> | undefined): void {
+    this.#timer = this.#clock.after(INTERVAL_MS, () => {
+      this.start(ask)
+      ask()?.catch((error) => this.#log.debug({ error: messageOf(error) }, 'the master does not respond'))
+    })
+  }
+
+  /** A master has nobody to confirm a step of its clock. */
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#clock.isShared = false
+  }
+
+  /**
+   * @param status the master's `ReplicationStatus`. Before 0.4.0, it has no time
+   * @param fromMs monotonic time of the request
+   * @throws MqError badBody
+   */
+  take(status: Buffer, fromMs: number): void {
+    const clock = this.#clock
+    const timeMs = JsonFields.ofBody(status, 'replication status').optionalInteger('timeMs')
+    if (timeMs === undefined || this.#isStopped) return
+    clock.follow(readingOf(timeMs, { fromMs, toMs: clock.monoMs() }))
+    clock.isShared = true
+    clock.settle()
+    const { aheadMs } = clock
+    if (aheadMs !== 0 && !this.#isWrong)
+      this.#log.warn(
+        { aheadMs },
+        `the clock of this slave is ${differenceText(aheadMs)} its master; using the master's time. Synchronise both clocks (NTP)`,
+      )
+    this.#isWrong = aheadMs !== 0
+  }
+}

@@ -1,0 +1,116 @@
+import { CLOCK_TOLERANCE_MS, type ClockReading, type GroupClock, readingOf } from '../../base/group-clock.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
+import type { ReportedClock } from '../../replication/raft/links/reported-clock.ts'
+
+/** A reading with a larger error does not replace a better one: its report has waited somewhere. */
+const ERROR_MS_MAX = 250
+
+interface Readings {
+  readonly machine: ClockReading
+  readonly group: ClockReading
+  readonly isSettled: boolean
+}
+
+/** Compares the clocks of the members, and keeps the time of the group at this one (decision 0040). */
+export class MemberClocks {
+  readonly #clock: GroupClock
+  readonly #name: string
+  /** By member: its monotonic time minus that of this process, at the arrival of its last report. */
+  readonly #monoOffsetsMs = new Map<string, number>()
+  readonly #readings = new Map<string, Readings>()
+
+  constructor(clock: GroupClock, name: string) {
+    this.#clock = clock
+    this.#name = name
+    clock.isShared = true
+    clock.startedAheadMs = Number.POSITIVE_INFINITY
+  }
+
+  get report(): ReportedClock {
+    const clock = this.#clock
+    const monoMs = clock.monoMs()
+    return {
+      machineMs: Math.round(clock.machine.nowMs()),
+      aheadMs: clock.aheadMs,
+      isSettled: clock.isSettled,
+      monoMs: Math.floor(monoMs),
+      echoes: [...this.#monoOffsetsMs].map(([name, byMs]) => ({ name, monoMs: Math.floor(monoMs + byMs) })),
+    }
+  }
+
+  /**
+   * @param reported undefined if the connection is lost
+   * @returns whether the member has not got an echo yet
+   */
+  take(name: string, reported: ReportedClock | undefined): boolean {
+    if (!reported) {
+      this.#monoOffsetsMs.delete(name)
+      this.#readings.delete(name)
+      return false
+    }
+    const { aheadMs, echoes, isSettled, machineMs, monoMs } = reported
+    const isFirst = !this.#monoOffsetsMs.has(name)
+    const toMs = this.#clock.monoMs()
+    this.#monoOffsetsMs.set(name, monoMs - toMs)
+    const fromMs = echoes.find((echo) => echo.name === this.#name)?.monoMs
+    // an echo from the future is for the previous process
+    if (fromMs === undefined || fromMs > toMs) return isFirst
+    const machine = readingOf(machineMs, { fromMs, toMs })
+    const known = this.#readings.get(name)?.machine
+    if (!known || machine.errorMs <= Math.max(known.errorMs, ERROR_MS_MAX))
+      this.#readings.set(name, { machine, group: readingOf(machineMs - aheadMs, { fromMs, toMs }), isSettled })
+    return isFirst
+  }
+
+  /** Called after a report of the leader. One of an earlier release has no time, so the present one stays. */
+  follow(leader: string): void {
+    const readings = this.#readings.get(leader)
+    if (readings) this.#clock.follow(readings.group)
+    if (readings || !this.#monoOffsetsMs.has(leader)) this.#clock.settle()
+  }
+
+  /** Called while this member leads. The time of the group steps only to a clock that a majority confirms. */
+  lead(memberCount: number): void {
+    this.#clock.settle()
+    const own = this.#own
+    if (this.#clock.aheadMs !== 0 && this.#isConfirmed(own, memberCount)) this.#clock.follow(own)
+  }
+
+  /** Chooses a time before any leader is known. In doubt it is the earliest, with which nothing expires early. */
+  guess(memberCount: number): void {
+    if (this.#clock.isSettled) return
+    const machines = this.#machines
+    this.#clock.follow(
+      [...this.#readings.values()].find(({ isSettled }) => isSettled)?.group ??
+        machines.find((each) => this.#isConfirmed(each, memberCount)) ??
+        machines.reduce((one, other) => (other.offsetMs < one.offsetMs ? other : one)),
+    )
+  }
+
+  /** How far this machine's clock is ahead of the majority, or without one, of the group's time. 0 if they agree. */
+  wrongByMs(memberCount: number): number {
+    const own = this.#own
+    if (this.#isConfirmed(own, memberCount)) return 0
+    const confirmed = this.#machines.find((each) => this.#isConfirmed(each, memberCount))
+    if (!confirmed) return this.#clock.aheadMs
+    return agree(own, confirmed) ? 0 : Math.round(own.offsetMs - confirmed.offsetMs)
+  }
+
+  get #own(): ClockReading {
+    return { offsetMs: this.#clock.machine.nowMs() - this.#clock.monoMs(), errorMs: 0 }
+  }
+
+  get #machines(): ClockReading[] {
+    return [this.#own, ...[...this.#readings.values()].map(({ machine }) => machine)]
+  }
+
+  #isConfirmed(reading: ClockReading, memberCount: number): boolean {
+    const machines = this.#machines
+    const majority = majorityOf(Math.max(memberCount, machines.length))
+    return machines.filter((each) => agree(each, reading)).length >= majority
+  }
+}
+
+function agree(one: ClockReading, other: ClockReading): boolean {
+  return Math.abs(one.offsetMs - other.offsetMs) <= CLOCK_TOLERANCE_MS + one.errorMs + other.errorMs
+}

@@ -1,0 +1,114 @@
+import { differenceText } from '../../base/group-clock.ts'
+import { waitUntil } from '../../base/wait-until.ts'
+import type { Handicap } from '../../replication/raft/fitness.ts'
+import type { MemberHealthReport } from '../../replication/raft/links/member-report.ts'
+import type { Peer } from '../../replication/raft/links/peer.ts'
+import type { Roster } from '../../replication/raft/log/roster.ts'
+import { SyncTimes } from '../../replication/raft/log/sync-times.ts'
+import { type Timing, ticksOf } from '../../replication/raft/timing.ts'
+import type { ProcessParts } from '../process-parts.ts'
+import { MemberClocks } from './member-clocks.ts'
+import { SlowDisk } from './slow-disk.ts'
+
+/** If all clocks are set at once, the leader sees its own step first. It waits for the reports of the others. */
+const STEP_TICKS = ticksOf(1000)
+
+/** Clients read their routes every 30 s. */
+const REST_MS_MAX = 35_000
+
+const SLOW_DISK: Handicap = {
+  kind: 'slowDisk',
+  text: 'its syncs are much slower than those of the other members. Check its disk, and whether it is short of CPU',
+}
+
+interface Parts extends Pick<ProcessParts, 'config' | 'groupClock' | 'host' | 'ports'> {
+  readonly timing: Timing
+  readonly peers: ReadonlyMap<string, Peer>
+  readonly roster: () => Roster | undefined
+}
+
+/** Compares the disk and the clock of this machine with those of the other members. It outlasts the brokers. */
+export class MemberHealth {
+  readonly syncTimes: SyncTimes
+  handicap: Handicap | undefined
+  readonly #parts: Parts
+  readonly #clocks: MemberClocks
+  readonly #disk: SlowDisk
+  #wrongByMs = 0
+  #wrongTicks = 0
+
+  constructor(parts: Parts) {
+    const { config, groupClock, host, timing } = parts
+    this.#parts = parts
+    this.syncTimes = new SyncTimes(host.tickClock ?? host.clock)
+    this.#clocks = new MemberClocks(groupClock, config.values.dLegerSelfId)
+    this.#disk = new SlowDisk(timing)
+  }
+
+  get report(): MemberHealthReport {
+    return { clock: this.#clocks.report, syncMs: this.syncTimes.typicalMs, isSlow: this.#disk.isSlow }
+  }
+
+  tick(): void {
+    const { peers, ports } = this.#parts
+    const othersMs = [...peers.values()].flatMap(({ lastReport }) => lastReport?.syncMs ?? [])
+    this.#disk.tick(this.syncTimes.typicalMs ?? 0, othersMs)
+    if (ports.leader === 'self') this.#clocks.lead(this.#clockCount)
+    this.#wrongTicks = this.#wrongByMs === 0 ? 0 : this.#wrongTicks + 1
+    this.#judge()
+  }
+
+  /**
+   * Called when a report has arrived, or a connection is lost.
+   * @returns whether the peer needs a report at once, so that it has compared the clocks before any vote
+   */
+  peerChanged(peer: Peer, isLeader: boolean): boolean {
+    const isNew = this.#clocks.take(peer.name, peer.report?.clock)
+    if (this.#parts.ports.leader === 'self') return isNew
+    if (isLeader) this.#clocks.follow(peer.name)
+    else this.#clocks.guess(this.#clockCount)
+    this.#judge()
+    return isNew
+  }
+
+  /**
+   * Closing and opening a store blocks the event loop for many syncs. So a former leader with a slow disk first
+   * passes requests on until its clients have a new route, unless the group needs it.
+   */
+  rest(isStopping: () => boolean): Promise<void> {
+    const { host, peers, ports } = this.#parts
+    const heard = [...peers.values()].filter(({ isHeard }) => isHeard)
+    const isNeeded = (): boolean =>
+      !ports.leader && (!ports.waitsForLeader || heard.some(({ isLinked }) => !isLinked))
+    return waitUntil(host.clock, () => ports.relayedCount === 0 || isNeeded() || isStopping(), REST_MS_MAX)
+  }
+
+  /** The number of members, without those of earlier releases, which report no clock. */
+  get #clockCount(): number {
+    const { peers, roster } = this.#parts
+    const seats = roster()?.seats
+    let count = 1
+    for (const { lastReport, name } of peers.values())
+      if ((!lastReport || lastReport.clock) && (seats?.some((seat) => seat.name === name) ?? true)) count++
+    return count
+  }
+
+  #judge(): void {
+    const { host, ports } = this.#parts
+    const before = this.handicap?.kind
+    this.#wrongByMs = this.#clocks.wrongByMs(this.#clockCount)
+    const isWrong = this.#wrongByMs !== 0 && (ports.leader !== 'self' || this.#wrongTicks >= STEP_TICKS)
+    if (this.#disk.isSlow) this.handicap = SLOW_DISK
+    else this.handicap = isWrong ? wrongClock(this.#wrongByMs) : undefined
+    if (this.handicap?.kind === before) return
+    if (this.handicap) host.log.warn({}, `this member has a problem: ${this.handicap.text}`)
+    else host.log.info({}, 'the disk and the clock of this member are in order again')
+  }
+}
+
+function wrongClock(aheadMs: number): Handicap {
+  return {
+    kind: 'wrongClock',
+    text: `its clock is ${differenceText(aheadMs)} the group. Synchronise the clocks of all members (NTP)`,
+  }
+}

@@ -1,0 +1,35 @@
+import { lowestOf } from '../../base/lists.ts'
+import { SLOW_SYNC_MS } from '../../replication/raft/log/sync-times.ts'
+import type { Timing } from '../../replication/raft/timing.ts'
+
+/** A member is slow if its syncs take this many times as long as those of another one. */
+const FACTOR = 4
+
+/** The limit if no other member reports its syncs. It is the whole timeout of a client. */
+const ALONE_MS = 3000
+
+/** How long syncs must be slow before the member counts as slow, and fast before it no longer does. */
+const SLOW_FOR_MS = 3000
+const FAST_FOR_MS = 10_000
+
+/** Decides whether the disk of this member is persistently slower than those of the others. */
+export class SlowDisk {
+  isSlow = false
+  readonly #timing: Timing
+  /** Ticks in a row that contradict `isSlow`. A pause of the process has none. */
+  #ticks = 0
+
+  constructor(timing: Timing) {
+    this.#timing = timing
+  }
+
+  /** Gets the durations of syncs. */
+  tick(ownMs: number, othersMs: readonly number[]): void {
+    const limitMs = othersMs.length > 0 ? Math.max(FACTOR * lowestOf(othersMs), SLOW_SYNC_MS) : ALONE_MS
+    const isSlowNow = ownMs >= limitMs
+    this.#ticks = isSlowNow === this.isSlow ? 0 : this.#ticks + 1
+    if (this.#ticks < this.#timing.ticks(this.isSlow ? FAST_FOR_MS : SLOW_FOR_MS)) return
+    this.isSlow = isSlowNow
+    this.#ticks = 0
+  }
+}
