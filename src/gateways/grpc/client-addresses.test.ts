@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { addressesFor, portsFor } from './client-addresses.ts'
+import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
 
 const at = (host: string): { host: string; port: number } => ({ host, port: 8081 })
 const GROUP = { addresses: [at('10.0.0.1'), at('10.0.0.2'), at('10.0.0.3')], running: at('10.0.0.2') }
@@ -40,5 +40,26 @@ describe('portsFor', () => {
     assert.deepEqual([hostOf('localhost', 'n0'), hostOf('lb', 'n0')], ['n0', 'lb'])
     for (const accessPoint of ['127.0.0.1', 'ipv4:127.0.0.1', undefined])
       assert.equal(hostOf('localhost', accessPoint), 'localhost')
+  })
+})
+
+describe('the connection for lookups', () => {
+  const all = GROUP.addresses
+
+  it('is not that for messages, in any order of the endpoints', () => {
+    const routes = ['a', 'b', 'c'].map((clientId) => apartFrom(all.toReversed(), all, clientId))
+    assert.deepEqual(routes.map(({ length }) => length), [2, 2, 2])
+    assert.equal(new Set(routes.map((route) => JSON.stringify(route))).size, 3)
+    assert.equal(canLookElsewhere(all, routes, 'JAVA'), true)
+    assert.equal(apartFrom([at('mq.test')], all, 'a'), all)
+    assert.equal(canLookElsewhere([at('mq.test')], [all], 'GOLANG'), true)
+  })
+
+  it('stays open if messages use it too, or the client has no other address', () => {
+    const two = all.slice(1)
+    assert.equal(apartFrom(two, two, 'a'), two)
+    assert.equal(canLookElsewhere(two, [two], 'JAVA'), false)
+    assert.equal(canLookElsewhere([at('10.0.0.1')], [all], 'JAVA'), false)
+    assert.equal(canLookElsewhere(all, [two], 'RUST'), false)
   })
 })

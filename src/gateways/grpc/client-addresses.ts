@@ -1,3 +1,4 @@
+import { isIP } from '../../base/host/ip-version.ts'
 import type { Endpoint } from '../../base/host.ts'
 import { isLoopback } from '../../base/written/address.ts'
 import type { GrpcCaller } from './grpc-caller.ts'
@@ -36,4 +37,33 @@ export function addressesFor(
   // Producers keep their first route, so they need all members
   const head = own ?? first
   return [{ ...head, host: `ipv4:${head.host}` }, ...addresses.filter((each) => each !== head)]
+}
+
+/**
+ * Clients keep one connection per list of addresses. If a route had the list with which the client is configured, a
+ * member that hangs would also hold up the next route. Two members are enough to survive one failure.
+ */
+export function apartFrom(
+  accessPoint: readonly Endpoint[],
+  addresses: readonly Endpoint[],
+  clientId: string,
+): readonly Endpoint[] {
+  if (addresses.length < 3 || !isSameList(addresses, accessPoint)) return addresses
+  const omitted = Buffer.from(clientId).reduce((sum, byte) => sum + byte, 0) % addresses.length
+  return addresses.filter((_, index) => index !== omitted)
+}
+
+/** Whether a client has a connection for its lookups alone, and can open the next one to another member. */
+export function canLookElsewhere(
+  accessPoint: readonly Endpoint[],
+  routed: readonly (readonly Endpoint[])[],
+  language: string,
+): boolean {
+  const hasChoice = accessPoint.length > 1 || accessPoint.some(({ host }) => isIP(host) === 0 && !isLoopback(host))
+  return hasChoice && !WITHOUT_FAILOVER.has(language) && !routed.some((each) => isSameList(each, accessPoint))
+}
+
+function isSameList(one: readonly Endpoint[], other: readonly Endpoint[]): boolean {
+  const isListed = ({ host, port }: Endpoint): boolean => other.some((each) => each.host === host && each.port === port)
+  return one.length === other.length && one.every(isListed)
 }

@@ -17,7 +17,7 @@ describe('groupPortsOf', () => {
   it('lists the members by name, also one that has ended, but none that has fallen silent or has no seat', () => {
     const ended = memberOf('n2', '10.0.0.3:8081', { isHeard: false })
     assert.deepEqual(hostsOf([ended, memberOf('n0', '10.0.0.1:8081')]), ['10.0.0.1', '10.0.0.2', '10.0.0.3'])
-    for (const state of [{ hasFallenSilent: true }, { isInRoster: false }])
+    for (const state of [{ hasFallenSilent: true }, { isSlow: true }, { isInRoster: false }])
       assert.deepEqual(hostsOf([ended, memberOf('n0', '10.0.0.1:8081', state)]), ['10.0.0.2', '10.0.0.3'])
   })
 

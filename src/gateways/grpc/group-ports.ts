@@ -6,7 +6,7 @@ import type { Advertised } from '../../cluster/process-parts.ts'
 import type { GrpcPorts } from '../../protocol/peer/grpc-route.ts'
 import type { PortState } from '../contract/service.ts'
 
-type Member = Pick<ClusterNode, 'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'name' | 'ports'>
+type Member = Pick<ClusterNode, 'hasFallenSilent' | 'isInRoster' | 'isHeard' | 'isSelf' | 'isSlow' | 'name' | 'ports'>
 
 /** A member with the address of its gRPC port. */
 interface Listed {
@@ -54,11 +54,11 @@ export function listedDirectOf(
 
 /**
  * The gRPC ports of a group, as its leader sees them. Clients open new connections when the list changes. So a
- * member whose process has ended stays in it, and one that has fallen silent does not: clients would wait for it.
+ * member whose process has ended stays in it, and one that is silent or slow does not: clients would wait for it.
  */
 export function groupPortsOf(nodes: readonly Member[]): GrpcPorts | undefined {
   const others = nodes.filter(
-    ({ hasFallenSilent, isInRoster, isSelf }) => !isSelf && isInRoster && !hasFallenSilent,
+    ({ hasFallenSilent, isInRoster, isSelf, isSlow }) => !isSelf && isInRoster && !hasFallenSilent && !isSlow,
   )
   const members = [...nodes.filter(({ isSelf }) => isSelf), ...others]
   const portsBy = (field: AddressField): GrpcPorts | undefined =>

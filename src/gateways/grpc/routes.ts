@@ -2,8 +2,7 @@ import type { Endpoint } from '../../base/host.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { isIpV6 } from '../../protocol/bytes/host-address.ts'
 import { isReadable, isWritable } from '../../protocol/model/permission.ts'
-import type { Call } from './call.ts'
-import { addressesFor, portsFor } from './client-addresses.ts'
+import { addressesFor, apartFrom, canLookElsewhere, portsFor } from './client-addresses.ts'
 import type { Draft } from './codec/codec.ts'
 import {
   AddressScheme,
@@ -23,12 +22,16 @@ import type { BrokerRoute, GrpcCluster } from './grpc-parts.ts'
 import { groupOf, missingTopic, topicOf } from './names.ts'
 import { acceptedTypesOf } from './send/message-types.ts'
 import { OK, Refusal } from './status.ts'
+import type { StreamCall } from './stream-call.ts'
 
 /** Queue id for all queues of a broker. */
 const ANY_QUEUE = -1
 
 /** Each loop keeps a stream open, and a connection has a limited number of them. */
 const FIFO_LOOPS_MAX = 64
+
+/** The lookups of one round follow each other within this time. */
+const LOOKUPS_MS = 200
 
 /** QueryRoute and QueryAssignment. */
 export class Routes {
@@ -50,8 +53,9 @@ export class Routes {
     throw missingTopic(topic)
   }
 
-  async queryRoute(request: QueryRouteRequest, call: Call): Promise<void> {
-    const messageQueues = (await this.require(topicOf(request.topic))).flatMap((route) => {
+  async queryRoute(request: QueryRouteRequest, call: StreamCall): Promise<void> {
+    const routes = await this.require(topicOf(request.topic))
+    const messageQueues = routes.flatMap((route) => {
       const shared = {
         topic: request.topic,
         broker: brokerOf(route, call.caller, request.endpoints),
@@ -61,13 +65,14 @@ export class Routes {
       return Array.from({ length }, (_, id) => ({ ...shared, id, permission: permissionOf(route, id) }))
     })
     call.respond(QueryRouteResponse, { status: OK, messageQueues })
+    this.#release(call, routes, request.endpoints)
   }
 
   /**
    * A push consumer receives in one loop for each assignment, and each receive reads all queues of a broker.
    * A FIFO group gets a loop for each queue, because a loop consumes one message at a time.
    */
-  async queryAssignment(request: QueryAssignmentRequest, call: Call): Promise<void> {
+  async queryAssignment(request: QueryAssignmentRequest, call: StreamCall): Promise<void> {
     const [topic, group] = [topicOf(request.topic), groupOf(request.group)]
     const readable = (await this.require(topic)).filter(
       (route) => isReadable(route.perm) && route.readQueueNums > 0,
@@ -90,6 +95,17 @@ export class Routes {
       return ids.map((id) => ({ messageQueue: { ...shared, id } }))
     })
     call.respond(QueryAssignmentResponse, { status: OK, assignments })
+    this.#release(call, readable, request.endpoints)
+  }
+
+  /**
+   * Clients keep a silent connection for many minutes, but give up an attempt to connect within seconds. So each round
+   * of lookups gets a new connection, and a client whose member hangs gets a route without it (decision 0040).
+   */
+  #release({ caller, connection }: StreamCall, routes: readonly BrokerRoute[], accessPoint: Endpoints | undefined): void {
+    if (!this.#broker.settings.isRaftMember) return
+    const routed = routes.map((route) => routedOf(route, caller, accessPoint))
+    if (canLookElsewhere(accessPoint?.addresses ?? [], routed, caller.language)) connection.finishIfUnused(LOOKUPS_MS)
   }
 }
 
@@ -98,8 +114,12 @@ function brokerOf(
   caller: GrpcCaller,
   accessPoint: Endpoints | undefined,
 ): Draft<MessageQueue['broker']> {
-  const ports = portsFor(route, accessPoint?.addresses[0]?.host)
-  return { name: route.brokerName, endpoints: endpointsOf(addressesFor(ports, caller)) }
+  return { name: route.brokerName, endpoints: endpointsOf(routedOf(route, caller, accessPoint)) }
+}
+
+function routedOf(route: BrokerRoute, caller: GrpcCaller, accessPoint: Endpoints | undefined): readonly Endpoint[] {
+  const given = accessPoint?.addresses ?? []
+  return apartFrom(given, addressesFor(portsFor(route, given[0]?.host), caller), caller.clientId)
 }
 
 function endpointsOf(addresses: readonly Endpoint[]): Draft<Endpoints> {

@@ -5,7 +5,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import { MqError, messageOf } from '../../base/errors.ts'
-import type { Logger } from '../../base/host.ts'
+import type { Logger, Timer } from '../../base/host.ts'
 import type { ResponseRoom } from '../../base/peer.ts'
 import { InputMemory } from '../memory-account.ts'
 import { PeerConnection } from '../peer-connection.ts'
@@ -97,6 +97,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   /** Whether the session gets no more input, and is destroyed at the end of the turn. */
   #isSessionOver = false
   #onClosed: (() => void)[] = []
+  #unusedTimer: Timer | undefined
 
   constructor(link: PeerLink) {
     super(link)
@@ -219,6 +220,15 @@ export abstract class Http2Connection extends PeerConnection implements Response
     return closed
   }
 
+  /** Calls `finish` if no stream is open after a time. Each call replaces the one before. */
+  finishIfUnused(afterMs: number): void {
+    this.#unusedTimer?.cancel()
+    if (this.isClosed) return
+    this.#unusedTimer = this.#link.clock.after(afterMs, () => {
+      if (this.#streams.size === 0) void this.finish()
+    })
+  }
+
   protected override get restBytes(): number {
     return this.#held.bytes + (this.#isLargeAdmitted ? (this.#large[0]?.bytes ?? 0) : 0)
   }
@@ -260,6 +270,7 @@ export abstract class Http2Connection extends PeerConnection implements Response
   }
 
   protected override closed(): void {
+    this.#unusedTimer?.cancel()
     this.#ready.length = 0
     this.#socket?.destroy()
     for (const callback of this.#onClosed) callback()
