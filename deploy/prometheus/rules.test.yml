@@ -291,6 +291,30 @@ tests:
           - exp_labels: { severity: critical, node_id: 'n', member: n0 }
             exp_annotations: { summary: 'The member n0 of n reaches no majority.' }
 
+  - name: a slow disk
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_raft_slow{node_id="n", member="n0"}', values: '0x3 1x3' }
+    alert_rule_test:
+      - { alertname: TernMQRaftSlowDisk, eval_time: 3m, exp_alerts: [] }
+      - alertname: TernMQRaftSlowDisk
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, node_id: 'n', member: n0 }
+            exp_annotations: { summary: 'The member n0 of n has a slow disk.' }
+
+  - name: a wrong clock
+    interval: 1m
+    input_series:
+      - { series: 'ternmq_clock_ahead_seconds{node_id="n"}', values: '0x3 -60x3' }
+    alert_rule_test:
+      - { alertname: TernMQWrongClock, eval_time: 3m, exp_alerts: [] }
+      - alertname: TernMQWrongClock
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, node_id: 'n' }
+            exp_annotations: { summary: 'A replica of n has a clock that differs from its group.' }
+
   - name: one election is no alert
     interval: 1m
     input_series:

@@ -137,6 +137,18 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'The member {{ $labels.member }} of {{ $labels.node_id }} reaches no majority.'
+      - alert: TernMQRaftSlowDisk
+        expr: ternmq_raft_slow == 1 or ternmq_raft_sync_seconds >= 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The member {{ $labels.member }} of {{ $labels.node_id }} has a slow disk.'
+      - alert: TernMQWrongClock
+        expr: ternmq_clock_ahead_seconds != 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A replica of {{ $labels.node_id }} has a clock that differs from its group.'
       - alert: TernMQRaftFrequentElections
         expr: max by (cluster, node_id) (changes(ternmq_raft_term[10m])) > 4
         labels: { severity: warning }

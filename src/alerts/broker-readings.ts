@@ -1,6 +1,6 @@
 import { hasLeader, withoutLeader } from '../admin/cluster/raft-leader.ts'
 import { hostOf } from '../admin/replication/slave-entries.ts'
-import { copyProblems, downProblems, replicationOf, storeProblems } from '../admin/reports/broker-problems.ts'
+import { copyProblems, downProblems, machineProblems, replicationOf, storeProblems } from '../admin/reports/broker-problems.ts'
 import type { BrokerSummary } from '../admin/reports/broker-summaries.ts'
 import type { Problem } from '../admin/reports/problem.ts'
 import type { Alert, AlertKind } from '../protocol/body/alerts.ts'
@@ -31,6 +31,10 @@ export function ownReadings(self: BrokerSummary, diskLimit: number, open: readon
       state: refusal ? findingOf(refusal) : 'fine',
     },
     { kind: 'disk', subject: subjectFor('disk'), state: diskState(disk, diskLimit) },
+    ...(['slowDisk', 'wrongClock'] as const).map((kind): Reading => {
+      const problem = machineProblems(self).find((each) => each.kind === kind)
+      return { kind, subject: subjectFor(kind), state: problem ? findingOf(problem) : 'fine' }
+    }),
   ]
 }
 

@@ -229,6 +229,12 @@ export const brokerMetrics: readonly Metric<Scrape>[] = [
       return one(oldestMs === undefined ? 0 : store.time.ageMs(oldestMs), LOCAL_DISK)
     },
   ),
+  gauge(
+    'ternmq_clock_ahead_seconds',
+    'How far the clock of this machine is ahead of the time of its replicas; 0 if they agree',
+    [],
+    ({ broker }) => one(broker.store.groupClock.aheadMs / 1000),
+  ),
   ofEvents('rocketmq_commit_messages_total', 'Transactions committed', 'committed'),
   ofEvents('rocketmq_rollback_messages_total', 'Transactions rolled back', 'rolledBack'),
   gauge('rocketmq_half_messages', 'Open transactions', [], ({ broker: { transactions } }) =>

@@ -32,6 +32,14 @@ export const raftMetrics: readonly Metric<Source>[] = [
     ),
     kind: 'counter',
   },
+  ofGroup(
+    'ternmq_raft_sync_seconds',
+    'Duration of a sync of this member: the median of the last three, or the one under way',
+    (raft) => (selfOf(raft)?.syncMs ?? 0) / 1000,
+  ),
+  ofGroup('ternmq_raft_slow', '1 if the syncs of this member are persistently slower than those of the others', (raft) =>
+    Number(selfOf(raft)?.isSlow === true),
+  ),
   ofOthers('ternmq_raft_peer_up', '1 if another member is connected to the leader', (peer) =>
     Number(isMemberUp(peer)),
   ),
@@ -47,6 +55,10 @@ export const raftMetrics: readonly Metric<Source>[] = [
     (peer) => (isMemberUp(peer) ? peer.lagMs / 1000 : undefined),
   ),
 ]
+
+function selfOf({ members, name }: RaftStatus): MemberStatus | undefined {
+  return members.find((member) => member.name === name)
+}
 
 function isLeader({ leader, name }: RaftStatus): boolean {
   return leader === name

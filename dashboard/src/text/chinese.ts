@@ -4,6 +4,8 @@ export const chinese = {
   'A consumer needs Sub for its topics and for its group.': '消费者需要对其主题和消费组都有 Sub 权限。',
   'A group can use only as many consumers as its topic has queues. This moves the unread messages to a topic with more queues. Stop the consumers first.':
     '消费组能同时使用的消费者数量不超过主题的队列数。此操作把未消费的消息转移到队列更多的主题。请先停止消费者。',
+  'A replica of {broker} ({address}) has a slow disk.': '{broker} 的副本（{address}）磁盘过慢。',
+  'A replica of {broker} ({address}) has a wrong clock.': '{broker} 的副本（{address}）时钟不准。',
   'A replica of {broker} ({address}) is {bytes} behind.': '{broker} 的副本（{address}）落后 {bytes}。',
   'A reset has moved the group past it, or the group began after it.':
     '重置位点时跳过了此消息，或消费组从它之后才开始消费。',

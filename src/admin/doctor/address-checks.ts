@@ -1,3 +1,4 @@
+import { ClientError } from '../../client/client-error.ts'
 import { messageOf } from '../../base/errors.ts'
 import { endpointOf, isLoopback, isWildcard } from '../../base/written/address.ts'
 import { toolConnections } from '../../client/cluster/tool-connections.ts'
@@ -65,10 +66,19 @@ export function reportNoBroker(
 const OWN_HOST =
   'set brokerIP1 of this broker to its own name or address in the network of the brokers, and restart it'
 
+export const IF_SLOW =
+  'it accepts connections, so it is slow, hangs, or opens its store again. Check its log, its disk and its CPU, and run ternmq doctor again'
+
+/** Whether the text of a failure shows that the request had a connection, and then timed out. */
+export function isUnanswered(failure: string): boolean {
+  return failure.includes('no response in time')
+}
+
 /** What to do about a broker that does not respond. */
 export function adviceForSilent(cluster: Cluster, address: string, error: unknown): string {
   const advice = certificateAdvice(messageOf(error))
   if (advice !== undefined) return advice
+  if (isUnanswered(messageOf(error)) || (error instanceof ClientError && error.code === 'busy')) return IF_SLOW
   const isDirect = directAddressOf(cluster, address) !== undefined
   return `check that the broker is running. If it is, ${isDirect ? OWN_HOST : adviceFor(cluster, address)}`
 }

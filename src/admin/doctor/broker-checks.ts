@@ -1,3 +1,4 @@
+import { differenceText } from '../../base/group-clock.ts'
 import type { Clock } from '../../base/host.ts'
 import type { BrokerAddress } from '../cluster/cluster.ts'
 import { DISK_PERCENT } from '../cluster/runtime-info.ts'
@@ -30,7 +31,14 @@ export function checkBroker(
 ): void {
   const { clock, info } = state
   const nowMs = clock.nowMs()
-  checkClock(brokerName, { brokerMs: brokerNowMs(info), nowMs }, report)
+  const clockAheadMs = Number(info.get('clockAheadMs') ?? 0)
+  if (clockAheadMs === 0) checkClock(brokerName, { brokerMs: brokerNowMs(info), nowMs }, report)
+  else
+    report(
+      `clock of ${brokerName}`,
+      `${differenceText(clockAheadMs)} the time of its group, which the broker uses instead`,
+      'synchronise the clocks of all its replicas (NTP). A master uses its own clock again after a restart',
+    )
   const aheadMs = Number(info.get('storeTimeAheadMs') ?? 0)
   if (aheadMs > 0)
     report(
@@ -135,11 +143,10 @@ function checkClock(
   if (brokerMs === undefined) return
   const aheadMs = brokerMs - nowMs
   const isWrong = Math.abs(aheadMs) > CLOCK_MS_MAX
-  const seconds = Math.round(Math.abs(aheadMs) / 1000)
   report(
     `clock of ${brokerName}`,
     isWrong
-      ? `${seconds} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this machine`
+      ? `${differenceText(aheadMs)} this machine`
       : 'in sync with this machine',
     isWrong ? 'Synchronise both clocks (NTP): delays, retention and resets by time depend on them.' : '',
   )

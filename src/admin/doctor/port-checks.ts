@@ -1,3 +1,4 @@
+import { hasSlowDisk, type RaftStatus } from '../../protocol/body/replication-status.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -17,6 +18,8 @@ export interface InformedBroker extends BrokerAddress {
 interface ProbedBroker extends InformedBroker {
   /** Whether it is a member of a Raft group without a leader. */
   readonly lacksLeader: boolean
+  /** Whether it is a member that may have held a probe unread. See `isSteady`. */
+  readonly isUnsteady: () => Promise<boolean>
 }
 
 /** The arguments of a `Report`. */
@@ -68,6 +71,14 @@ export function checkPortCoverage(
   }
 }
 
+/** Whether a member has kept its leader between two of its reports, and neither of the two has a problem. */
+export function isSteady(before: RaftStatus, after: RaftStatus | undefined): boolean {
+  if (!after || after.leader !== before.leader || after.term !== before.term) return false
+  return after.members
+    .filter(({ name }) => name === after.name || name === after.leader)
+    .every((member) => member.problem === '' && !hasSlowDisk(member))
+}
+
 async function verdictOf(
   context: VerbContext,
   broker: ProbedBroker,
@@ -84,6 +95,8 @@ async function verdictOf(
   let problem = await firstProblemAt(context, port)
   if (problem === NOT_THIS_BROKER && checks.needsLeader && broker.lacksLeader)
     return { ...unknown, todo: 'run ternmq doctor again when the group has a leader' }
+  if (problem === NOT_THIS_BROKER && (await broker.isUnsteady()))
+    return { ...unknown, todo: 'the member is slow, or its role is changing: run ternmq doctor again later' }
   if (
     problem === NOT_THIS_BROKER &&
     (await settingsOf(cluster, broker)).get('tlsServerMode') === 'enforcing'

@@ -1,3 +1,4 @@
+import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
 import { parseJavaProperties } from '../../protocol/bytes/java-properties.ts'
@@ -108,6 +109,7 @@ function isSilent(problem: string): boolean {
 }
 
 function todoFor({ masterHaAddress, problem }: GroupMember, masterAdvice: string | undefined): string {
+  if (isSilent(problem) && isUnanswered(problem)) return IF_SLOW
   if (isSilent(problem))
     return 'check that it is running, and that its advertisedAddress or brokerIP1 is an address that this machine can reach'
   if (masterAdvice !== undefined) return masterAdvice

@@ -1,4 +1,4 @@
-import { isInRoster, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import { hasSlowDisk, isInRoster, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { counted } from '../output/rows.ts'
@@ -20,13 +20,22 @@ export function raftFindings(group: RaftGroup): RaftFinding[] {
   const elections: RaftFinding = {
     what: `elections of ${brokerName}`,
     finding: `the leader has changed ${recentElectionCount} times in the last ten minutes`,
-    todo: 'unless you have caused that, look for restarts, pauses, slow or full disks and lost connections in the logs of the members',
+    todo: 'unless you have caused that, look for restarts, pauses, slow or full disks and lost connections in the logs of the members. If their machines are short of CPU, raise raftElectionTimeoutMs',
   }
   return [
     leaderFinding(group),
-    ...members.filter(({ name }) => name !== leader).map((member) => memberFinding(group, member)),
+    ...members.filter(({ name, problem }) => name !== leader || problem !== '').map((member) => memberFinding(group, member)),
+    ...members.filter((member) => member.problem === '' && hasSlowDisk(member)).map((member) => diskFinding(group, member)),
     ...(recentElectionCount > ELECTIONS_MAX ? [elections] : []),
   ]
+}
+
+function diskFinding({ brokerName }: RaftGroup, { name, syncMs = 0 }: MemberStatus): RaftFinding {
+  return {
+    what: `syncs of member ${name} of ${brokerName}`,
+    finding: `a sync takes ${Math.round(syncMs)} ms`,
+    todo: 'check its disk, and whether it is short of CPU',
+  }
 }
 
 function leaderFinding(group: RaftGroup): RaftFinding {

@@ -1,3 +1,5 @@
+import { hasSlowDisk } from '../../protocol/body/replication-status.ts'
+import { differenceText } from '../../base/group-clock.ts'
 import { PERMISSION_INFO } from '../../protocol/body/cluster-info.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
 import { SystemTopic } from '../../protocol/model/names.ts'
@@ -28,6 +30,7 @@ export async function brokerProblems(survey: Survey, brokers: readonly BrokerSum
     ...brokers.flatMap((broker) => downProblems(broker, led.has(broker.group))),
     ...brokers.filter(({ group }) => led.has(group)).flatMap(copyProblems),
     ...brokers.flatMap((broker) => storeProblems(broker, DISK_PERCENT.warn)),
+    ...brokers.flatMap(machineProblems),
     ...brokers.flatMap(permissionProblems),
   ]
 }
@@ -82,6 +85,24 @@ export function storeProblems(summary: BrokerSummary, warnPercent: number): Prob
     const severity = percent >= DISK_PERCENT.critical ? 'critical' : 'warning'
     const finding = `${nameOf(summary)} uses ${percent} % of its disk.`
     problems.push({ severity, kind: 'disk', ...about, count: percent, finding })
+  }
+  return problems
+}
+
+/** A slow disk and a wrong clock, which only a comparison with other replicas shows. */
+export function machineProblems(summary: BrokerSummary): Problem[] {
+  const { address, group, info } = summary
+  const about = { severity: 'warning', broker: group.brokerName, address, command: ternmq('doctor') } as const
+  const member = group.raft?.members.find(({ name }) => name === summary.member)
+  const aheadMs = Number(info?.get('clockAheadMs') ?? 0)
+  const problems: Problem[] = []
+  if (member && hasSlowDisk(member)) {
+    const finding = `${nameOf(summary)} has a slow disk: a sync takes ${Math.round(member.syncMs ?? 0)} ms.`
+    problems.push({ ...about, kind: 'slowDisk', finding })
+  }
+  if (aheadMs !== 0) {
+    const finding = `${nameOf(summary)} has a clock that is ${differenceText(aheadMs)} its group.`
+    problems.push({ ...about, kind: 'wrongClock', finding })
   }
   return problems
 }

@@ -12,6 +12,8 @@ export const problemKinds = [
   'contradiction',
   'slowMember',
   'replicaBehind',
+  'slowDisk',
+  'wrongClock',
   'userDiffers',
   'groupDisabled',
   'deadLetters',

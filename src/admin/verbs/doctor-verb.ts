@@ -4,7 +4,7 @@ import { SAME_NAME_INFO } from '../../protocol/body/cluster-info.ts'
 import { type BrokerAddress, isForbidden, isMaster } from '../cluster/cluster.ts'
 import { expectOption, missingBrokers } from '../cluster/expected-brokers.ts'
 import { extendedInfo } from '../cluster/runtime-info.ts'
-import { adviceForSilent, checkAddress, reportNoBroker } from '../doctor/address-checks.ts'
+import { adviceForSilent, checkAddress, IF_SLOW, reportNoBroker } from '../doctor/address-checks.ts'
 import { checkBroker } from '../doctor/broker-checks.ts'
 import { checkGroups } from '../doctor/group-checks.ts'
 import { checkKafkaTransactions } from '../doctor/kafka-checks.ts'
@@ -15,7 +15,7 @@ import {
   checkRegistrations,
   reportSameName,
 } from '../doctor/name-checks.ts'
-import { checkPortCoverage, checkPorts, type InformedBroker } from '../doctor/port-checks.ts'
+import { checkPortCoverage, checkPorts, isSteady, type InformedBroker } from '../doctor/port-checks.ts'
 import { checkRefusedTopics } from '../doctor/refused-topics.ts'
 import { checkReplication } from '../doctor/replication-checks.ts'
 import { OUTSIDE_ONLY, type Report, SKIPPED } from '../doctor/report.ts'
@@ -140,11 +140,14 @@ async function checkListed(
       await reportSameName(cluster, brokerName, { holder: address, out, brokerId }, report)
     }
     checkRegistrations(name, info, report)
-    const isMember = (await reportOf(cluster, clock, broker)).status?.raft !== undefined
+    const raft = (await reportOf(cluster, clock, broker)).status?.raft
+    const isMember = raft !== undefined
     checkBroker({ ...broker, brokerName: name }, { info, clock, isMember }, report)
     informed.push({ ...broker, info })
     const lacksLeader = isMember && !all.some((each) => each.brokerName === brokerName && isMaster(each))
-    await checkPorts(context, { ...broker, info, lacksLeader }, name, report)
+    const isUnsteady = async (): Promise<boolean> =>
+      raft !== undefined && !isSteady(raft, (await reportOf(cluster, clock, broker)).status?.raft)
+    await checkPorts(context, { ...broker, info, lacksLeader, isUnsteady }, name, report)
     await checkRefusedTopics(context, { ...broker, info }, report)
     if (isMaster(broker)) await checkKafkaTransactions(cluster, broker, report)
     return true
@@ -160,7 +163,7 @@ async function checkListed(
       report(
         `broker ${name}`,
         `${address} does not respond: ${messageOf(error)}`,
-        adviceForSilent(cluster, address, error),
+        info ? IF_SLOW : adviceForSilent(cluster, address, error),
       )
     return false
   }

@@ -278,6 +278,7 @@ export class GroupView {
       lagMs,
       isInSync: this.#isLed(role, own) && isInSync && !report?.isCopying && !report?.lacksData,
       ...(report?.syncMs !== undefined && { syncMs: Math.round(report.syncMs * 100) / 100 }),
+      ...(report?.isSlow && { isSlow: true }),
       problem,
     }
   }

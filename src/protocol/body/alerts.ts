@@ -11,6 +11,8 @@ export const ALERT_KINDS = [
   'noMembers',
   'backlog',
   'replicaBehind',
+  'slowDisk',
+  'wrongClock',
   'deadLetters',
 ] as const
 

@@ -48,6 +48,11 @@ export function isMemberUp({ role }: MemberStatus): boolean {
   return role !== 'DOWN' && role !== 'FAULTY'
 }
 
+/** Whether a member is slower than the others, or so slow that sends would time out even if all were alike. */
+export function hasSlowDisk({ isSlow = false, syncMs = 0 }: MemberStatus): boolean {
+  return isSlow || syncMs >= 1000
+}
+
 /** Whether the group gives a member its entries when it runs. */
 export function isInRoster({ role }: MemberStatus): boolean {
   return role !== 'JOINING' && role !== 'REMOVED'
@@ -68,6 +73,8 @@ export interface MemberStatus extends ReplicaStatus {
   readonly term: number
   /** How long a sync of its log takes. Absent if it has not reported that. */
   readonly syncMs?: number
+  /** Present if its syncs are persistently slower than those of the others. */
+  readonly isSlow?: boolean
 }
 
 /** A Raft group, as one of its members sees it. */
@@ -181,6 +188,7 @@ function readRaft(fields: JsonFields): RaftStatus {
       role: member.word('role', MEMBER_ROLES),
       term: member.integer('term'),
       ...(member.has('syncMs') && { syncMs: member.number('syncMs') }),
+      ...(member.flag('isSlow', false) && { isSlow: true }),
     })),
   }
 }
