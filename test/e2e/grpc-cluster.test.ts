@@ -96,6 +96,15 @@ describe('5.x clients of a Raft group', () => {
     assert.deepEqual(group.leader?.texts().sort(), ['after', 'before'])
   })
 
+  it('get another list than their endpoints, and lose the connection for that lookup', async (t) => {
+    const group = await RaftGroup.start(t, 3, GRPC)
+    const client = await connect(t, addressOf(group.follower), { 'x-mq-language': 'JAVA' })
+    const endpoints = { addresses: group.members.map(addressOf) }
+    const { messageQueues } = await client.ask('QueryRoute', { topic, endpoints })
+    assert.equal(messageQueues[0]?.broker?.endpoints?.addresses.length, 2)
+    await until(() => client.isClosed)
+  })
+
   it('get the end of their long polls at a hand-over, and are asked to connect again', async (t) => {
     const group = await RaftGroup.start(t, 3, GRPC)
     await group.topic()

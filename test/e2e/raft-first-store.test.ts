@@ -72,6 +72,7 @@ describe('a store of format 1', () => {
       unpackStore(readFileSync(new URL(`${archive}.tar.gz`, folder)), dir)
       copyFolder(new RealDisk(), dir, group.member(0).disk)
       // what waits becomes due at the members that have copied it
+      RaftGroup.separateClocks(t)
       const dueMs = ledger.writtenMs + 3 * 3_600_000
       for (const member of group.members)
         member.aheadMs = (member.name === 'n0' ? ledger.writtenMs : dueMs) - Date.now()

@@ -5,6 +5,7 @@ import { testPem } from '#ternmq/base/host/test-kit/test-pem.ts'
 import type { Net } from '#ternmq/base/host.ts'
 import type { Client, ConnectOptions } from '#ternmq/client/index.ts'
 import type { RaftStatus } from '#ternmq/protocol/body/replication-status.ts'
+import { MemberClocks } from '#ternmq/cluster/raft/member-clocks.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import { until } from './eventually.ts'
 import { freePorts } from './free-ports.ts'
@@ -57,6 +58,11 @@ export class RaftGroup {
     return group
   }
 
+  /** Lets each member use its own clock, so that time can pass with a leader change. */
+  static separateClocks(t: TestContext): void {
+    t.mock.method(MemberClocks.prototype, 'take', () => false)
+  }
+
   /**
    * Starts a group whose leader is n0, and whose other members have a clock that is an hour ahead. So all
    * that waits for less becomes due with the next leader, and not before.
@@ -66,6 +72,7 @@ export class RaftGroup {
     settings: Readonly<Record<string, string>> = {},
   ): Promise<RaftGroup> {
     const group = await RaftGroup.create(t, 3, settings)
+    RaftGroup.separateClocks(t)
     for (const member of group.members.slice(1)) member.aheadMs = 3_600_000
     await group.startAll()
     assert.equal(group.leader?.name, 'n0')
