@@ -1,9 +1,10 @@
 // Measures how long a Raft group of three accepts no message after a fault of its leader: from the
 // signal to the next acknowledged send of `ternmq/client`. Also counts the elections that short
-// pauses of the leader cause. Takes about 4 minutes.
+// pauses of the leader cause. Takes about 7 minutes.
 import { parseArgs } from 'node:util'
 import { type FailoverResult, failoverReport, isFailoverResult } from './failover/failover-result.ts'
 import { LeaderFaults, type Outage, PAUSE_MS } from './failover/leader-faults.ts'
+import { withSlowSync } from './failover/slow-sync.ts'
 import { SteadySender } from './failover/steady-sender.ts'
 import { logProgress } from './measure/report.ts'
 import { runServerBench } from './peer/server-bench.ts'
@@ -15,13 +16,14 @@ import { MeasuredGroup } from './raft/measured-group.ts'
 
 const SERVERS = [GROUPS.disk, GROUPS.dledger].join(',')
 const TOPIC = 'bench_failover'
-const COUNTS = { kills: 50, suspensions: 10, pauses: 15, 'rocketmq-kills': 3 } as const
-const QUICK_COUNTS = { kills: 3, suspensions: 2, pauses: 2, 'rocketmq-kills': 1 } as const
+const COUNTS = { kills: 50, suspensions: 10, pauses: 15, 'slow-disks': 3, 'rocketmq-kills': 3 } as const
+const QUICK_COUNTS = { kills: 3, suspensions: 2, pauses: 2, 'slow-disks': 1, 'rocketmq-kills': 1 } as const
 
 const help = `npm run bench -- failover [options]
   --kills ${COUNTS.kills}             how often TernMQ's leader gets kill -9
   --suspensions ${COUNTS.suspensions}        how often it gets SIGSTOP until the next acknowledged send
   --pauses ${COUNTS.pauses}             how often it gets SIGSTOP for ${PAUSE_MS} ms
+  --slow-disks ${COUNTS['slow-disks']}          how often each of its syncs takes 1 s
   --rocketmq-kills ${COUNTS['rocketmq-kills']}      how often RocketMQ's leader gets kill -9
   --runs 1                runs, each with new servers. The report combines their faults
   --quick                 one to three faults of each kind
@@ -38,6 +40,7 @@ const { values: options } = parseArgs({
     kills: { type: 'string' },
     suspensions: { type: 'string' },
     pauses: { type: 'string' },
+    'slow-disks': { type: 'string' },
     'rocketmq-kills': { type: 'string' },
     runs: { type: 'string', default: '1' },
     quick: { type: 'boolean', default: false },
@@ -65,16 +68,17 @@ function main(): Promise<void> {
 
 async function measureOnce(run: number, plan: ServerPlan): Promise<FailoverResult> {
   const { label, about } = plan
-  const group = await MeasuredGroup.start(plan)
+  const isOurs = !isDledger(label)
+  const group = await MeasuredGroup.start(isOurs ? withSlowSync(plan) : plan)
   await group.createTopic(TOPIC, 4)
   const sender = await SteadySender.start(group.server.namesrv, TOPIC)
   try {
     const faults = await LeaderFaults.prepare(group, sender)
-    const isOurs = !isDledger(label)
     const kills = await repeat(isOurs ? 'kills' : 'rocketmq-kills', () => faults.kill())
     const suspensions = isOurs ? await repeat('suspensions', () => faults.suspend()) : []
     const pauses = isOurs ? await repeat('pauses', () => faults.pause()) : []
-    return { record: 'failover', label, about, run, kills, suspensions, pauses }
+    const slowDisks = isOurs ? await repeat('slow-disks', () => faults.slowDisk()) : []
+    return { record: 'failover', label, about, run, kills, suspensions, pauses, slowDisks }
   } finally {
     await sender.stop()
     await group.stop()

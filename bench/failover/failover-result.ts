@@ -14,13 +14,15 @@ export interface FailoverResult extends Recorded {
   readonly kills: readonly Outage[]
   readonly suspensions: readonly Outage[]
   readonly pauses: readonly Pause[]
+  /** Absent in results of earlier releases. */
+  readonly slowDisks?: readonly Outage[]
 }
 
 export function isFailoverResult(record: Recorded): record is FailoverResult {
   return record.record === 'failover'
 }
 
-const faultNames = { kills: 'kill -9', suspensions: 'SIGSTOP', pauses: `pause of ${PAUSE_MS} ms` } as const
+const faultNames = { kills: 'kill -9', suspensions: 'SIGSTOP', pauses: `pause of ${PAUSE_MS} ms`, slowDisks: 'syncs of 1 s' } as const
 
 /** Markdown report: one row per group and fault, over all runs, and TernMQ's elections during pauses. */
 export function failoverReport(machines: readonly Machine[], results: readonly FailoverResult[]): string {
@@ -28,8 +30,8 @@ export function failoverReport(machines: readonly Machine[], results: readonly F
   const elections: string[] = []
   for (const label of new Set(results.map((result) => result.label))) {
     const runs = results.filter((result) => result.label === label)
-    for (const fault of ['kills', 'suspensions', 'pauses'] as const) {
-      const outages = runs.flatMap((run): readonly Outage[] => run[fault])
+    for (const fault of ['kills', 'suspensions', 'pauses', 'slowDisks'] as const) {
+      const outages = runs.flatMap((run): readonly Outage[] => run[fault] ?? [])
       if (outages.length > 0) rows.push([label, faultNames[fault], ...outageCells(outages)])
     }
     if (!isDledger(label)) elections.push(...electionLines(label, runs))

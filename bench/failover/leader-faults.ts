@@ -1,6 +1,8 @@
+import { rmSync, writeFileSync } from 'node:fs'
 import { pause } from '../peer/interruption.ts'
 import type { ServerCommand, ServerProcesses } from '../peer/server-processes.ts'
 import type { MeasuredGroup } from '../raft/measured-group.ts'
+import { slowSyncPath } from './slow-sync.ts'
 import type { SteadySender } from './steady-sender.ts'
 
 /** What a fault of the leader has caused. */
@@ -22,6 +24,8 @@ export const PAUSE_MS = 500
 const AFTER_PAUSE_MS = 500
 /** The interval of TernMQ's heartbeats. A random part of it passes before each fault. */
 const JITTER_MS = 100
+/** It includes the time at which the former leader closes its store. */
+const SLOW_DISK_MS = 50_000
 
 /** Faults of the leader of a complete group. After each one, the group is complete again. */
 export class LeaderFaults {
@@ -72,6 +76,19 @@ export class LeaderFaults {
       return ms
     })
     return { ...outage, elections: (await this.#group.status(this.#leader)).term - term }
+  }
+
+  /** Each sync takes 1 s. The outage ends with the last send that fails or is slow. */
+  slowDisk(): Promise<Outage> {
+    return this.#outage(async (leader) => {
+      const path = slowSyncPath(this.#group.server.plan, leader.name)
+      const sinceMs = performance.now()
+      writeFileSync(path, '')
+      await pause(SLOW_DISK_MS)
+      await this.#sender.settled()
+      rmSync(path)
+      return Math.max(this.#sender.abnormalMs - sinceMs, 0)
+    })
   }
 
   async #outage(fault: (leader: ServerCommand) => Promise<number>): Promise<Outage> {

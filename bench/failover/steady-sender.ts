@@ -3,6 +3,8 @@ import { poll } from '../peer/interruption.ts'
 
 const INTERVAL_MS = 10
 const ACKNOWLEDGED_MS_MAX = 60_000
+/** A send that takes longer has probably waited for a slow sync. */
+const NORMAL_MS_MAX = 500
 
 /**
  * A producer of `ternmq/client` with default settings. It begins a send every 10 ms, whether or not
@@ -11,6 +13,8 @@ const ACKNOWLEDGED_MS_MAX = 60_000
 export class SteadySender {
   /** Reason of each send that was rejected, or ended with another status than SEND_OK. */
   readonly failures: string[] = []
+  /** When the last send has ended that failed or was slow. */
+  abnormalMs = 0
   readonly #client: Client
   readonly #timer: NodeJS.Timeout
   readonly #pending = new Set<Promise<void>>()
@@ -69,10 +73,12 @@ export class SteadySender {
   }
 
   #acknowledged(beganMs: number): void {
+    if (performance.now() - beganMs > NORMAL_MS_MAX) this.abnormalMs = performance.now()
     if (this.#awaited && beganMs >= this.#awaited.sinceMs) this.#awaited.acknowledgedMs ??= performance.now()
   }
 
   #failed(reason: unknown): void {
+    this.abnormalMs = performance.now()
     this.failures.push(String(reason))
   }
 }

@@ -87,6 +87,8 @@ export class MeasuredGroup {
     const status = await this.status(leader)
     if (status.leader !== leader.name)
       throw new Error(`the route has ${leader.name}, which is not the leader`)
+    const slow = status.members.find(({ isSlow }) => isSlow)
+    if (slow) throw new Error(`${slow.name} has a slow disk`)
     const voters = status.members.filter(({ role }) => role === 'LEADER' || role === 'FOLLOWER')
     if (voters.length < this.members.length)
       throw new Error(status.members.map(({ name, role }) => `${name} is ${role}`).join(', '))
