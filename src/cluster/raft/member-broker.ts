@@ -1,3 +1,5 @@
+import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
+import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
@@ -54,6 +56,7 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
 export class MemberBroker {
   readonly broker: Broker
   readonly cluster: Cluster
+  readonly calls: ReplicaCalls
   readonly fitness = new Fitness()
   /** Undefined while the store belongs to no group, or is damaged. */
   node: RaftNode | undefined
@@ -63,6 +66,8 @@ export class MemberBroker {
   readonly #follower: LogFollower
   readonly #tables: MemberTables
   readonly #derived: DerivedFiles
+  /** The group whose log this store has. Empty if that is unknown. */
+  #groupId = ''
   #isAbandoned = false
   /** Whether this member may have lost entries, and has seen no leader since. Then all may have lost them. */
   #isInDoubt = false
@@ -107,6 +112,7 @@ export class MemberBroker {
       bootMonoMs: parts.bootMonoMs,
     })
     this.broker = broker
+    this.calls = new ReplicaCalls(host, meshTransport(parts.peers, () => this.#groupId))
     broker.replication = parts.replication
     store.copyRule = {
       waits: true,
@@ -161,7 +167,8 @@ export class MemberBroker {
    * @throws MqError badFrame
    */
   frame(peer: Peer, kind: number, content: Buffer): void {
-    if (kind === FrameKind.FILE) this.#derived.take(content)
+    if (kind === FrameKind.CALL) this.calls.take(peer.name, content)
+    else if (kind === FrameKind.FILE) this.#derived.take(content)
     else if (kind !== FrameKind.READ_FILE) this.node?.frame(peer, kind, content)
     else if (!this.broker.role.isSlave) this.#derived.respond(peer, content)
   }
@@ -177,6 +184,7 @@ export class MemberBroker {
   /** Changes nothing from now on, and returns no result to a client. Long polls end. */
   abandon(): void {
     this.#isAbandoned = true
+    this.calls.stop()
     this.#derived.stop()
     this.#tables.stop()
     this.#follower.abandon()
@@ -210,6 +218,7 @@ export class MemberBroker {
     const { broker } = this
     setup.opened(broker)
     broker.follow()
+    this.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     if (found.kind === 'damaged') this.damage = found.reason
     if (found.kind !== 'journal') return
     const { name } = found.journaled.state
@@ -256,6 +265,7 @@ export class MemberBroker {
   #startNode(log: RaftLog): void {
     const { config, events, host, peers, syncTimes, timing, turn } = this.#parts
     const address = ownAddressOf(config.values)
+    this.#groupId = log.state.groupId
     this.#isInDoubt = log.state.isInDoubt
     this.node = new RaftNode(
       { ...this.#storage, host, turn, tables: this.#tables, address, peers, events, syncTimes, timing, fitness: this.fitness },

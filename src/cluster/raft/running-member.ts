@@ -252,6 +252,7 @@ export class RunningMember {
   #peerChanged(peer: Peer): void {
     if (peer.report) this.#damages.add(peer.report.damagedAt)
     if (this.#health.peerChanged(peer, peer === this.#view.leader)) this.#mesh.report()
+    if (!peer.report || peer.report.standing === 'paused') this.#member?.calls.disconnected(peer.name)
     this.#node?.peerChanged(peer)
     this.#route()
   }

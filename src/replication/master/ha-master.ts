@@ -1,3 +1,5 @@
+import { slaveTransport } from './slave-transport.ts'
+import { ReplicaCalls } from '../calls/replica-calls.ts'
 import { DeadlineTimer } from '../../base/deadline-timer.ts'
 import { messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener, Timer } from '../../base/host.ts'
@@ -75,6 +77,7 @@ export interface SlaveState {
 
 /** The master of a group of brokers: sends its log to the slaves, and waits for their copies. */
 export class HaMaster implements CopyRule {
+  readonly calls: ReplicaCalls
   readonly #parts: Parts
   readonly #links = new Set<SlaveLink>()
   readonly #handshakes = new Map<SlaveLink, MasterHandshake>()
@@ -91,6 +94,7 @@ export class HaMaster implements CopyRule {
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.calls = new ReplicaCalls(parts.host, slaveTransport(this.#links))
     const { copiesNeeded, slaveTimeoutMs } = parts.settings
     this.#wait = new CopyWait(copiesNeeded - 1, slaveTimeoutMs)
     if (parts.settings.isStrict) this.#held = new HeldMessages(parts.store, parts.host.log)
@@ -137,6 +141,7 @@ export class HaMaster implements CopyRule {
 
   async stop(): Promise<void> {
     this.#isStopped = true
+    this.calls.stop()
     this.#tick?.cancel()
     this.#timer.cancel()
     this.#unfollow?.()
@@ -221,7 +226,8 @@ export class HaMaster implements CopyRule {
       store,
       plainFrameBytes: settings.frameBytesMax,
       events: {
-        message: (from, content) => this.#message(from, content),
+        message: (from, content) =>
+          from.member ? this.calls.take(from.member.address, content) : this.#message(from, content),
         stranger: ({ address }) => log.debug({ address }, 'closed a connection that is not from a slave'),
         plainStart: (from, offset) => this.#plainStart(from, offset),
         acked: () => this.#settle(),
@@ -239,6 +245,7 @@ export class HaMaster implements CopyRule {
     if (!this.#links.delete(link)) return
     this.#newcomers.delete(link)
     this.#handshakes.delete(link)
+    if (link.member) this.calls.disconnected(link.member.address)
     if (link.ackedEnd >= 0 && !this.#isStopped)
       this.#parts.host.log.warn({ ...nameOf(link), ackedEnd: link.ackedEnd }, 'a slave has disconnected')
     if (![...this.#links].some(({ member }) => member)) {

@@ -17,7 +17,7 @@ const CHANGES_BYTES_MAX = 64 * 1024 * 1024
 
 /** What the master does with the messages of a slave. */
 export interface LinkEvents {
-  /** A TernMQ slave sent one of its first messages. */
+  /** A TernMQ slave sent a message of the handshake, or later one of `ReplicaCalls`. */
   message(link: SlaveLink, content: Buffer): void
   /** The other side is no slave. The connection is closed. */
   stranger(link: SlaveLink): void

@@ -1,3 +1,4 @@
+import { MASTER, ReplicaCalls, takesCalls } from '../calls/replica-calls.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Connection, Endpoint, Host, Net, Timer } from '../../base/host.ts'
 import { FIRST_LEVEL } from '../../protocol/model/group-features.ts'
@@ -75,6 +76,7 @@ export type SlaveStatus = 'connecting' | 'copying' | 'refused'
 /** Copies the log and the tables of the master. Connects again and again until it is stopped. */
 export class HaSlave implements CopyRule {
   readonly waits = false
+  readonly calls: ReplicaCalls
   status: SlaveStatus = 'connecting'
   /** Why the master has refused this slave, or why the slave refuses the master. */
   refusal: Refusal | undefined
@@ -95,11 +97,16 @@ export class HaSlave implements CopyRule {
   #missedCount = 0
   /** See `SlaveHandshake`. */
   #hasExpired = false
+  #isMasterCallable = false
   #isStopped = false
 
   constructor(parts: Parts) {
     this.#parts = parts
     const { host, store } = parts
+    this.calls = new ReplicaCalls(host, {
+      peers: () => (this.#isMasterCallable ? [MASTER] : []),
+      send: (_, message) => this.#isMasterCallable && (this.#link?.sendCall(message) ?? false),
+    })
     this.#copier = store.copyLog()
     this.#confirms = new SlicedConfirms({ clock: host.clock, store, onConfirmed: () => this.#link?.report() })
   }
@@ -110,6 +117,7 @@ export class HaSlave implements CopyRule {
 
   stop(): void {
     this.#isStopped = true
+    this.calls.stop()
     this.#timer?.cancel()
     this.#link?.destroy()
   }
@@ -284,7 +292,11 @@ export class HaSlave implements CopyRule {
       onExpired: () => {
         this.#hasExpired = true
       },
-      onWelcome: () => this.#begun(),
+      onWelcome: ({ release }) => {
+        this.#isMasterCallable = takesCalls(release)
+        this.#begun()
+      },
+      onCall: (message) => this.calls.take(MASTER, message),
       onRefused: (refusal) => this.#refuse(refusal),
     })
   }
@@ -333,6 +345,8 @@ export class HaSlave implements CopyRule {
     if (this.#link !== link) return
     const { host, onPlainMaster } = this.#parts
     this.#copier.restart()
+    this.#isMasterCallable = false
+    this.calls.disconnected(MASTER)
     onPlainMaster(undefined)
     if (this.#isStopped) return
     if (this.status === 'copying') {

@@ -117,6 +117,13 @@ export class MasterLink {
     if (end !== undefined) this.#send(end)
   }
 
+  /** Sends a message of `ReplicaCalls`. Returns false if the connection has ended. */
+  sendCall(message: Buffer): boolean {
+    if (this.#isOver || this.#isCloseHeld) return false
+    this.#parts.connection.write(Buffer.concat([encodeReport(-message.length), message]))
+    return true
+  }
+
   destroy(): void {
     this.#stop()
     this.#parts.connection.destroy()

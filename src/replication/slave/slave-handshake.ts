@@ -40,7 +40,8 @@ interface Parts {
   readonly hasExpired: boolean
   readonly onExpired: () => void
   readonly onReplicas?: (known: KnownReplicas) => void
-  readonly onWelcome: () => void
+  readonly onWelcome: (master: Member) => void
+  readonly onCall: (message: Buffer) => void
   readonly onRefused: (refusal: Refusal) => void
 }
 
@@ -116,6 +117,7 @@ export class SlaveHandshake {
     else if (kind === ControlKind.TABLE) return this.#takeTable(content)
     else if (kind === ControlKind.EXPIRED) return this.#takeExpired(content)
     else if (kind === ControlKind.FEATURES) store.features.follow(decodeFeatures(content))
+    else if (kind === ControlKind.CALL) this.#parts.onCall(content)
     else if (kind === ControlKind.REPLICAS) onReplicas?.(decodeReplicas(content))
     else
       throw new MqError(
@@ -181,7 +183,7 @@ export class SlaveHandshake {
     epochs.replace(welcome.epochs)
     tables.ownCommitsSent(this.#commits)
     this.#next = 'log'
-    onWelcome()
+    onWelcome(welcome)
   }
 }
 

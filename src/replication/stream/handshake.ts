@@ -47,6 +47,8 @@ export const ControlKind = {
   FEATURES: 7,
   /** `replicas`: the addresses of all replicas that the master knows. A slave needs them after its promotion. */
   REPLICAS: 8,
+  /** A message of `ReplicaCalls`. A slave sends one after a report of its negated size. */
+  CALL: 9,
 } as const
 
 /** A record by its offset and checksum, to compare two logs. */

@@ -6,7 +6,7 @@ const SIZE_BYTES = 4
 
 /** What a slave sends. */
 export interface SlaveEvents {
-  /** A message of a TernMQ slave. It is followed by other messages until `beginReports`. */
+  /** A message of a TernMQ slave. After `beginReports`, a report of its negated size precedes it. */
   message(content: Buffer): void
   /** The log offset that the slave has reported last. Earlier reports do not matter any more. */
   report(offset: number): void
@@ -27,6 +27,7 @@ export class SlaveReader {
   #target = Buffer.alloc(HANDSHAKE.length)
   #filled = 0
   #isRocketmq = false
+  #hasBegun = false
 
   constructor(events: SlaveEvents) {
     this.#events = events
@@ -39,6 +40,7 @@ export class SlaveReader {
 
   /** From now on, the slave sends reports. */
   beginReports(): void {
+    this.#hasBegun = true
     this.#expect('reports', REPORT_BYTES)
   }
 
@@ -50,9 +52,7 @@ export class SlaveReader {
   take(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length && this.#part !== 'nothing') {
-      // skip all reports except the last complete one
-      const whole = this.#part === 'reports' && this.#filled === 0 ? chunk.length - at : 0
-      if (whole > REPORT_BYTES) at += (Math.floor(whole / REPORT_BYTES) - 1) * REPORT_BYTES
+      if (this.#part === 'reports' && this.#filled === 0) at = lastReportAt(chunk, at)
       const copied = chunk.copy(this.#target, this.#filled, at)
       at += copied
       this.#filled += copied
@@ -65,20 +65,25 @@ export class SlaveReader {
     const content = this.#target
     if (this.#part === 'reports') {
       this.#filled = 0
-      this.#events.report(int64At(content, 0))
+      const offset = int64At(content, 0)
+      if (offset < 0 && !this.#isRocketmq) this.#expectMessage(-offset)
+      else this.#events.report(offset)
     } else if (this.#part === 'message') {
-      this.#expect('size', SIZE_BYTES)
+      if (this.#hasBegun) this.beginReports()
+      else this.#expect('size', SIZE_BYTES)
       this.#events.message(content)
-    } else if (this.#part === 'size') {
-      const bytes = int32At(content, 0)
-      if (bytes <= 0 || bytes > this.messageBytesMax) this.#refuse()
-      else this.#expect('message', bytes)
-    } else if (content.equals(HANDSHAKE)) this.#expect('size', SIZE_BYTES)
+    } else if (this.#part === 'size') this.#expectMessage(int32At(content, 0))
+    else if (content.equals(HANDSHAKE)) this.#expect('size', SIZE_BYTES)
     else if (content[0] === 0) {
       this.#isRocketmq = true
       this.beginReports()
       this.#events.report(int64At(content, 0))
     } else this.#refuse()
+  }
+
+  #expectMessage(bytes: number): void {
+    if (bytes <= 0 || bytes > this.messageBytesMax) this.#refuse()
+    else this.#expect('message', bytes)
   }
 
   #expect(part: 'size' | 'message' | 'reports', bytes: number): void {
@@ -91,6 +96,14 @@ export class SlaveReader {
     this.stop()
     this.#events.stranger()
   }
+}
+
+/** Skips reports that another complete one follows. */
+function lastReportAt(chunk: Buffer, from: number): number {
+  let at = from
+  while (at + 2 * REPORT_BYTES <= chunk.length && chunk[at] === 0 && chunk[at + REPORT_BYTES] === 0)
+    at += REPORT_BYTES
+  return at
 }
 
 /**

@@ -32,6 +32,8 @@ export const FrameKind = {
   LIST_EXPIRED: 12,
   /** The response, from `ExpiredQueues`. */
   EXPIRED: 13,
+  /** A message of `ReplicaCalls`. */
+  CALL: 14,
 } as const
 
 const HEAD_BYTES = 5
