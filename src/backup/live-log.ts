@@ -1,5 +1,8 @@
+import { MAGIC_AT } from '../protocol/message/record-draft.ts'
+import type { BlockCheck } from '../store/checksums/block-check.ts'
+import { savedChecksums } from '../store/checksums/saved-checksums.ts'
 import { errnoOf, MqError } from '../base/errors.ts'
-import type { Disk, File } from '../base/host.ts'
+import type { Disk, File, Logger } from '../base/host.ts'
 import { highestOf } from '../base/lists.ts'
 import { crc32OfAll } from '../protocol/bytes/crc32.ts'
 import { LogWalk } from '../store/commit-log/log-walk.ts'
@@ -21,6 +24,11 @@ export function whileThere<Result>(read: () => Result): Result {
   }
 }
 
+interface ChecksumPlace {
+  readonly rootDir: string
+  readonly logger: Logger
+}
+
 /**
  * The files that a log has at one moment, read without a lock while its broker may write, cut and delete
  * them. Only one is open at a time, because the disk does not get the space of an open file back: the
@@ -31,11 +39,14 @@ export class LiveLog implements LogBytes {
   /** 0 without files. */
   readonly fileBytes: number
   readonly #disk: Disk
+  readonly #store: ChecksumPlace
+  #check: BlockCheck | undefined
   readonly #paths = new Map<number, string>()
   #open: { readonly start: number; readonly file: File } | undefined
 
   /** @throws MqError storeUnreadable */
-  constructor(disk: Disk, dirs: readonly string[]) {
+  constructor(disk: Disk, dirs: readonly string[], store: ChecksumPlace) {
+    this.#store = store
     this.#disk = disk
     const list = (): string[] => dirs.flatMap((dir) => filesIn(disk, dir).map((name) => `${dir}/${name}`))
     const paths = list()
@@ -81,6 +92,24 @@ export class LiveLog implements LogBytes {
 
   /** Reads within one file. What a file lacks of its size reads as zeros. */
   readSync(target: Buffer, offset: number): number {
+    const bytes = this.readRawSync(target, offset)
+    if (bytes === 0) return 0
+    this.#check ??= savedChecksums(this, { disk: this.#disk, ...this.#store })
+    this.#check.verify(target.subarray(0, bytes), offset)
+    return bytes
+  }
+
+  isDamaged(from: number, end: number): boolean {
+    return this.#check?.isDamaged(from, end) ?? false
+  }
+
+  /** Reads the checksums again, because the broker may have cut the log since. */
+  reloadChecksums(): void {
+    this.#check = undefined
+  }
+
+  /** Like `readSync`, without the checksums. */
+  readRawSync(target: Buffer, offset: number): number {
     if (!this.has(offset)) return 0
     const start = this.startOf(offset)
     if (this.#open?.start !== start) {
@@ -100,6 +129,7 @@ export class LiveLog implements LogBytes {
       has: (at) => this.startOf(at) === start,
       startOf: (at) => this.startOf(at),
       readSync: (target, at) => this.readSync(target, at),
+      isDamaged: (from, end) => this.isDamaged(from, end),
     }
   }
 
@@ -143,12 +173,19 @@ export class LiveLog implements LogBytes {
     return this.has(from) && this.startOf(end - 1) === this.startOf(from) && this.#crcOf(from, end) === crc
   }
 
-  /** Reads a part of one file. A chunk is valid until the next one. */
+  /**
+   * Reads a part of one file. A chunk is valid until the next one. A record that only the checksums show to be damaged
+   * loses its magic, because a backup does not have them.
+   */
   *chunksOf(from: number, end: number): Generator<Buffer> {
     const buffer = Buffer.allocUnsafe(Math.min(end - from, CHUNK_BYTES))
     for (let at = from; at < end; at += buffer.length) {
       const chunk = buffer.subarray(0, Math.min(buffer.length, end - at))
       this.readSync(chunk, at)
+      for (const record of this.#check?.damagedRecords(at, end) ?? []) {
+        const magicAt = record.from + MAGIC_AT - at
+        if (magicAt >= 0 && magicAt < chunk.length) chunk[magicAt] = 0
+      }
       yield chunk
     }
   }

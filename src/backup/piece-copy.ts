@@ -90,6 +90,7 @@ export class PieceCopy {
 
   /** Damaged bytes are copied too: the records after them keep their offsets, and a restore sets them aside. */
   async #takeGap(file: NewFile, gap: Damage): Promise<void> {
+    this.#parts.log.reloadChecksums()
     const again = new LogWalk(this.#parts.log.fileAt(gap.from), gap.from, undefined, CHUNK_BYTES)
     if (again.next() || again.end > gap.from) throw new StoreMoved('the log was written again')
     this.#damage.push(gap)

@@ -263,7 +263,7 @@ export class StoreBackup {
   }
 
   async #withLog<Result>(use: (log: LiveLog) => Promise<Result>): Promise<Result> {
-    const log = new LiveLog(this.#worn, allLogDirs(this.#settings))
+    const log = new LiveLog(this.#worn, allLogDirs(this.#settings), { rootDir: this.#settings.rootDir, logger: SILENT_LOG })
     try {
       return await use(log)
     } finally {

@@ -1,3 +1,8 @@
+import { storeScrubber } from './scrub/store-scrubber.ts'
+import type { Scrubber } from './scrub/scrubber.ts'
+import { EntryAudit } from './read/entry-audit.ts'
+import { EntryChecksums } from './files/entry-checksums.ts'
+import { LogChecksums } from './checksums/log-checksums.ts'
 import { GroupClock } from '../base/group-clock.ts'
 import { MqError, messageOf } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
@@ -90,6 +95,10 @@ export class MessageStore {
   readonly settings: StoreSettings
   readonly features: FeatureLevel
   readonly log: CommitLog
+  readonly checksums: LogChecksums
+  readonly entryChecksums: EntryChecksums
+  readonly entryAudit: EntryAudit
+  readonly scrubber: Scrubber
   readonly queues: ConsumeQueueTable
   readonly index: IndexService | undefined
   readonly reader: MessageReader
@@ -181,6 +190,9 @@ export class MessageStore {
     const cache = new BlockCache(settings.cacheBytesMax)
     this.log = new CommitLog(this.#logFiles(worn), settings.tailBytesMax, host.largeBuffers?.())
     const log = this.log
+    this.checksums = new LogChecksums({ clock, disk: worn, logger, rootDir, log })
+    this.entryChecksums = new EntryChecksums({ disk: worn, logger, rootDir, files: log.files })
+    const { checksums, entryChecksums } = this
     const quickReads = new QuickReads(clock, disk, () => settings.readLimits.hotDistanceBytes)
     const holes = new LogHoles({ disk, rootDir, log: logger, files: log.files })
     this.#holes = holes
@@ -203,7 +215,7 @@ export class MessageStore {
     })
     const queues = this.queues
     this.index =
-      shape && new IndexService({ disk: worn, clock, log: logger, dir: INDEX_FOLDER.pathIn(rootDir), shape })
+      shape && new IndexService({ disk: worn, clock, log: logger, dir: INDEX_FOLDER.pathIn(rootDir), shape, checksums: entryChecksums })
     const index = this.index
     this.delayLevels = new DelayLevels(settings.delayLevels)
     this.tagsCode = new TagsCode(this.delayLevels)
@@ -233,7 +245,7 @@ export class MessageStore {
       log,
       onChange: () => this.#intake.update(),
     })
-    const parts = { host, log, queues, index, settings }
+    const parts = { host, log, queues, index, settings, checksums, entryChecksums }
     const keepConfirmed = (): void => this.copyRule?.keepConfirmed?.()
     this.#checkpointer = new CheckpointWriter({
       ...parts,
@@ -254,6 +266,8 @@ export class MessageStore {
       beforeDeletion: (minOffset) => this.logGuard.noteDeletion(minOffset),
       afterDeletion: () => checkpointer.roomMade(),
       deleted: async () => {
+        checksums.expire()
+        entryChecksums.expire()
         await this.onDeleted()
         await inventory.expire(log.minOffset, new WorkSlices(clock))
       },
@@ -264,8 +278,14 @@ export class MessageStore {
     const onMark: MarkListener = (queue, queueOffset) => this.onMark(queue, queueOffset)
     this.#redispatch = new Redispatch({ queues, tagsCode: this.tagsCode, onCopiedMark: onMark })
     const redispatch = this.#redispatch
-    this.#missing = new MissingEntries({ log, logger, redispatch })
+    this.#missing = new MissingEntries({ log, logger, redispatch, queues })
     this.#entryRepair = this.#makeEntryRepair()
+    const recordOf = this.recordOf.bind(this)
+    this.entryAudit = new EntryAudit({ logger, queues, tagsCode: this.tagsCode, recordOf })
+    this.scrubber = storeScrubber({
+      ...{ ...parts, clock, damaged, redispatch, search: this.search, lookup: this.#lookup },
+      ...{ entryAudit: this.entryAudit, entryRepair: this.#entryRepair },
+    })
     this.reader = this.#readerWith(settings.readLimits, damaged)
     this.#catchUp =
       index && new IndexCatchUp({ index, files: log.files, redispatch, confirmedEnd, clock, log: logger })
@@ -301,6 +321,7 @@ export class MessageStore {
       this.#watch.prepareStart()
       const report = yield* this.#start.recover(lostLog)
       this.damaged.settled = SETTLED_DAMAGE_FILE.in(disk, rootDir).read() ?? []
+      yield* this.checksums.open(report.scannedFrom, this.settings.committedEnd === undefined)
       this.features.open(format, this.log.end)
       this.logGuard.noteFolders()
       if (ownerSteps) yield* ownerSteps
@@ -318,6 +339,7 @@ export class MessageStore {
     this.#checkpointer.start()
     this.#retention.start()
     this.#catchUp?.start()
+    this.scrubber.start()
     this.#watch.start()
     return this.recovery
   }
@@ -502,6 +524,7 @@ export class MessageStore {
       log: this.#logReader,
       holes: this.#holes,
       entryRepair: this.#entryRepair,
+      entryAudit: this.entryAudit,
       damaged,
       limits,
       logEnd: () => this.#pipeline.confirmedEnd,
@@ -713,7 +736,7 @@ export class MessageStore {
     const { syncFlushTimeoutMs } = this.settings
     const isDrained = await this.#within(
       syncFlushTimeoutMs,
-      Promise.all([this.#pipeline.drain(), this.#retention.stopped()]),
+      Promise.all([this.#pipeline.drain(), this.#retention.stopped(), this.scrubber.stop()]),
     )
     if (!isDrained) this.#pipeline.answerUnconfirmed(this.log.writtenEnd, 'flushTimeout')
     this.#rewriter.stop()
@@ -813,6 +836,7 @@ export class MessageStore {
       get isRecovering() {
         return store.#start.isRecovering
       },
+      entryChecksums: store.entryChecksums,
       lostBetween: (from, end) => store.#holes.between(from, end),
       holds: (queue, entry, queueOffset, isNoted) => store.#lookup.holds(queue, entry, queueOffset, isNoted),
       notedEnd: ({ topic, queueId }) => store.#checkpointer.queueEnds.of(topic, queueId),
@@ -820,6 +844,10 @@ export class MessageStore {
         store.#missing.complete(queue, from, end)
         if (queue.files.hasLost(0))
           store.#checkpointer.queueEnds.saveLost(queue, store.log.minOffset, store.#host.log)
+      },
+      restoreStart: (queue, to) => {
+        const from = Math.max(store.log.minOffset, store.deletions.all.get(queue.topic) ?? 0)
+        store.#missing.restoreStart(queue, from, to)
       },
       recall: (queue, range) => store.#missing.recall(queue, range),
     }

@@ -1,3 +1,6 @@
+import { SCRUB_FILE } from './scrub/scrubber.ts'
+import { ENTRY_CHECKSUMS_FOLDER } from './files/entry-checksums.ts'
+import { CHECKSUMS_FOLDER } from './checksums/sum-table.ts'
 import { LOCK_FILE, LOCK_OWNER_FILES } from '../base/locked-disk.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { CUT_FOLDER } from './commit-log/cut-tail.ts'
@@ -23,6 +26,9 @@ export const storeFiles: readonly StoreFile[] = [
   LOG_FOLDER,
   QUEUES_FOLDER,
   INDEX_FOLDER,
+  CHECKSUMS_FOLDER,
+  ENTRY_CHECKSUMS_FOLDER,
+  SCRUB_FILE,
   JOURNAL_FOLDER,
   LOCK_FILE,
   LOCK_OWNER_FILES,

@@ -1,3 +1,4 @@
+import { savedChecksums } from './checksums/saved-checksums.ts'
 import { MqError } from '../base/errors.ts'
 import { WornDisk } from '../base/host/worn/worn-disk.ts'
 import type { Disk, Host, Logger } from '../base/host.ts'
@@ -208,7 +209,7 @@ export class StoreInspector {
    */
   #isEntryOf(entry: QueueEntry | undefined, record: RecordScan, topic: string): boolean {
     if (entry?.physicalOffset !== record.physicalOffset || entry.bytes !== record.bytes) return false
-    if (topic === SystemTopic.SCHEDULE) return true
+    if (topic === SystemTopic.SCHEDULE && delaySecondsOf(entry.tagsCode, record.storeTimestampMs) !== undefined) return true
     this.#properties.read(record.buffer, record.propertiesAt, record.propertiesEnd)
     return entry.tagsCode === tagsHashOf(this.#properties)
   }
@@ -316,6 +317,7 @@ export class StoreInspector {
       folders: commitLogDirs && new FileFolders(commitLogDirs, () => false),
     })
     files.load()
+    files.check = savedChecksums(files, { disk: this.#worn, rootDir: this.#rootDir, logger: SILENT })
     return files
   }
 

@@ -17,6 +17,13 @@ export interface RetentionSettings {
   readonly warningRatio: number
 }
 
+export interface ScrubSettings {
+  /** 0 turns the scrubber off. */
+  readonly bytesPerSecond: number
+  /** Time from the end of a pass to the next one. */
+  readonly intervalMs: number
+}
+
 /** Settings of a store. `server` creates them from its table of settings. */
 export interface StoreSettings {
   /** Folder of the whole store (storePathRootDir). */
@@ -75,6 +82,8 @@ export interface StoreSettings {
   readonly handlesMax: number
   readonly readLimits: ReadLimits
   readonly retention: RetentionSettings
+  /** Default: no scrubbing. */
+  readonly scrub?: ScrubSettings
   /** Written to the `abort` file, as RocketMQ does. */
   readonly processId: string
 }

@@ -118,7 +118,7 @@ export class DelayLevelQueue implements AppendWaiter {
   /** Log offset of the message to deliver next; undefined if there is none. */
   get firstRecordAt(): number | undefined {
     const next = Math.max(this.next, this.#queue.localStart)
-    return next < this.end ? this.#queue.entrySync(next)?.physicalOffset : undefined
+    return next < this.end ? this.#store.entryAudit.entry(this.#queue, next)?.physicalOffset : undefined
   }
 
   /** Called when messages have arrived. If a timer runs, it is for an earlier message. */
@@ -208,15 +208,18 @@ export class DelayLevelQueue implements AppendWaiter {
       this.#load(() => queues.reads.load(this.#queue, next))
       return 0
     }
+    const isVerified = queues.reads.verifyFound(this.#queue, next)
     const room = Math.min(TURN_COUNT_MAX, IN_FLIGHT_MAX - openCount)
     const count = Math.min(queues.reads.foundCount, maxOffset - next, room)
     const { nextStoreTimestampMs, time } = this.#store
     const delayMs = this.#store.delayLevels.delayMs(this.level)
     let due = 0
     while (due < count) {
+      const audited = isVerified ? undefined : this.#store.entryAudit.entry(this.#queue, next + due)
+      const dueMs = audited?.tagsCode ?? queues.reads.foundTagsCode(due)
       // compares with the time at which the turn began, because copies get this store time and must
       // not look early
-      const waitedMs = time.ageMs(queues.reads.foundTagsCode(due) - delayMs, nextStoreTimestampMs)
+      const waitedMs = time.ageMs(dueMs - delayMs, nextStoreTimestampMs)
       // The message arrived within the millisecond from which its delay counts, so one more
       // millisecond must pass. An entry that is due later than the level's delay allows was written
       // with other settings, or by RocketMQ before its clock was set back: it is due now

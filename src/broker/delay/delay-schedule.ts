@@ -202,7 +202,7 @@ export class DelaySchedule implements MetadataTable, BrokerFeature {
     const dueMs = levels.flatMap((level) => {
       const queue = this.#store.queues.existing(SystemTopic.SCHEDULE, level - 1)
       const next = Math.max(this.#offsets.get(level) ?? 0, queue?.localStart ?? 0)
-      return queue?.entrySync(next)?.tagsCode ?? []
+      return (queue && this.#store.entryAudit.entry(queue, next))?.tagsCode ?? []
     })
     return dueMs.length === 0 ? this.#store.confirmedEnd : this.#store.logOffsetByTime(lowestOf(dueMs))
   }

@@ -101,8 +101,7 @@ export class ResumedMessages implements AppendWaiter {
     const known = new Set<number>()
     const queue = this.#store.queues.existing(SystemTopic.TRANS_CHECK_MAX_TIME, 0)
     for (let offset = queue?.localStart ?? 0; queue && offset < queue.maxOffset; offset++) {
-      // read only records with the tag of markers
-      const isMark = queue.entrySync(offset)?.tagsCode === TAGS_CODE
+      const isMark = this.#store.entryAudit.entry(queue, offset)?.tagsCode === TAGS_CODE
       const record = isMark ? this.#halves.recordOf(queue, offset) : undefined
       const resumed = record && this.#markedBy(record)
       if (resumed !== undefined) known.add(resumed)

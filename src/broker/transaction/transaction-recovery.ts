@@ -123,7 +123,7 @@ export class TransactionRecovery {
   }
 
   #originAt(queueOffset: number): number | undefined {
-    const entry = this.#queue?.entrySync(queueOffset)
+    const entry = this.#queue && this.#store.entryAudit.entry(this.#queue, queueOffset)
     return entry && this.#halves.at(entry.physicalOffset)?.origin
   }
 

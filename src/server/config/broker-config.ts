@@ -141,6 +141,7 @@ export function storeSettingsOf(
     syncFlushTimeoutMs: config.syncFlushTimeout,
     appendsCrc: config.enabledAppendPropCRC,
     syncWriteBytesMax: SYNC_WRITE_BYTES_MAX,
+    scrub: { bytesPerSecond: config.scrubBytesPerSecond, intervalMs: config.scrubIntervalHours * 3_600_000 },
     acceptsHole: config.acceptHole,
     acceptsLostLog: config.acceptLostLog,
     index: config.messageIndexEnable

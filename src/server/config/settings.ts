@@ -218,6 +218,12 @@ export const settings = {
     'longest time that a send waits for the disk with SYNC_FLUSH',
   ),
   enabledAppendPropCRC: flag(false, 'store each message with a CRC over all of it, in one more property'),
+  scrubBytesPerSecond: integer(
+    8 * MIB,
+    { min: 0, max: 16 * GIB, unit: 'bytes' },
+    'data that the scrubber reads per second to find damage in the store. 0 turns it off',
+  ),
+  scrubIntervalHours: integer(24, { min: 0, max: 576, unit: 'h' }, 'pause between two passes of the scrubber'),
   acceptHole: flag(
     false,
     'start although files in the middle of the commit log are missing. Their messages are lost',

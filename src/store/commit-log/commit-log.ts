@@ -6,6 +6,17 @@ import type { FileSequence } from '../files/file-sequence.ts'
 import { type TailChunk, TailMemory } from './tail-memory.ts'
 import { type LogPart, writeAgain } from './unsaved-copy.ts'
 
+/** Written bytes that are collected for the observer. They are still in the processor's cache then. */
+const SHOWN_BYTES = 64 * 1024
+
+/** Gets each written byte of a log once, in order, before it is durable. */
+export interface WrittenBytes {
+  /** @param source has the range, and begins at log offset `sourceOffset`. Undefined for the zeros that end a file */
+  written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void
+  /** The bytes from this offset on were removed. */
+  cut(end: number): void
+}
+
 /** Bytes that go to one file in one write. */
 interface Segment {
   readonly start: number
@@ -35,6 +46,9 @@ export class CommitLog {
    * until `writeAgain`.
    */
   isSuspect = false
+  observer: WrittenBytes | undefined
+  /** Offset up to which the observer has the bytes. */
+  #shownEnd = 0
   #chunk: TailChunk | undefined
   #isWriting = false
   /** Lowest offset at which the log was cut during the datasync under way. */
@@ -54,6 +68,7 @@ export class CommitLog {
     this.end = end
     this.writtenEnd = end
     this.durableEnd = durableEnd
+    this.#shownEnd = end
   }
 
   /** Offset of the first byte that is kept. */
@@ -179,7 +194,27 @@ export class CommitLog {
       while (done < segment.bytes)
         done += file.writeSync(skip(segment.buffers, done), segment.position + done)
     }
-    this.writtenEnd = this.end
+    this.#wrote(this.end)
+  }
+
+  /** Passes the written bytes to the observer that it lacks. */
+  showWritten(): void {
+    const { observer, writtenEnd } = this
+    let at = this.#shownEnd
+    if (!observer || at >= writtenEnd) return
+    this.#shownEnd = writtenEnd
+    for (const { base, buffer, used } of this.tail.between(at, writtenEnd)) {
+      if (at < base) observer.written(undefined, 0, at, base)
+      const from = Math.max(at, base)
+      at = Math.min(base + used, writtenEnd)
+      if (from < at) observer.written(buffer, base, from, at)
+    }
+    if (at < writtenEnd) observer.written(undefined, 0, at, writtenEnd)
+  }
+
+  #wrote(end: number): void {
+    this.writtenEnd = end
+    if (end - this.#shownEnd >= SHOWN_BYTES) this.showWritten()
   }
 
   /**
@@ -195,7 +230,7 @@ export class CommitLog {
           done += await this.files.write(segment.start, skip(segment.buffers, done), segment.position + done)
         }
       }
-      this.writtenEnd = end
+      this.#wrote(end)
     } finally {
       this.#isWriting = false
     }
@@ -230,7 +265,13 @@ export class CommitLog {
     this.writtenEnd = end
     this.durableEnd = Math.min(this.durableEnd, end)
     this.#cutEnd = Math.min(this.#cutEnd, end)
-    this.rollBack()
+    this.showWritten()
+    this.#shownEnd = end
+    try {
+      this.rollBack()
+    } finally {
+      this.observer?.cut(end)
+    }
     this.files.syncNames()
     this.#checkNotSuspect()
   }
@@ -292,6 +333,8 @@ export class CommitLog {
     // call
     this.#checkNotSuspect()
     const end = Math.min(writtenEnd, this.#cutEnd)
+    // memory may drop durable bytes
+    if (end > this.#shownEnd) this.showWritten()
     if (end > this.durableEnd) this.durableEnd = end
     this.tail.saved(this.durableEnd)
     return end

@@ -1,3 +1,4 @@
+import { CHECKED_BYTES } from '../files/read-check.ts'
 import { errnoOf, MqError } from '../../base/errors.ts'
 import type { Block, BlockCache } from '../files/block-cache.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
@@ -17,7 +18,7 @@ const QUICK_BLOCKS_MAX = 16
 const RUN_BYTES_MIN = 8 * 1024
 
 /** Maximum total size of such ranges per read. */
-const RUNS_BYTES_MAX = 256 * 1024
+const RUNS_BYTES_MAX = 384 * 1024
 
 /** Maximum number of records larger than a block that are kept in memory until they are taken. */
 const LARGE_RECORDS_MAX = 8
@@ -26,7 +27,7 @@ const LARGE_RECORDS_MAX = 8
  * Reads records without copying them: from the tail's memory, or from blocks of the files. Blocks
  * are read synchronously where that is fast, otherwise asynchronously and ahead of the reader.
  * Files are never read beyond the durable end: the rest is in memory, and after a failed datasync
- * only there.
+ * only there. Cached blocks are compared with their checksums page by page, when a page is first used.
  */
 export class LogReader {
   readonly #log: CommitLog
@@ -53,7 +54,10 @@ export class LogReader {
    * may have changed since.
    */
   isFromTail = false
-  #isNearTail = false
+  /** Whether all of the last range has matched checksums of the log. */
+  isVerified = false
+  /** The block that `#near` belongs to, unless that is the tail's memory. */
+  #nearCached: Block | undefined
   /** Log offsets that `#near` covers, up to where the next block must be read ahead. */
   #nearFrom = 0
   #nearEnd = 0
@@ -91,17 +95,20 @@ export class LogReader {
    */
   locate(offset: number, bytes: number, slices: SliceList): boolean {
     if (this.#near && offset >= this.#nearFrom && offset + bytes <= this.#nearEnd) {
-      this.isFromTail = this.#isNearTail
+      const cached = this.#nearCached
+      this.isFromTail = !cached
+      this.isVerified = cached !== undefined && this.#verifyPages(cached, this.#nearFrom, offset, offset + bytes)
       slices.add(this.#near, offset - this.#nearFrom, offset - this.#nearFrom + bytes)
       return true
     }
     const chunk = this.#log.tail.find(offset)
     this.isFromTail = chunk !== undefined
+    this.isVerified = !chunk
     if (chunk) {
       // several records may continue in the next chunk
       if (offset + bytes > chunk.base + chunk.used) return false
       slices.add(chunk.buffer, offset - chunk.base, offset - chunk.base + bytes)
-      this.#setNear(chunk.buffer, chunk.base, chunk.base + chunk.used)
+      this.#setNear(chunk.buffer, chunk.base, chunk.base + chunk.used, undefined)
       return true
     }
     if (bytes > LOG_BLOCK_BYTES) return this.#takeLarge(offset, slices)
@@ -124,12 +131,18 @@ export class LogReader {
         slices.cutTo(count, endBefore, bytesBefore)
         return false
       }
+      if (!this.#verifyPages(cached, blockStart, at, partEnd)) this.isVerified = false
       slices.add(cached.buffer, at - blockStart, partEnd - blockStart)
       this.#nearBlock(cached, blockStart, end)
       at = partEnd
     }
     this.#readAhead(end)
     return true
+  }
+
+  /** Whether a record in a range that was read must not be used, although it may pass its own check. */
+  isDamaged(offset: number, bytes: number): boolean {
+    return this.#log.files.isDamaged(offset, offset + bytes)
   }
 
   /**
@@ -148,7 +161,7 @@ export class LogReader {
   }
 
   /**
-   * Reads a range synchronously, for single records on rarely used paths.
+   * Reads a range synchronously, for single records on rarely used paths. Returns zeros if it `isDamaged`.
    * @throws MqError notFound when the log does not have the whole range
    */
   readSync(offset: number, bytes: number): Buffer {
@@ -158,7 +171,7 @@ export class LogReader {
     if (offset + bytes > this.#log.durableEnd || this.#log.files.readSync(target, offset) < bytes) {
       throw new MqError('notFound', `the log has no ${bytes} bytes at offset ${offset}`)
     }
-    return target
+    return this.isDamaged(offset, bytes) ? target.fill(0) : target
   }
 
   /**
@@ -172,7 +185,8 @@ export class LogReader {
   }
 
   /**
-   * Reads exactly one range, asynchronously: for records that are scattered over the log.
+   * Reads exactly one range, asynchronously: for records that are scattered over the log. Returns zeros if it
+   * `isDamaged`.
    * @throws MqError notFound when the log does not have the whole range
    */
   async read(offset: number, bytes: number): Promise<Buffer> {
@@ -180,7 +194,7 @@ export class LogReader {
     if (offset + bytes > this.#log.durableEnd || (await this.#log.files.read(target, offset)) < bytes) {
       throw new MqError('notFound', `the log has no ${bytes} bytes at offset ${offset}`)
     }
-    return target
+    return this.isDamaged(offset, bytes) ? target.fill(0) : target
   }
 
   /**
@@ -194,14 +208,33 @@ export class LogReader {
   }
 
   /** Ends the range at the middle of the block, because the next block is requested there. */
-  #nearBlock({ buffer, bytes }: Block, start: number, end: number): void {
+  #nearBlock(block: Block, start: number, end: number): void {
+    const { buffer, bytes } = block
     const middle = start + LOG_BLOCK_BYTES / 2
-    this.#setNear(buffer, start, end <= middle ? Math.min(middle, start + bytes) : start + bytes)
+    this.#setNear(buffer, start, end <= middle ? Math.min(middle, start + bytes) : start + bytes, block)
   }
 
-  #setNear(buffer: Buffer, from: number, end: number): void {
+  /** @returns whether the pages with this range of a block are intact */
+  #verifyPages(block: Block, start: number, from: number, end: number): boolean {
+    const first = ((from - start) / CHECKED_BYTES) | 0
+    const last = ((end - 1 - start) / CHECKED_BYTES) | 0
+    // a block has 32 pages
+    const open = (-1 << first) & (-1 >>> (31 - last)) & ~block.checked
+    if (open === 0) return true
+    const at = (31 - Math.clz32(open & -open)) * CHECKED_BYTES
+    const pagesEnd = Math.min((32 - Math.clz32(open)) * CHECKED_BYTES, block.bytes)
+    if (!this.#verify(block.buffer.subarray(at, pagesEnd), start + at)) return false
+    block.checked |= open
+    return true
+  }
+
+  #verify(bytes: Buffer, offset: number): boolean {
+    return this.#log.files.check?.verify(bytes, offset) === 'intact'
+  }
+
+  #setNear(buffer: Buffer, from: number, end: number, cached: Block | undefined): void {
     this.#near = buffer
-    this.#isNearTail = this.isFromTail
+    this.#nearCached = cached
     this.#nearFrom = from
     this.#nearEnd = end
   }
@@ -218,7 +251,7 @@ export class LogReader {
     this.#quickBlocksLeft--
     try {
       const read = this.#cache.loadSync(block, this.#bytesOf(start), (target) =>
-        this.#quick.run(() => Math.min(files.readSync(target, start), durableEnd - start)),
+        this.#quick.run(() => Math.min(files.readRawSync(target, start), durableEnd - start)),
       )
       return read.bytes >= bytes ? read : undefined
     } catch {
@@ -233,33 +266,39 @@ export class LogReader {
    */
   #readRun(offset: number, bytes: number): Buffer | undefined {
     const { files, durableEnd } = this.#log
-    const end = this.#runsEnd + bytes
+    // whole pages, so that the check need not read their rest
+    const before = (offset - files.startOf(offset)) % CHECKED_BYTES
+    const from = offset - before
+    const pagesBytes = Math.ceil((before + bytes) / CHECKED_BYTES) * CHECKED_BYTES
+    const end = this.#runsEnd + Math.min(pagesBytes, durableEnd - from)
     if (end > RUNS_BYTES_MAX || offset + bytes > durableEnd) return undefined
     if (this.#cache.find(this.#blockOf(offset)) || !this.#quick.allows(this.#log.writtenEnd - offset))
       return undefined
     this.#runs ??= Buffer.allocUnsafeSlow(RUNS_BYTES_MAX)
     const run = this.#runs.subarray(this.#runsEnd, end)
     try {
-      if (this.#quick.run(() => files.readSync(run, offset)) < bytes) return undefined
+      if (this.#quick.run(() => files.readRawSync(run, from)) < run.length) return undefined
     } catch {
       // `load` meets the same error and reports it
       return undefined
     }
     this.#runsEnd = end
-    return run
+    this.isVerified = this.#verify(run, from)
+    return run.subarray(before)
   }
 
   #takeLarge(offset: number, slices: SliceList): boolean {
     const record = this.#large.get(offset)
     if (!record) return false
     this.#large.delete(offset)
+    this.isVerified = this.#verify(record, offset)
     slices.add(record, 0, record.length)
     return true
   }
 
   async #loadLarge(offset: number, bytes: number): Promise<void> {
     const record = Buffer.allocUnsafeSlow(bytes)
-    if ((await this.#log.files.read(record, offset)) < bytes) return
+    if ((await this.#log.files.readRaw(record, offset)) < bytes) return
     this.#large.set(offset, record)
     for (const oldest of this.#large.keys()) {
       if (this.#large.size <= LARGE_RECORDS_MAX) break
@@ -311,7 +350,7 @@ export class LogReader {
     const known = this.#cache.find(block)
     if (known && known.bytes >= Math.min(bytes, durableEnd - start)) return
     await this.#cache.load(block, bytes, async (target) =>
-      Math.min(await files.read(target, start), durableEnd - start),
+      Math.min(await files.readRaw(target, start), durableEnd - start),
     )
   }
 }

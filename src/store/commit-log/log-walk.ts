@@ -1,3 +1,4 @@
+import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { int32At } from '../../protocol/bytes/big-endian.ts'
 import { RecordMagic } from '../../protocol/message/record-draft.ts'
 import { type RecordKind, RecordScan } from '../../protocol/message/record-scan.ts'
@@ -55,19 +56,22 @@ export class LogWalk {
       const ahead = this.#bufferAt + this.#bytes - this.end
       if (ahead < HEAD_BYTES && this.end + ahead < this.#fileEnd) this.#fill(this.#readBytes)
       const kind = this.record.read(this.#buffer, this.end - this.#bufferAt, this.#bytes, this.end)
-      if (
-        kind === 'message' &&
-        !lacksSector(this.record, this.end - this.#files.startOf(this.end)) &&
-        !this.#isCutShort()
-      ) {
+      const reason = kind === 'message' ? this.#hiddenDamage() : this.#continueFrom(kind)
+      if (kind === 'message' && reason === undefined) {
         this.end += this.record.bytes
         this.recordCount++
         return true
       }
-      const reason = kind === 'message' ? 'zeros of a torn write' : this.#continueFrom(kind)
       if (reason !== undefined && !this.#passGap(reason)) return this.#stop(kind !== 'empty', reason)
     }
     return this.#stop(false, 'the end of the files')
+  }
+
+  /** Why a record that passes its own check is not whole. */
+  #hiddenDamage(): string | undefined {
+    const { end, record } = this
+    if (lacksSector(record, end - this.#files.startOf(end)) || this.#isCutShort()) return 'zeros of a torn write'
+    return this.#files.isDamaged?.(end, end + record.bytes) ? WRONG_CHECKSUM : undefined
   }
 
   /** Continues with the next whole record, if there is one and the rule allows it. */

@@ -6,7 +6,8 @@ import type { FileSequence } from '../files/file-sequence.ts'
 const READ_BYTES = 4 * 1024 * 1024
 
 /** Files of a log, or a copy of a part of it. */
-export type LogBytes = Pick<FileSequence, 'fileBytes' | 'has' | 'readSync' | 'startOf'>
+export type LogBytes = Pick<FileSequence, 'fileBytes' | 'has' | 'readSync' | 'startOf'> &
+  Partial<Pick<FileSequence, 'isDamaged'>>
 
 /** Size of the first step of a backward search: the previous record is usually near. */
 const STEP_BYTES = 64 * 1024
@@ -77,5 +78,6 @@ export function wholeBytesAt(files: LogBytes, start: number): number {
   if (bytes < RECORD_BYTES_MIN || start + bytes > fileEnd) return 0
   const record = Buffer.allocUnsafe(bytes)
   files.readSync(record, start)
+  if (files.isDamaged?.(start, start + bytes)) return 0
   return new RecordScan().read(record, 0, bytes, start) === 'message' ? bytes : 0
 }

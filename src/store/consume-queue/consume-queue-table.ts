@@ -145,7 +145,13 @@ export class ConsumeQueueTable {
     // a lookup below a file finds nothing either; listing reports the error
     if (this.#disk.statSync(this.folders.folderOf(topic))?.isDirectory === false)
       this.folders.queueIdsOnDisk(topic)
-    return undefined
+    return this.#hadMessages(topic, queueId) ? this.queue(this.topic(topic), queueId) : undefined
+  }
+
+  /** Whether the log has messages of a queue, even if its folder is lost. */
+  #hadMessages(topic: string, queueId: number): boolean {
+    const recordAt = this.#log.isRecovering ? -1 : (this.#log.notedEnd({ topic, queueId })?.lastRecordAt ?? -1)
+    return recordAt >= this.#log.minOffset && recordAt < this.#log.confirmedEnd
   }
 
   /**
@@ -159,7 +165,7 @@ export class ConsumeQueueTable {
       const queues = this.#topics.get(topic)
       if (queues?.queues[queueId]) return this.queue(queues, queueId)
       onDisk ??= (queues && this.#listed.get(queues)) ?? this.#list(topic, queues)
-      return onDisk.has(queueId) ? this.existing(topic, queueId) : undefined
+      return onDisk.has(queueId) || this.#hadMessages(topic, queueId) ? this.existing(topic, queueId) : undefined
     }
   }
 

@@ -1,14 +1,16 @@
+import { type EntryChecksums, groupEnd, type OpenGroup } from '../files/entry-checksums.ts'
 import { isOutOfFiles, MqError } from '../../base/errors.ts'
 import { firstIndex } from '../../base/first-index.ts'
 import { viewOf } from '../../protocol/bytes/byte-view.ts'
 import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
-import { type FileSequence, writeAll } from '../files/file-sequence.ts'
+import { type FileSequence, type HoleRule, writeAll } from '../files/file-sequence.ts'
 import type { QueueEnd } from './queue-ends.ts'
 import {
   CQ_ENTRY_BYTES,
   EXPIRED_SIZE,
   entryAt,
   FILLER_SIZE,
+  fillerEntries,
   putEntry,
   type QueueEntry,
 } from './queue-entry.ts'
@@ -29,6 +31,9 @@ const TAIL_ENTRIES_MAX = 1024
 /** Capacity from which on the older half is dropped even if the files are not durable yet. */
 const UNSYNCED_ENTRIES_MAX = 64 * 1024
 
+/** Short and missing files are filled with zeros, which readers repair from the log. */
+const ANY_HOLES: HoleRule = { has: () => true, accepts: () => true }
+
 /** The functions of the log that a queue uses. */
 export interface QueueLog {
   readonly minOffset: number
@@ -43,11 +48,12 @@ export interface QueueLog {
    * missing.
    */
   readonly isRecovering: boolean
+  readonly entryChecksums: EntryChecksums
   /** Start of the first lost file of the log between two offsets; undefined if there is none. */
   lostBetween(from: number, end: number): number | undefined
   /** See `RecordLookup.holds`. */
   holds(queue: ConsumeQueue, entry: QueueEntry, queueOffset: number, isNoted: boolean): boolean
-  /** End of the queue at the last clean stop; undefined if unknown. */
+  /** End of the queue at the last checkpoint; undefined if unknown. */
   notedEnd(queue: { readonly topic: string; readonly queueId: number }): QueueEnd | undefined
   /**
    * Dispatches the records again that begin between `from` and `end` and belong after the queue's
@@ -61,6 +67,8 @@ export interface QueueLog {
    * @throws MqError when that is too much to read
    */
   recall(queue: ConsumeQueue, range: EntryRange): void
+  /** Restores the entries before the first file, whose first record is at log offset `to`, if the log has any. */
+  restoreStart(queue: ConsumeQueue, to: number): void
 }
 
 /** A range of a queue's entries, and the part of the log with their records. */
@@ -139,6 +147,10 @@ export class ConsumeQueue implements ArrivalSource {
    * Whether the files have entries after the end of the queue, for records that are not in the log.
    */
   #isEndStale = false
+  /** Entries below this offset may stand for damaged records, and have any tags code. */
+  #doubtedEnd = 0
+  #group: OpenGroup | undefined
+  #isStartChecked = false
 
   constructor(parts: {
     topic: string
@@ -171,6 +183,16 @@ export class ConsumeQueue implements ArrivalSource {
    */
   get isDeleted(): boolean {
     return this.#isDeleted
+  }
+
+  /** Entries from this offset on are in memory, and were made from whole records. */
+  get trustedFrom(): number {
+    return Math.max(this.tail.from, this.#doubtedEnd)
+  }
+
+  /** Called before an entry is made without its whole record. */
+  doubt(queueOffset: number): void {
+    this.#doubtedEnd = Math.max(this.#doubtedEnd, queueOffset + 1)
   }
 
   get hasUnflushed(): boolean {
@@ -229,6 +251,7 @@ export class ConsumeQueue implements ArrivalSource {
   /** First offset whose message is still in the log, else `maxOffset`. Clients begin at `QueueView.start`. */
   get localStart(): number {
     this.open()
+    if (!this.#isStartChecked && !this.#log.isRecovering) this.#checkStart()
     const logMin = this.#log.minOffset
     if (this.#localStartOf !== logMin) {
       this.#localStart = this.#findMin(logMin)
@@ -298,6 +321,7 @@ export class ConsumeQueue implements ArrivalSource {
       if (!entry || entry.bytes <= 0) break
       const { physicalOffset, bytes, tagsCode } = entry
       if (!gaps.some(({ from, end }) => physicalOffset >= from && physicalOffset + bytes <= end)) break
+      this.doubt(this.maxOffset)
       this.append(this.maxOffset, physicalOffset, bytes, tagsCode)
     }
     const noted = this.#log.notedEnd(this)
@@ -382,6 +406,7 @@ export class ConsumeQueue implements ArrivalSource {
         writeAll(file, buffer.subarray(at + written, at + CQ_ENTRY_BYTES), position - start + written)
       }
       this.#flushedOffset = from + Math.max(Math.floor(written / CQ_ENTRY_BYTES), 1)
+      this.#addChecksums(from, fileEntries)
     }
     return end < durableOffset
   }
@@ -485,7 +510,25 @@ export class ConsumeQueue implements ArrivalSource {
   }
 
   #load(): void {
-    this.files.load(this.#log.isRecovering ? 0 : undefined)
+    this.files.load(this.#log.isRecovering ? 0 : undefined, ANY_HOLES)
+  }
+
+  /** Passes on the entries from this offset on, which one write has taken from memory. */
+  #addChecksums(from: number, fileEntries: number): void {
+    const first = from < this.#doubtedEnd ? groupEnd(this.#doubtedEnd - 1, fileEntries) : from
+    if (first >= this.#flushedOffset) return
+    const at = this.tail.byteOf(first)
+    const entries = this.tail.buffer.subarray(at, at + (this.#flushedOffset - first) * CQ_ENTRY_BYTES)
+    this.#group ??= { crc: 0, next: -1 }
+    this.#log.entryChecksums.extend(this.#group, { entries, first, offsetAt: 0 }, fileEntries)
+  }
+
+  /** The first file usually begins with offset 0, with fillers or with expired entries. If not, files may be lost. */
+  #checkStart(): void {
+    const first = this.files.firstOffset > 0 ? this.#entryInFile(this.#begin) : undefined
+    if (first && this.#isPossible(first) && first.physicalOffset > this.#log.minOffset)
+      this.#log.restoreStart(this, first.physicalOffset)
+    this.#isStartChecked = true
   }
 
   #setEnd(end: number): void {
@@ -599,7 +642,8 @@ export class ConsumeQueue implements ArrivalSource {
   #findMin(logMin: number): number {
     const isKept = (entry: QueueEntry | undefined): boolean =>
       entry !== undefined && entry.bytes !== FILLER_SIZE && entry.physicalOffset >= logMin
-    const min = firstIndex(this.#begin, this.maxOffset, (index) => isKept(this.#entry(index)))
+    let min = firstIndex(this.#begin, this.maxOffset, (index) => isKept(this.#entry(index)))
+    while (this.#isOutOfOrder(min - 1)) min = firstIndex(this.#begin, min - 1, (index) => isKept(this.#entry(index)))
     const before = min > this.#begin ? this.#entry(min - 1) : undefined
     if (!before || this.#isPossible(before)) return min
     // a damaged entry looks like one whose record has expired: unless later entries show that, its
@@ -608,6 +652,14 @@ export class ConsumeQueue implements ArrivalSource {
       const near = this.#entryNear(index)
       return near === undefined || isKept(near)
     })
+  }
+
+  /** Whether an entry points before its predecessor. Then it may only seem to have expired. */
+  #isOutOfOrder(index: number): boolean {
+    const entry = index > this.#begin ? this.#entry(index) : undefined
+    if (!entry || entry.bytes <= EXPIRED_SIZE || entry.bytes === FILLER_SIZE) return false
+    const before = this.#entry(index - 1)
+    return before !== undefined && this.#isPossible(before) && before.physicalOffset > entry.physicalOffset
   }
 
   #entryInFile(index: number): QueueEntry | undefined {
@@ -647,10 +699,7 @@ export class ConsumeQueue implements ArrivalSource {
     const file = this.files.create(start)
     if (!isFirst) return
     this.isNew = true
-    const filler = Buffer.alloc(position - start)
-    const view = viewOf(filler)
-    for (let at = 0; at < filler.length; at += CQ_ENTRY_BYTES) putEntry(view, at, 0, FILLER_SIZE, 0)
-    writeAll(file, filler, 0)
+    writeAll(file, fillerEntries(position - start), 0)
   }
 
   #noteUnsynced(start: number): void {
@@ -709,6 +758,7 @@ export class ConsumeQueue implements ArrivalSource {
     const lost = this.#log.lostBetween(last.physicalOffset + last.bytes, physicalOffset)
     if (lost === undefined && last.physicalOffset < this.#log.minOffset) return false
     const { bytes, tagsCode } = lost === undefined ? last : { bytes: BLANK_BYTES, tagsCode: 0 }
+    this.doubt(queueOffset - 1)
     while (this.maxOffset < queueOffset)
       this.append(this.maxOffset, lost ?? last.physicalOffset, bytes, tagsCode)
     return true

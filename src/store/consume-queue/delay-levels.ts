@@ -29,7 +29,7 @@ export class DelayLevels {
 /** The delay from which a due time was computed, in seconds. Undefined if no level can have it. */
 export function delaySecondsOf(dueMs: number, storedMs: number): number | undefined {
   const seconds = (dueMs - storedMs) / 1000
-  return Number.isSafeInteger(seconds) && seconds >= 0 ? seconds : undefined
+  return Number.isSafeInteger(dueMs) && Number.isInteger(seconds) && seconds >= 0 ? seconds : undefined
 }
 
 /**

@@ -37,7 +37,7 @@ const QUEUES_PER_STEP = 256
 const PART_BITS = 10
 
 export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
-  about: 'ends of the queues at the last clean stop, or when the disk lost a page of one',
+  about: 'ends of the queues at the last checkpoint, or when the disk lost a page of one',
   detectedBy: 'checksums',
   repairedFrom: 'log',
   backup: 'leftOut',
@@ -46,7 +46,7 @@ export const QUEUE_ENDS_FILE = new StateFile<Buffer>('ternmq/queue-ends', {
 })
 
 /**
- * Ends of all queues at the last clean stop, or when the disk lost a page of one. If the disk replaces entries with zeros, the queue
+ * Ends of all queues at the last checkpoint, or when the disk lost a page of one. If the disk replaces entries with zeros, the queue
  * seems to end earlier; this file shows that there were more, and where their records are in the
  * log. It has rows in the order of their keys, then the CRC-32 of all rows:
  *
@@ -67,7 +67,7 @@ export class QueueEnds {
   }
 
   /**
-   * Reads the ends saved by the last clean stop. If the file is missing or damaged, no ends are
+   * Reads the ends saved by the last process. If the file is missing or damaged, no ends are
    * known.
    * @param deletedTopics see `QueueInventory.deletedTopics`
    */

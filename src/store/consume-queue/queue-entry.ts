@@ -1,5 +1,5 @@
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
-import { setInt64 } from '../../protocol/bytes/byte-view.ts'
+import { setInt64, viewOf } from '../../protocol/bytes/byte-view.ts'
 
 /** Bytes of a ConsumeQueue entry: int64 CommitLog offset, int32 record size, int64 tags code. */
 export const CQ_ENTRY_BYTES = 20
@@ -35,6 +35,13 @@ export function putEntry(
   setInt64(view, at, physicalOffset)
   view.setInt32(at + 8, bytes)
   setInt64(view, at + 12, tagsCode)
+}
+
+export function fillerEntries(bytes: number): Buffer {
+  const filler = Buffer.alloc(bytes)
+  const view = viewOf(filler)
+  for (let at = 0; at < bytes; at += CQ_ENTRY_BYTES) putEntry(view, at, 0, FILLER_SIZE, 0)
+  return filler
 }
 
 /** Size in an entry that stands for an expired record. It points to offset 0, before the start of the log. */

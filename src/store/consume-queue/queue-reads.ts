@@ -1,11 +1,12 @@
+import { GROUP_ENTRIES, groupEnd, groupStart } from '../files/entry-checksums.ts'
 import { errnoOf } from '../../base/errors.ts'
-import type { BlockCache } from '../files/block-cache.ts'
+import type { Block, BlockCache } from '../files/block-cache.ts'
 import type { QuickReads } from '../files/quick-reads.ts'
 import type { ConsumeQueue, QueueLog } from './consume-queue.ts'
 import { CQ_ENTRY_BYTES, entryAt } from './queue-entry.ts'
 
 /** Entries of a queue read at once from its files. */
-const BLOCK_ENTRIES = 800
+const BLOCK_ENTRIES = 4 * GROUP_ENTRIES
 
 /** First cache key of queue blocks. Smaller keys belong to blocks of the log. */
 const QUEUE_KEY_BASE = 2 ** 32
@@ -22,6 +23,7 @@ export class QueueReads {
   foundBuffer: Buffer = Buffer.alloc(0)
   foundAt = 0
   foundCount = 0
+  #foundBlock: Block | undefined
   readonly #log: QueueLog
   readonly #cache: BlockCache
   readonly #quick: QuickReads
@@ -94,9 +96,29 @@ export class QueueReads {
     const cached = this.#cache.find(this.#keyOf(queue, first))
     const at = (queueOffset - first) * CQ_ENTRY_BYTES
     if (!cached || cached.bytes < at + CQ_ENTRY_BYTES) return false
+    this.#foundBlock = cached
     this.foundBuffer = cached.buffer
     this.foundAt = at
     this.foundCount = Math.floor((cached.bytes - at) / CQ_ENTRY_BYTES)
+    return true
+  }
+
+  /**
+   * Whether the entries just found at this offset are known to be right. If not, their tags codes must be taken from
+   * their records. May lower `foundCount`.
+   */
+  verifyFound(queue: ConsumeQueue, queueOffset: number): boolean {
+    const block = this.#foundBlock
+    if (queueOffset >= queue.tail.from || !block) return queueOffset >= queue.trustedFrom
+    const fileEntries = queue.files.fileBytes / CQ_ENTRY_BYTES
+    this.foundCount = Math.min(this.foundCount, groupEnd(queueOffset, fileEntries) - queueOffset)
+    const first = groupStart(queueOffset, fileEntries)
+    const at = this.foundAt - (queueOffset - first) * CQ_ENTRY_BYTES
+    const bit = 1 << (at / CQ_ENTRY_BYTES / GROUP_ENTRIES)
+    if ((block.checked & bit) !== 0) return true
+    const entries = block.buffer.subarray(at, this.foundAt + this.foundCount * CQ_ENTRY_BYTES)
+    if (!this.#log.entryChecksums.has({ entries, first, offsetAt: 0 })) return false
+    block.checked |= bit
     return true
   }
 

@@ -188,6 +188,11 @@ export class QueueWrites {
     })
   }
 
+  /** The queues that have received entries lately, among them all that the last `save` has written. */
+  get recent(): Iterable<ConsumeQueue> {
+    return this.#warm
+  }
+
   /** Whether queues are left for `takeNew`. */
   get hasNew(): boolean {
     return this.#newQueues.length > 0

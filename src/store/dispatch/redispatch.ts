@@ -184,8 +184,10 @@ export class Redispatch {
    * @returns the places of misplaced records
    */
   #settleStrays({ fileBytes, gaps }: RedispatchRules): LogGap[] {
-    for (const { queue, queueOffset, ...entry } of this.#strays.fillings(gaps, fileBytes))
+    for (const { queue, queueOffset, ...entry } of this.#strays.fillings(gaps, fileBytes)) {
+      queue.doubt(queueOffset)
       this.#queues.writes.repair(queue, queueOffset, entry)
+    }
     return this.#strays.found.map(({ bytes, physicalOffset, queue, queueOffset }) => {
       if (queue) this.#queues.discard(queue)
       const reason = queue
@@ -204,8 +206,9 @@ export class Redispatch {
     const topic = this.#topicOf(record)
     const queue = this.#canHaveQueues ? this.#queues.existing(topic, record.queueId) : undefined
     if (!queue) return
-    if (queue.maxOffset === record.queueOffset || this.#strays.isExpected(queue, record.queueOffset))
-      this.queue(record, rules)
+    if (queue.maxOffset !== record.queueOffset && !this.#strays.isExpected(queue, record.queueOffset)) return
+    queue.doubt(record.queueOffset)
+    this.queue(record, rules)
   }
 
   /**
@@ -255,7 +258,7 @@ export class Redispatch {
   /** Loads entries that a queue has dropped back into its memory. */
   recall(queue: ConsumeQueue, files: FileSequence, { first, end, from, to }: EntryRange): void {
     queue.tail.grow(queue.maxOffset, first)
-    const walk = new LogWalk(files, Math.max(from, files.firstOffset))
+    const walk = new LogWalk(files, Math.max(from, files.firstOffset), passAll(to))
     while (walk.end < to && walk.next()) {
       const { queueOffset, physicalOffset, bytes } = walk.record
       if (queueOffset < first || queueOffset >= end) continue

@@ -3,6 +3,8 @@ export interface Block {
   readonly buffer: Buffer
   /** Bytes read. Less than the buffer's length if the file was still growing. */
   readonly bytes: number
+  /** One bit for each part that has matched its checksum. Set by the readers. */
+  checked: number
 }
 
 interface Loading {
@@ -85,7 +87,7 @@ export class BlockCache {
    */
   loadSync(key: number, bytes: number, read: (target: Buffer) => number): Block {
     const buffer = this.#bufferOf(bytes)
-    return this.#keep(key, { buffer, bytes: read(buffer) })
+    return this.#keep(key, { buffer, bytes: read(buffer), checked: 0 })
   }
 
   /** Whether the block is cached or being loaded. */
@@ -107,7 +109,7 @@ export class BlockCache {
 
   async #read(key: number, bytes: number, read: (target: Buffer) => Promise<number>): Promise<Block> {
     const buffer = this.#bufferOf(bytes)
-    return this.#keep(key, { buffer, bytes: await read(buffer) })
+    return this.#keep(key, { buffer, bytes: await read(buffer), checked: 0 })
   }
 
   #keep(key: number, block: Block): Block {

@@ -1,3 +1,4 @@
+import type { ReadCheck } from './read-check.ts'
 import { errnoOf, isOutOfFiles, MqError } from '../../base/errors.ts'
 import type { WornDisk } from '../../base/host/worn/worn-disk.ts'
 import type { Disk, File } from '../../base/host.ts'
@@ -32,6 +33,8 @@ const NO_HOLES: HoleRule = { has: () => false, accepts: () => false }
  */
 export class FileSequence {
   readonly dir: string
+  /** Sees all reads except the raw ones. Set for the files of a log. */
+  check: ReadCheck | undefined
   readonly #disk: MaybeWorn
   readonly #handles: HandlePool
   readonly #entryBytes: number | undefined
@@ -200,6 +203,14 @@ export class FileSequence {
     this.#starts = [...this.#starts, start]
     this.#hasNewNames = true
     return file
+  }
+
+  /** Creates the files from the one that contains `offset` up to the first one, filled with zeros. */
+  extendBack(offset: number): void {
+    while (offset < this.firstOffset) {
+      this.create(this.firstOffset - this.fileBytes)
+      this.#starts.sort((one, other) => one - other)
+    }
   }
 
   get #dirs(): readonly string[] {
@@ -387,6 +398,21 @@ export class FileSequence {
    * @returns bytes read; fewer at the end of the sequence
    */
   readSync(target: Buffer, offset: number): number {
+    return this.#checked(target, offset, this.readRawSync(target, offset))
+  }
+
+  /** See `ReadCheck.isDamaged`. */
+  isDamaged(from: number, end: number): boolean {
+    return this.check?.isDamaged(from, end) ?? false
+  }
+
+  #checked(target: Buffer, offset: number, bytes: number): number {
+    if (bytes > 0 && this.has(offset)) this.check?.verify(target.subarray(0, bytes), offset)
+    return bytes
+  }
+
+  /** Like `readSync`, for callers that check the bytes themselves. */
+  readRawSync(target: Buffer, offset: number): number {
     let done = 0
     while (done < target.length && this.has(offset + done)) {
       const start = this.startOf(offset + done)
@@ -410,6 +436,11 @@ export class FileSequence {
 
   /** Like `readSync`, but asynchronous and within one file. */
   async read(target: Buffer, offset: number): Promise<number> {
+    return this.#checked(target, offset, await this.readRaw(target, offset))
+  }
+
+  /** Like `read`, for callers that check the bytes themselves. */
+  async readRaw(target: Buffer, offset: number): Promise<number> {
     const start = this.startOf(offset)
     const pin = this.#handles.pin(this.pathOf(start), 'read')
     try {

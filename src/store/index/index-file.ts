@@ -1,3 +1,4 @@
+import type { EntryChecksums, OpenGroup } from '../files/entry-checksums.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Disk, File } from '../../base/host.ts'
 import { runToEnd, type Steps } from '../../base/steps.ts'
@@ -5,7 +6,7 @@ import { STEPS_PER_READING, type WorkSlices } from '../../base/work-slices.ts'
 import { int32At, int64At, putInt32, putInt64 } from '../../protocol/bytes/big-endian.ts'
 import { setInt64, viewOf } from '../../protocol/bytes/byte-view.ts'
 import { writeAll } from '../files/file-sequence.ts'
-import { ENTRY_BYTES, type IndexHit, type IndexPeriod, IndexSearch } from './index-search.ts'
+import { ENTRY_BYTES, type IndexHit, type IndexPeriod, IndexSearch, LOG_OFFSET_AT } from './index-search.ts'
 
 /** Number of slots and entries of an index file (settings maxHashSlotNum and maxIndexNum). */
 export interface IndexShape {
@@ -24,6 +25,9 @@ const NO_VIEW = viewOf(Buffer.alloc(0))
 
 /** Maximum number of adjacent pages in one write. */
 const RUN_PAGES_MAX = 16
+
+/** Pages that `sumOfSlots` reads at once. */
+const SUM_PAGES = 128
 
 /**
  * One hash index file in RocketMQ's format (docs/protocol/storage.md#key-index):
@@ -51,6 +55,11 @@ export class IndexFile {
   usedSlotCount = 0
   /** Number of the next entry. The first is 1. */
   nextEntry = 1
+  /** Gets the entries that are written. */
+  checksums: EntryChecksums | undefined
+  readonly #group: OpenGroup = { crc: 0, next: -1 }
+  /** During `sumOfSlots`: the first page that it has not added yet, and its sum. */
+  #summing: { page: number; sum: number } | undefined
   readonly #shape: IndexShape
   readonly #file: File
   /** Slots by page, in the file's format. */
@@ -232,6 +241,36 @@ export class IndexFile {
     return search.select(newest, countMax)
   }
 
+  /** Returns `count` entries from this number on. */
+  async entries(first: number, count: number): Promise<Buffer> {
+    const last = await this.#entriesUpTo(first + count - 1, count)
+    const rest = count - last.length / ENTRY_BYTES
+    return rest === 0 ? last : Buffer.concat([await this.entries(first, rest), last])
+  }
+
+  /** Adds up all slots as they are at the first step, modulo 2^32. Yields after each read. */
+  async *sumOfSlots(): AsyncGenerator<{ bytes: number }, number> {
+    const summing = { page: 0, sum: 0 }
+    const slotsBytes = this.#shape.slotCount * SLOT_BYTES
+    const buffer = Buffer.alloc(Math.min(slotsBytes, SUM_PAGES * PAGE_BYTES))
+    this.#summing = summing
+    try {
+      while (summing.page * PAGE_BYTES < slotsBytes) {
+        const read = buffer.subarray(0, slotsBytes - summing.page * PAGE_BYTES)
+        const pages = this.#pages
+        await this.#file.read(read, this.#pageAt(summing.page))
+        // pages may have been written and released during the read
+        if (pages !== this.#pages) continue
+        for (let at = 0; at < read.length; at += PAGE_BYTES, summing.page++)
+          summing.sum = (summing.sum + sumOf(pages[summing.page] ?? read.subarray(at, at + PAGE_BYTES))) | 0
+        yield { bytes: read.length }
+      }
+      return summing.sum
+    } finally {
+      this.#summing = undefined
+    }
+  }
+
   isInTime(range: { beginMs: number; endMs: number }): boolean {
     return this.nextEntry > 1 && range.beginMs <= this.endMs && range.endMs >= this.beginMs
   }
@@ -320,6 +359,8 @@ export class IndexFile {
     const at = (slot % PAGE_SLOTS) * SLOT_BYTES
     const before = int32At(slots, at)
     putInt32(slots, at, number)
+    const summing = this.#summing
+    if (summing && page >= summing.page) summing.sum = (summing.sum + before - number) | 0
     if (page !== this.#newestDirty) this.#dirtyPages.add(page)
     this.#newestDirty = page
     return before
@@ -368,7 +409,10 @@ export class IndexFile {
   #writeTail(): void {
     const count = this.nextEntry - this.#writtenEntry
     if (count === 0 || !this.#tail) return
-    writeAll(this.#file, this.#tail.subarray(0, count * ENTRY_BYTES), this.#entryAt(this.#writtenEntry))
+    const entries = this.#tail.subarray(0, count * ENTRY_BYTES)
+    writeAll(this.#file, entries, this.#entryAt(this.#writtenEntry))
+    const run = { entries, first: this.#writtenEntry - 1, offsetAt: LOG_OFFSET_AT }
+    this.checksums?.extend(this.#group, run, this.#shape.entryCount - 1)
     this.#writtenEntry = this.nextEntry
   }
 
@@ -397,4 +441,11 @@ export class IndexFile {
     }
     return number
   }
+}
+
+function sumOf(slots: Buffer): number {
+  const view = viewOf(slots)
+  let sum = 0
+  for (let at = 0, end = slots.length; at < end; at += SLOT_BYTES) sum = (sum + view.getInt32(at)) | 0
+  return sum
 }

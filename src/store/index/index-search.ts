@@ -3,6 +3,9 @@ import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 
 export const ENTRY_BYTES = 20
 
+/** Position of the log offset in an entry. */
+export const LOG_OFFSET_AT = 4
+
 /**
  * A tag can have millions of entries in one slot. A search that has made this many reads continues
  * with runs of entries.

@@ -1,3 +1,4 @@
+import type { EntryChecksums } from '../files/entry-checksums.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
 import type { Clock, Disk, Logger } from '../../base/host.ts'
 import { pushAll } from '../../base/lists.ts'
@@ -16,6 +17,9 @@ import type { IndexHit, IndexPeriod } from './index-search.ts'
 const UNFLUSHED_FULL_MAX = 4
 
 const WRITES_PER_SLICE = 64
+
+/** How often a rebuild looks whether a flush has ended. */
+const FLUSH_POLL_MS = 50
 
 /** State up to which the index is durable. Saved with the store's positions. */
 export interface IndexPosition {
@@ -49,6 +53,7 @@ export class IndexService {
   readonly #clock: Clock
   readonly #log: Logger
   readonly #dir: string
+  readonly #checksums: EntryChecksums | undefined
   #shape: IndexShape
   /** Oldest first. */
   #files: IndexFile[] = []
@@ -60,7 +65,8 @@ export class IndexService {
   #hasNewNames = false
   #position = NO_POSITION
 
-  constructor(parts: { disk: Disk; clock: Clock; log: Logger; dir: string; shape: IndexShape }) {
+  constructor(parts: { disk: Disk; clock: Clock; log: Logger; dir: string; shape: IndexShape; checksums?: EntryChecksums }) {
+    this.#checksums = parts.checksums
     this.#disk = parts.disk
     this.#clock = parts.clock
     this.#log = parts.log
@@ -99,6 +105,26 @@ export class IndexService {
     if (doubtful)
       for (const name of this.#names()) if (this.#pathOf(name) >= doubtful.path) this.#delete(name)
     this.#open(position, true)
+  }
+
+  /** Oldest first. */
+  get files(): readonly IndexFile[] {
+    return this.#files
+  }
+
+  /**
+   * Deletes a damaged file and all later ones. `IndexCatchUp` then adds their messages again.
+   * @throws the disk's error
+   */
+  async rebuildFrom(file: IndexFile, damage: string): Promise<void> {
+    while (this.#isFlushing && !file.isClosed)
+      await new Promise<void>((resolve) => this.#clock.after(FLUSH_POLL_MS, resolve))
+    if (!file.isClosed) this.flushSync(this.#position.logEnd)
+    if (file.isClosed || this.failure !== undefined) return
+    for (const later of this.#files.splice(this.#files.indexOf(file))) later.close()
+    this.#position = this.#positionAt(0)
+    this.#fail(new MqError('storeUnreadable', `${file.path} is damaged: ${damage}`))
+    this.reopen()
   }
 
   /** Called when the index has caught up with the log. It takes new entries again. */
@@ -272,7 +298,7 @@ export class IndexService {
     this.#adoptShape()
     for (const name of this.#names()) {
       if (position && name > position.file) this.#delete(name)
-      else this.#files.push(IndexFile.open(this.#disk, this.#pathOf(name), this.#shape))
+      else this.#add(IndexFile.open(this.#disk, this.#pathOf(name), this.#shape))
     }
     if (position === undefined) return
     const newest = this.#files.at(-1)
@@ -296,12 +322,17 @@ export class IndexService {
     this.#log.warn({ ...found }, text)
   }
 
+  #add(file: IndexFile): void {
+    file.checksums = this.#checksums
+    this.#files.push(file)
+  }
+
   #writable(): IndexFile {
     const newest = this.#files.at(-1)
     if (newest && !newest.isFull) return newest
     this.#boundUnflushed()
     const next = IndexFile.create(this.#disk, this.#pathOf(this.#nextName()), this.#shape, newest)
-    this.#files.push(next)
+    this.#add(next)
     this.#hasNewNames = true
     return next
   }

@@ -93,9 +93,9 @@ export class AsyncLookup {
   async #readLog(offset: number, bytes: number): Promise<Buffer | undefined> {
     const { holes, log, reader } = this.#parts
     const isInFiles = offset >= log.minOffset && offset + bytes <= log.durableEnd && !holes.has(offset)
-    return isInFiles && !reader.inTail(offset, bytes)
-      ? this.#read(log.files, offset, bytes, offset)
-      : undefined
+    if (!isInFiles || reader.inTail(offset, bytes)) return undefined
+    const read = await this.#read(log.files, offset, bytes, offset)
+    return reader.isDamaged(offset, bytes) ? read?.fill(0) : read
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { EntryAudit } from './entry-audit.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { PropertyScan } from '../../protocol/message/property-scan.ts'
 import { type RecordScan, recordsIn } from '../../protocol/message/record-scan.ts'
@@ -103,6 +104,7 @@ export class MessageReader {
   readonly #holes: LogHoles
   readonly #damaged: DamagedRecords | undefined
   readonly #entryRepair: EntryRepair
+  readonly #entryAudit: EntryAudit
   readonly #limits: ReadLimits
   readonly #logEnd: () => number
   #load: (() => Promise<void>) | undefined
@@ -118,6 +120,8 @@ export class MessageReader {
   #runBytes = 0
   /** Whether this read has found a damaged record in a run. It then reads records one by one. */
   #isCareful = false
+  /** Whether the entries just found may have wrong tags codes. The filter then gets those of their records. */
+  #isDoubted = false
 
   /**
    * @param parts `damaged`: checks records that come from files, and skips damaged ones; without
@@ -129,6 +133,7 @@ export class MessageReader {
     holes: LogHoles
     damaged: DamagedRecords | undefined
     entryRepair: EntryRepair
+    entryAudit: EntryAudit
     limits: ReadLimits
     logEnd: () => number
   }) {
@@ -137,6 +142,7 @@ export class MessageReader {
     this.#holes = parts.holes
     this.#damaged = parts.damaged
     this.#entryRepair = parts.entryRepair
+    this.#entryAudit = parts.entryAudit
     this.#limits = parts.limits
     this.#logEnd = parts.logEnd
   }
@@ -254,6 +260,7 @@ export class MessageReader {
         this.#loadEntries(queue, offset)
         break
       }
+      this.#isDoubted = request.filter !== undefined && !this.#entries.verifyFound(queue, offset)
       const end = Math.min(scanEnd, offset + this.#entries.foundCount)
       const { foundAt, foundBuffer } = this.#entries
       const taken = this.#takeFound(queue, offset, end, request)
@@ -277,14 +284,14 @@ export class MessageReader {
       const bytes = int32At(buffer, at + 8)
       if (bytes === FILLER_SIZE) continue
       const physicalOffset = int64At(buffer, at)
-      const isOther = filter && !filter.mayMatch(int64At(buffer, at + 12))
+      const isOther = filter && !this.#isDoubted && !filter.mayMatch(int64At(buffer, at + 12))
       if (isOther && this.#isInLog(physicalOffset, bytes)) continue
       if (holes?.has(physicalOffset)) continue
       const more = this.#takeRun(queue, offset, at, end - offset, request) - 1
       if (more > 0) {
         offset += more
         at += more * CQ_ENTRY_BYTES
-      } else if (!this.#take(queue, offset, physicalOffset, bytes, request)) return offset
+      } else if (!this.#take(queue, offset, physicalOffset, bytes, at, request)) return offset
     }
     return end
   }
@@ -301,7 +308,7 @@ export class MessageReader {
     entryCount: number,
     request: ReadRequest,
   ): number {
-    if (this.#isCareful || request.filter?.matchesRecord || !this.#holes.isNone) return 0
+    if (this.#isCareful || this.#isDoubted || request.filter?.matchesRecord || !this.#holes.isNone) return 0
     if (!this.#isFollowed(entryAt, entryCount)) return 0
     if (this.count < 2) this.#noteLimits(request)
     const offset = int64At(this.#entries.foundBuffer, entryAt)
@@ -319,7 +326,7 @@ export class MessageReader {
       this.#log.isFromTail ||
       !this.#damaged ||
       this.#damaged.isRunWhole(queue, queueOffset, entries, slices.lastRange(this.#runBytes))
-    if (!isWhole) {
+    if (!isWhole || this.#failsChecksum(offset, this.#runBytes)) {
       slices.cutTo(countBefore, endBefore, bytesBefore)
       this.#isCareful = true
       return 0
@@ -379,6 +386,7 @@ export class MessageReader {
     queueOffset: number,
     physicalOffset: number,
     bytes: number,
+    entryAt: number,
     request: ReadRequest,
   ): boolean {
     if (!this.#isInLog(physicalOffset, bytes)) return this.#isRecordLost(queue, queueOffset)
@@ -393,11 +401,23 @@ export class MessageReader {
       return false
     }
     // an entry and a record that this process has written and still has in memory need no check
-    const isKnown = this.#log.isFromTail && queueOffset >= queue.tail.from
+    const isKnown = this.#log.isFromTail && queueOffset >= queue.trustedFrom
     const isWhole = isKnown || this.#isLastWhole(queue, { queueOffset, physicalOffset, bytes })
-    if (isWhole && this.#lastPasses(request, bytes)) this.count++
+    const isOther = isWhole && this.#isDoubted && !request.filter?.mayMatch(this.#lastTagsCode(queue, bytes, entryAt))
+    if (isWhole && !isOther && this.#lastPasses(request, bytes)) this.count++
     else slices.cutTo(count, endBefore, bytesBefore)
     return isWhole || this.#isRecordLost(queue, queueOffset)
+  }
+
+  #failsChecksum(physicalOffset: number, bytes: number): boolean {
+    return !this.#log.isFromTail && !this.#log.isVerified && this.#log.isDamaged(physicalOffset, bytes)
+  }
+
+  /** Tags code of the last record added. */
+  #lastTagsCode(queue: ConsumeQueue, bytes: number, entryAt: number): number {
+    const found = int64At(this.#entries.foundBuffer, entryAt + 12)
+    const { buffer, at } = this.slices.lastRange(bytes)
+    return this.#damaged ? this.#entryAudit.tagsCodeOf(queue, found, buffer, at) : found
   }
 
   /** Whether the entry points to a valid range of the log. A disk may have damaged the entry. */
@@ -420,6 +440,7 @@ export class MessageReader {
     queue: ConsumeQueue,
     place: { readonly queueOffset: number; readonly physicalOffset: number; readonly bytes: number },
   ): boolean {
+    if (this.#failsChecksum(place.physicalOffset, place.bytes)) return false
     const damaged = this.#damaged
     if (!damaged) return true
     const { buffer, at } = this.slices.lastRange(place.bytes)

@@ -1,3 +1,4 @@
+import { WRONG_CHECKSUM } from '../files/read-check.ts'
 import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
 import { RecordMagic } from '../../protocol/message/record-draft.ts'
 import { RecordScan } from '../../protocol/message/record-scan.ts'
@@ -71,7 +72,9 @@ export class RecordLookup {
     const entry = queue.entrySync(queueOffset)
     const record = entry && this.#isInLog(entry) ? this.#recordIn(entry) : undefined
     if (entry && record) {
-      return this.#damaged.isWhole(queue, { queueOffset, ...entry }, record, 0) ? record : undefined
+      if (this.#damaged.isWhole(queue, { queueOffset, ...entry }, record, 0)) return record
+      if (this.#reader.isDamaged(entry.physicalOffset, entry.bytes)) this.#damaged.reason = WRONG_CHECKSUM
+      return undefined
     }
     this.#damaged.reason = 'its queue entry is invalid'
     return undefined

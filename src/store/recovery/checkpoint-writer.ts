@@ -1,3 +1,5 @@
+import type { EntryChecksums } from '../files/entry-checksums.ts'
+import type { LogChecksums } from '../checksums/log-checksums.ts'
 import { isDiskFull, MqError, messageOf } from '../../base/errors.ts'
 import type { Host, Timer } from '../../base/host.ts'
 import type { SavedState } from '../../base/saved-state.ts'
@@ -58,7 +60,7 @@ export const NOTHING_DISPATCHED: Positions = {
 export class CheckpointWriter {
   /** Lists the existing queues and the deleted topics. */
   readonly inventory: QueueInventory
-  /** Ends of queues at the last clean stop. */
+  /** Ends of queues at the last checkpoint. */
   readonly queueEnds: QueueEnds
   /** Reports a failed datasync to the next process, until the next checkpoint. */
   readonly mark: SyncFailureMark
@@ -74,6 +76,8 @@ export class CheckpointWriter {
   failure: { readonly reason: string; readonly sinceMs: number } | undefined
   readonly #host: Host
   readonly #log: CommitLog
+  readonly #checksums: LogChecksums
+  readonly #entryChecksums: EntryChecksums
   readonly #queues: ConsumeQueueTable
   readonly #index: IndexService | undefined
   readonly #pipeline: AppendPipeline
@@ -95,6 +99,8 @@ export class CheckpointWriter {
   constructor(parts: {
     host: Host
     log: CommitLog
+    checksums: LogChecksums
+    entryChecksums: EntryChecksums
     queues: ConsumeQueueTable
     index: IndexService | undefined
     pipeline: AppendPipeline
@@ -106,6 +112,8 @@ export class CheckpointWriter {
     this.#beforePositions = parts.beforePositions
     this.#host = parts.host
     this.#log = parts.log
+    this.#checksums = parts.checksums
+    this.#entryChecksums = parts.entryChecksums
     this.#queues = parts.queues
     this.#index = parts.index
     this.#pipeline = parts.pipeline
@@ -247,6 +255,8 @@ export class CheckpointWriter {
 
   #armCheck(): void {
     this.#checkTimer = this.#host.clock.after(CHECK_INTERVAL_MS, () => {
+      this.#checksums.write()
+      this.#entryChecksums.write()
       if (this.#isDue) this.#begin()
       this.#armCheck()
     })
@@ -310,12 +320,16 @@ export class CheckpointWriter {
     if (positions.dispatched === this.notedOffset && !this.mark.isSet && !this.#isStopped) return
     await this.#syncLog(positions.dispatched)
     await this.#saveQueues()
+    const changed = this.#isStopped ? this.#queues.open() : this.#queues.writes.recent
+    await new StepRunner(this.#host.clock).run(this.queueEnds.add(changed, this.#log.minOffset))
     const indexedEnd = this.#pipeline.confirmedEnd
     await this.#index?.flush(indexedEnd)
-    // the index may have entries of records that were added since
+    // the index and the ends of queues may refer to records that were added since
     await this.#syncLog(indexedEnd)
     this.#checkOwner()
-    if (this.#isStopped) await this.#noteQueueEnds()
+    this.#entryChecksums.write()
+    await this.#checksums.save()
+    await this.#saveQueueEnds()
     this.#checkOwner()
     this.#beforePositions()
     await this.#positions.replace(
@@ -327,9 +341,8 @@ export class CheckpointWriter {
     this.#writeRocketMqCheckpoint(positions.lastStoreTimestampMs)
   }
 
-  /** A stop is clean without them: the ends saved before remain valid. */
-  async #noteQueueEnds(): Promise<void> {
-    await new StepRunner(this.#host.clock).run(this.queueEnds.add(this.#queues.open(), this.#log.minOffset))
+  /** A checkpoint is complete without them: the ends saved before remain valid. */
+  async #saveQueueEnds(): Promise<void> {
     this.#checkOwner()
     try {
       await this.queueEnds.save()

@@ -1,3 +1,7 @@
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { CQ_ENTRY_BYTES, fillerEntries } from '../consume-queue/queue-entry.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
+import { passAll } from '../commit-log/log-gap.ts'
 import { MqError } from '../../base/errors.ts'
 import type { Logger } from '../../base/host.ts'
 import type { CommitLog } from '../commit-log/commit-log.ts'
@@ -14,6 +18,7 @@ interface Parts {
   readonly log: CommitLog
   readonly logger: Logger
   readonly redispatch: Redispatch
+  readonly queues: ConsumeQueueTable
 }
 
 /** Restores entries of queues from the log while the store is open. */
@@ -42,6 +47,28 @@ export class MissingEntries {
       { topic, queueId, from: range.first, end: range.end },
       'entries of a queue may be lost after a failed sync; read them again from the log',
     )
+  }
+
+  /**
+   * Creates the lost first files of a queue again, if it has records between two log offsets. Only the first entry is
+   * written. `EntryRepair` writes the others when they are read, without blocking clients.
+   */
+  restoreStart(queue: ConsumeQueue, from: number, to: number): void {
+    const { log, logger, queues, redispatch } = this.#parts
+    const { files, queueId, topic } = queue
+    const end = Math.min(to, from + RECALL_BYTES_MAX)
+    const walk = new LogWalk(log.files, from, passAll(end))
+    while (walk.end < end && walk.next()) {
+      const { bytes, physicalOffset, queueOffset } = walk.record
+      const position = queueOffset * CQ_ENTRY_BYTES
+      const tagsCode = position < files.firstOffset ? redispatch.tagsCodeIn(queue, walk.record) : undefined
+      if (tagsCode === undefined) continue
+      files.extendBack(position)
+      files.writeSync(fillerEntries(position - files.firstOffset), files.firstOffset)
+      queues.writes.repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
+      logger.warn({ topic, queueId, queueOffset }, 'the first files of a queue were missing; rebuilding them from the log')
+      return
+    }
   }
 
   /** Restores the last entries of a queue, from the records between two log offsets. */

@@ -1,6 +1,6 @@
 import { installed } from './installed-package.ts'
 
-type Checksum = (bytes: Uint8Array) => number
+type Checksum = (bytes: Uint8Array, before?: number) => number
 
 interface Checksums {
   readonly crc32: Checksum

@@ -198,7 +198,7 @@ export class PopRecovery {
     const queue = this.#store.queues.existing(topic, 0)
     let count = 0
     for (let offset = (queue?.maxOffset ?? 0) - 1; queue && offset >= 0; offset--) {
-      const entry = queue.entrySync(offset)
+      const entry = this.#store.entryAudit.entry(queue, offset)
       if (!entry || entry.physicalOffset < oldest) break
       const point = this.#originOf(entry.physicalOffset, group)
       // a copy stored before the check point belongs to an earlier pop of the same message

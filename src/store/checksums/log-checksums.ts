@@ -1,0 +1,298 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Clock, Disk, Logger } from '../../base/host.ts'
+import type { Steps } from '../../base/steps.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { CommitLog, WrittenBytes } from '../commit-log/commit-log.ts'
+import { bulkCrc } from '../files/bulk-crc.ts'
+import { CHECKED_BYTES, type Verdict } from '../files/read-check.ts'
+import { BlockCheck, readingWith } from './block-check.ts'
+import { overlaps, RecordSurvey, type Span } from './record-survey.ts'
+import { SumTable } from './sum-table.ts'
+
+/** Bytes that a scan reads at once. */
+export const SCAN_BYTES = 512 * 1024
+
+/** Maximum number of bytes without checksums that a start or a digest reads. The scrubber reads the rest. */
+const FILL_BYTES_MAX = 16 * 1024 * 1024
+
+const BLOCKS_PER_SLICE = 16_384
+
+const ZEROS = Buffer.alloc(CHECKED_BYTES)
+
+interface Parts {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly logger: Logger
+  readonly rootDir: string
+  readonly log: CommitLog
+}
+
+/**
+ * Keeps the checksums of an open log (docs/decisions/0035-checksums-beside-the-log.md). New bytes get theirs from
+ * memory. Other bytes get them from a scan, if their records pass their own checks.
+ */
+export class LogChecksums implements WrittenBytes {
+  /** Called for damaged blocks, from the end of the recovery on. A scan can repeat a range. */
+  onDamaged: (range: Span) => void = () => undefined
+  readonly #parts: Parts
+  readonly #table: SumTable
+  readonly #check: BlockCheck
+  readonly #survey: RecordSurvey
+  /** Blocks that are about to get damaged bytes. */
+  readonly #spoiled = new Set<number>()
+  /** Changes whenever bytes of the files are replaced. */
+  #version = 0
+  #hasFailed = false
+  /** Whether damage was not reported, because its block extends beyond the end of the log. */
+  #isWithheld = false
+  #spare: Buffer | undefined
+
+  /** Attaches itself to the log. */
+  constructor(parts: Parts) {
+    const { log, logger } = parts
+    const { files } = log
+    this.#parts = parts
+    this.#table = new SumTable({ ...parts, fileBytes: files.fileBytes })
+    const raw = readingWith(files, (target, offset) => this.#readRaw(target, offset))
+    this.#check = new BlockCheck(raw, this.#table, logger)
+    this.#survey = new RecordSurvey({ ...raw, isDamaged: (from, end) => this.#check.isDamaged(from, end) })
+    files.check = this.#check
+    log.observer = this
+  }
+
+  /**
+   * Called after the recovery. Adds the checksums that the last process has not saved.
+   * @param isEndKnown false if the log will be cut at its real end later
+   * @throws the disk's error
+   */
+  *open(scannedFrom: number, isEndKnown: boolean): Steps {
+    const { log } = this.#parts
+    this.#check.validate(log.end, log.end + 1)
+    if (isEndKnown) this.cut(log.end)
+    for (const part of this.#partsOf(Math.max(scannedFrom, log.end - FILL_BYTES_MAX), log.end)) {
+      if (this.#fill(part)) yield
+    }
+    // the recovery has also read bytes that it has removed or written again since
+    for (const span of this.#check.damaged) this.#check.verify(this.#read(span), span.from)
+    this.#check.onDamaged = (range) => this.#report(range)
+    this.#check.onDirtyPadding = ({ from, end }) => this.#try(() => log.files.writeSync(ZEROS.subarray(0, end - from), from))
+    for (const span of this.#check.damaged) this.#report(span)
+  }
+
+  written(source: Buffer | undefined, sourceOffset: number, from: number, end: number): void {
+    const table = this.#table
+    // a new file is examined while it has no checksums
+    if (from === this.#parts.log.files.startOf(from)) this.#check.validate(from, end)
+    for (let block = table.blockOf(from), next = 0; block < end; block = next) {
+      next = table.after(block)
+      const at = Math.max(from, block)
+      const partEnd = Math.min(end, next)
+      const sumEnd = at === block ? block : block + table.find(block)
+      if (sumEnd > at) table.set(block, 0, 0)
+      if ((this.#spoiled.size > 0 && this.#spoiled.delete(block)) || sumEnd !== at) continue
+      const before = at === block ? 0 : table.crc
+      const crc = source
+        ? bulkCrc(source, at - sourceOffset, partEnd - sourceOffset, before)
+        : bulkCrc(ZEROS, 0, partEnd - at, before)
+      table.set(block, partEnd - block, crc)
+    }
+  }
+
+  cut(end: number): void {
+    this.#check.validate(end, end + 1)
+    this.#replaced(end, Number.POSITIVE_INFINITY)
+    if (this.#table.cutAt(end)) this.write()
+    // new bytes continue the checksum of the last block
+    for (const part of this.#partsOf(end, end)) this.#fill(part)
+    if (!this.#isWithheld) return
+    this.#isWithheld = false
+    for (const span of this.#check.damaged) this.#report({ from: span.from, end: Math.min(span.end, end) })
+  }
+
+  /** Called for appended bytes that are known to be damaged. Their blocks get no checksums. */
+  forget(from: number, end: number): void {
+    const table = this.#table
+    for (let block = table.blockOf(from); block < end; block = table.after(block)) {
+      table.set(block, 0, 0)
+      this.#spoiled.add(block)
+    }
+  }
+
+  /**
+   * Called after a repair has written a range.
+   * @throws the disk's error
+   */
+  rewritten(from: number, end: number): void {
+    this.#replaced(this.#table.blockOf(from), end)
+    const blocksEnd = Math.min(this.#table.after(this.#table.blockOf(end - 1)), this.#parts.log.durableEnd)
+    for (const part of this.#partsOf(from, blocksEnd)) this.#fill(part)
+  }
+
+  /** See `BlockCheck.judge`. */
+  judge(bytes: Buffer, offset: number): Verdict {
+    return this.#check.judge(bytes, offset)
+  }
+
+  /**
+   * Reads the durable part of a range, reports its damage, and adds missing checksums.
+   * @throws the disk's error
+   */
+  async scan(from: number, end: number): Promise<void> {
+    const { log } = this.#parts
+    const buffer = this.#spare ?? Buffer.allocUnsafeSlow(Math.min(SCAN_BYTES, log.files.fileBytes))
+    this.#spare = undefined
+    for (const part of this.#partsOf(from, Math.min(end, log.durableEnd))) {
+      const bytes = buffer.subarray(0, part.end - part.from)
+      const version = this.#version
+      bytes.fill(0, await log.files.readRaw(bytes, part.from))
+      if (part.from < log.minOffset || part.end > log.durableEnd) continue
+      if (version !== this.#version) this.#readRaw(bytes, part.from)
+      if (this.#check.verify(bytes, part.from) === 'intact' || !this.#lacksSums(part)) continue
+      for (const gap of this.#adopt(bytes, part)) this.#report(gap)
+    }
+    this.#spare = buffer
+  }
+
+  /**
+   * Returns a number that is equal for equal ranges of two logs. It is made of the checksums, so that damage does
+   * not change it.
+   * @returns undefined if checksums are missing, or a block at an edge is damaged
+   * @throws the disk's error
+   */
+  async digest(from: number, end: number): Promise<number | undefined> {
+    const { clock, log } = this.#parts
+    const slices = new WorkSlices(clock, BLOCKS_PER_SLICE)
+    log.showWritten()
+    if (from < log.minOffset || end > log.writtenEnd) return undefined
+    let [digest, filledBytes] = [0, 0]
+    for (const part of this.#partsOf(from, end)) {
+      if (filledBytes < FILL_BYTES_MAX && this.#fill(part)) filledBytes += part.end - part.from
+      for (let block = part.from; block < part.end; block += CHECKED_BYTES) {
+        const crc = this.#crcIn(block, { from: Math.max(from, block), end: Math.min(part.end, block + CHECKED_BYTES) })
+        if (crc === undefined) return undefined
+        // each step can be reversed, so that one different block always changes the result
+        digest = Math.imul(((digest << 13) | (digest >>> 19)) ^ crc, 0x9e3779b1)
+      }
+      if (slices.isDue(SCAN_BYTES / CHECKED_BYTES)) await slices.pause()
+    }
+    return from < log.minOffset ? undefined : digest >>> 0
+  }
+
+  /** Passes new checksums to the kernel, so that they survive a kill. */
+  write(): void {
+    this.#try(() => this.#table.write())
+  }
+
+  /** Makes the checksums durable. A failure is only logged: the log does not depend on them. */
+  async save(): Promise<void> {
+    this.write()
+    await this.#table.sync().catch((error) => this.#failed(error))
+  }
+
+  /** Deletes the checksums of expired files. */
+  expire(): void {
+    const { minOffset } = this.#parts.log
+    this.#check.expire(minOffset)
+    this.#try(() => this.#table.deleteBefore(minOffset))
+  }
+
+  /** CRC of a part of a block, as it was written. */
+  #crcIn(block: number, span: Span): number | undefined {
+    if (span.from >= span.end) return 0
+    if (span.from === block && block + this.#table.find(block) === span.end) return this.#table.crc
+    const bytes = this.#read(span)
+    return this.#check.verify(bytes, span.from) === 'intact' ? bulkCrc(bytes, 0, bytes.length) : undefined
+  }
+
+  /** Splits a range into parts of one file that begin with a block. Leaves out what has expired. */
+  *#partsOf(first: number, rangeEnd: number): Generator<Span> {
+    const { files } = this.#parts.log
+    for (let from = this.#table.blockOf(Math.max(first, files.firstOffset)); from < rangeEnd; ) {
+      const end = Math.min(rangeEnd, from + SCAN_BYTES, files.startOf(from) + files.fileBytes)
+      if (files.has(from)) yield { from, end }
+      from = end
+    }
+  }
+
+  #lacksSums({ from, end }: Span): boolean {
+    this.#check.validate(from, end)
+    for (let block = from; block < end; block += CHECKED_BYTES)
+      if (this.#table.find(block) < Math.min(CHECKED_BYTES, end - block)) return true
+    return false
+  }
+
+  /**
+   * Adds the missing checksums of a part, synchronously.
+   * @returns whether any were missing
+   */
+  #fill(part: Span): boolean {
+    if (!this.#lacksSums(part)) return false
+    this.#adopt(this.#read(part), part)
+    return true
+  }
+
+  /**
+   * Adds checksums for the blocks that have only whole records.
+   * @returns the gaps that keep other blocks from getting one
+   */
+  #adopt(bytes: Buffer, part: Span): Span[] {
+    const { gaps } = this.#survey.of(part)
+    const found = new Set<Span>()
+    for (let at = 0; at < bytes.length; at += CHECKED_BYTES) {
+      const [block, count] = [part.from + at, Math.min(CHECKED_BYTES, bytes.length - at)]
+      const covered = this.#table.find(block)
+      if (covered >= count || (covered > 0 && bulkCrc(bytes, at, at + covered) !== this.#table.crc)) continue
+      const own = gaps.filter((gap) => overlaps(gap, block, block + count))
+      if (own.length === 0) this.#table.set(block, count, bulkCrc(bytes, at, at + count))
+      for (const gap of own) found.add(gap)
+    }
+    return [...found]
+  }
+
+  #replaced(from: number, end: number): void {
+    this.#version++
+    this.#survey.reset()
+    this.#check.clear(from, end)
+  }
+
+  /** A block that extends beyond the end of the log may only have a checksum that the next cut removes. */
+  #report(range: Span): void {
+    const { log } = this.#parts
+    const end = range.end > log.end ? this.#table.blockOf(log.end) : range.end
+    this.#isWithheld ||= end < range.end
+    if (range.from < end && end > log.minOffset) this.onDamaged({ from: range.from, end })
+  }
+
+  #read({ from, end }: Span): Buffer {
+    const bytes = Buffer.alloc(end - from)
+    this.#readRaw(bytes, from)
+    return bytes
+  }
+
+  /** Takes what is not durable from memory: after a failed sync, the files may not have it. */
+  #readRaw(target: Buffer, offset: number): number {
+    const { log } = this.#parts
+    const count = log.files.readRawSync(target, offset)
+    const [from, end] = [Math.max(offset, log.durableEnd), Math.min(offset + count, log.writtenEnd)]
+    if (from >= end) return count
+    for (const { base } of log.tail.between(from, end)) {
+      const at = Math.max(base, from)
+      log.copyRecent(target, at - offset, at, end)
+    }
+    return count
+  }
+
+  #try(change: () => void): void {
+    try {
+      change()
+      this.#hasFailed = false
+    } catch (error) {
+      this.#failed(error)
+    }
+  }
+
+  #failed(error: unknown): void {
+    if (!this.#hasFailed) this.#parts.logger.warn({ error: messageOf(error) }, 'could not save checksums of the log')
+    this.#hasFailed = true
+  }
+}

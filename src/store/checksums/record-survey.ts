@@ -1,0 +1,77 @@
+import { isUtf8 } from 'node:buffer'
+import { BLANK_BYTES } from '../../protocol/message/record-draft.ts'
+import type { RecordScan } from '../../protocol/message/record-scan.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
+import { type LogBytes, lastWhole } from '../commit-log/whole-records.ts'
+
+const READ_BYTES = 64 * 1024
+
+/** A part of the log. */
+export interface Span {
+  readonly from: number
+  readonly end: number
+}
+
+/** What the records' own checks show about a part of one file. The spans can extend beyond it. */
+export interface Survey {
+  readonly whole: readonly Span[]
+  readonly gaps: readonly Span[]
+  /** Whole records before a gap, whose properties look as if the damage began in them. */
+  readonly frayed: readonly Span[]
+  /** Start of the unused rest of the file; not before the end of the part if it has none of that. */
+  readonly paddingFrom: number
+}
+
+/** Checks the records in parts of a log that begin anywhere. */
+export class RecordSurvey {
+  readonly #bytes: LogBytes
+  /** End of the last part, if it lies in a gap. Saves searching a long gap backwards for each of its parts. */
+  #gapAt = -1
+
+  constructor(bytes: LogBytes) {
+    this.#bytes = bytes
+  }
+
+  /** Called when bytes of the log were replaced. */
+  reset(): void {
+    this.#gapAt = -1
+  }
+
+  /** @throws the disk's error */
+  of({ from, end }: Span): Survey {
+    const [whole, gaps, frayed]: [Span[], Span[], Span[]] = [[], [], []]
+    let usedEnd = from === this.#gapAt ? from : this.#recordBefore(from)
+    let odd: Span | undefined
+    const passes = (gap: Span): boolean => {
+      usedEnd = gap.end
+      if (gap.end > from) gaps.push({ from: gap.from, end: gap.end })
+      if (odd?.end === gap.from) frayed.push(odd)
+      return true
+    }
+    const walk = new LogWalk(this.#bytes, usedEnd, { end, knownEnd: end, passes }, READ_BYTES)
+    while (walk.end < end && walk.next() && walk.record.physicalOffset < end) {
+      usedEnd = walk.end
+      if (usedEnd <= from) continue
+      const span = { from: walk.record.physicalOffset, end: usedEnd }
+      whole.push(span)
+      odd = endsWithText(walk.record) ? undefined : span
+    }
+    this.#gapAt = gaps.at(-1)?.end === end ? end : -1
+    return { whole, gaps, frayed, paddingFrom: usedEnd + BLANK_BYTES }
+  }
+
+  #recordBefore(offset: number): number {
+    return lastWhole(this.#bytes, offset, Number.POSITIVE_INFINITY)?.at ?? this.#bytes.startOf(offset)
+  }
+}
+
+export function overlaps(span: Span, from: number, end: number): boolean {
+  return span.from < end && span.end > from
+}
+
+/** Properties end with the separator 2, or with the text of the last value. */
+function endsWithText({ buffer, propertiesAt, propertiesEnd }: RecordScan): boolean {
+  const last = buffer[propertiesEnd - 1] ?? 0
+  if (propertiesAt === propertiesEnd || last === 2) return true
+  return (last === 1 || last >= 32) && isUtf8(buffer.subarray(propertiesAt, propertiesEnd))
+}

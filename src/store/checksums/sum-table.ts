@@ -1,0 +1,234 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Disk, Logger } from '../../base/host.ts'
+import { StoreFile } from '../../base/store-file.ts'
+import { int32At, int64At, putInt32, putInt64, uint16At } from '../../protocol/bytes/big-endian.ts'
+import { bulkCrc } from '../files/bulk-crc.ts'
+import { CHECKED_BYTES } from '../files/read-check.ts'
+import { SideFolder } from '../files/side-folder.ts'
+
+export const CHECKSUMS_FOLDER = new StoreFile('ternmq/checksums/', {
+  about: 'a checksum for each 4 KiB of the log',
+  detectedBy: 'checksums',
+  repairedFrom: 'log',
+  backup: 'leftOut',
+  removedBy: 'logReset',
+})
+
+const PAGE_BYTES = 512
+const PAGE_BLOCKS = 80
+const ROW_BYTES = 6
+const OFFSET_AT = 500
+const CRC_AT = 508
+
+/** Bytes of the log that one page covers. */
+const PAGE_SPAN = PAGE_BLOCKS * CHECKED_BYTES
+
+/** Number of saved pages in memory. */
+const CACHED_MAX = 2048
+
+/**
+ * The checksums of a log's blocks. A block is named by its log offset, and each log file begins with a new one. A
+ * file of checksums has pages of one sector:
+ *
+ *     80 × (crc:int32  bytes:uint16)   CRC-32 of the first `bytes` of a block; 0 bytes: it has none
+ *     20 unused bytes
+ *     offset:int64                     of the first block
+ *     crc:int32                        of the page
+ *
+ * A page that is damaged, misplaced or unreadable counts as empty.
+ */
+export class SumTable {
+  /** Result of `find`. */
+  crc = 0
+  readonly #folder: SideFolder
+  readonly #fileBytes: number
+  readonly #logger: Logger
+  /** Both by the offset of the first block. */
+  readonly #cached = new Map<number, Buffer>()
+  readonly #unwritten = new Map<number, Buffer>()
+  /** Number of valid pages in each file that was used, by its start. */
+  readonly #pageCounts = new Map<number, number>()
+  /** Files that have outdated pages after these. */
+  readonly #uncut = new Set<number>()
+  /** The page that was used last, and the log offsets that it covers. */
+  #page: Buffer = Buffer.alloc(0)
+  #pageFrom = 0
+  #pageEnd = 0
+
+  constructor(parts: { disk: Disk; rootDir: string; fileBytes: number; logger: Logger }) {
+    this.#folder = new SideFolder(parts.disk, CHECKSUMS_FOLDER.pathIn(parts.rootDir))
+    this.#fileBytes = parts.fileBytes
+    this.#logger = parts.logger
+  }
+
+  blockOf(offset: number): number {
+    return offset - ((offset % this.#fileBytes) % CHECKED_BYTES)
+  }
+
+  /** Offset of the next block. The last one of a file can be shorter. */
+  after(block: number): number {
+    return Math.min(block + CHECKED_BYTES, this.#startOf(block) + this.#fileBytes)
+  }
+
+  /** Sets `crc`, and returns the number of bytes that it covers. */
+  find(block: number): number {
+    const at = this.#rowOf(block)
+    this.crc = int32At(this.#page, at)
+    return uint16At(this.#page, at + 4)
+  }
+
+  set(block: number, bytes: number, crc: number): void {
+    const at = this.#rowOf(block)
+    putInt32(this.#page, at, crc)
+    this.#page.writeUInt16BE(bytes, at + 4)
+    this.#unwritten.set(this.#pageFrom, this.#page)
+  }
+
+  /** End of the last bytes of a log file that have a saved checksum. */
+  savedEnd(start: number): number {
+    const end = start + Math.min(this.#pageCountOf(start) * PAGE_SPAN, this.#fileBytes)
+    for (let block = this.blockOf(end - 1); block >= start && end > start; block -= CHECKED_BYTES) {
+      const bytes = this.find(block)
+      if (bytes > 0) return block + bytes
+    }
+    return start
+  }
+
+  /** Removes all checksums of a log file. */
+  dropFile(start: number): void {
+    this.#dropPages(start)
+  }
+
+  /**
+   * Removes the checksums that cover anything from an offset on.
+   * @returns whether files must be shortened, which `write` does
+   * @throws the disk's error
+   */
+  cutAt(end: number): boolean {
+    const starts = [...this.#folder.list(), ...this.#pageCounts.keys()]
+    for (const start of starts) if (start > end) this.#dropPages(start)
+    this.#rowOf(this.blockOf(end))
+    const [page, from, pageEnd] = [this.#page, this.#pageFrom, this.#pageEnd]
+    let isChanged = false
+    for (let block = this.blockOf(end); block < pageEnd; block += CHECKED_BYTES) {
+      if (this.find(block) <= Math.max(end - block, 0)) continue
+      this.set(block, 0, 0)
+      isChanged = true
+    }
+    if (isChanged) {
+      this.#dropPages(from)
+      this.#unwritten.set(from, page)
+    } else if (this.#startOf(pageEnd) <= end) this.#dropPages(pageEnd)
+    return this.#uncut.size > 0
+  }
+
+  /**
+   * Passes all changes to the kernel. Outdated pages are removed durably before: a file must never mix them with
+   * newer ones.
+   * @throws the disk's error. The next call continues
+   */
+  write(): void {
+    for (const start of this.#uncut) {
+      this.#folder.cut(start, this.#pageCountOf(start) * PAGE_BYTES)
+      this.#uncut.delete(start)
+    }
+    for (const from of this.#unwritten.keys()) this.#writeRun(from)
+  }
+
+  /** @throws the disk's error */
+  sync(): Promise<void> {
+    return this.#folder.sync()
+  }
+
+  /** @throws the disk's error */
+  deleteBefore(offset: number): void {
+    for (const held of [this.#cached, this.#unwritten, this.#pageCounts, this.#uncut])
+      for (const key of held.keys()) if (key < offset) held.delete(key)
+    this.#pageEnd = 0
+    this.#folder.deleteBefore(offset)
+  }
+
+  /** Writes a page, and the changed ones that follow it in its file. */
+  #writeRun(first: number): void {
+    const start = this.#startOf(first)
+    const pages: Buffer[] = []
+    for (let from = first; from < start + this.#fileBytes; from += PAGE_SPAN) {
+      const page = this.#unwritten.get(from)
+      if (!page) break
+      putInt64(page, OFFSET_AT, from)
+      putInt32(page, CRC_AT, bulkCrc(page, 0, CRC_AT))
+      pages.push(page)
+    }
+    const index = (first - start) / PAGE_SPAN
+    this.#pageCounts.set(start, Math.max(this.#pageCountOf(start), index + pages.length))
+    this.#folder.write(start, index * PAGE_BYTES, Buffer.concat(pages))
+    for (const done of pages.keys()) this.#unwritten.delete(first + done * PAGE_SPAN)
+  }
+
+  /** Removes a page and the later ones of its file. */
+  #dropPages(from: number): void {
+    const start = this.#startOf(from)
+    for (const pages of [this.#cached, this.#unwritten])
+      for (const key of pages.keys()) if (key >= from && key < start + this.#fileBytes) pages.delete(key)
+    this.#pageEnd = 0
+    const count = (from - start) / PAGE_SPAN
+    if (count >= this.#pageCountOf(start)) return
+    this.#pageCounts.set(start, count)
+    this.#uncut.add(start)
+  }
+
+  /** Selects the page of a block, and returns the position of its row. */
+  #rowOf(block: number): number {
+    if (block < this.#pageFrom || block >= this.#pageEnd) {
+      const start = this.#startOf(block)
+      const from = block - ((block - start) % PAGE_SPAN)
+      this.#page = this.#unwritten.get(from) ?? this.#cached.get(from) ?? this.#load(from)
+      this.#pageFrom = from
+      this.#pageEnd = Math.min(from + PAGE_SPAN, start + this.#fileBytes)
+    }
+    return ((block - this.#pageFrom) / CHECKED_BYTES) * ROW_BYTES
+  }
+
+  #load(from: number): Buffer {
+    const page = this.#read(from) ?? Buffer.alloc(PAGE_BYTES)
+    const [oldest] = this.#cached.size >= CACHED_MAX ? this.#cached.keys() : []
+    if (oldest !== undefined) this.#cached.delete(oldest)
+    this.#cached.set(from, page)
+    return page
+  }
+
+  #read(from: number): Buffer | undefined {
+    const start = this.#startOf(from)
+    const index = (from - start) / PAGE_SPAN
+    if (index >= this.#pageCountOf(start)) return undefined
+    try {
+      const page = this.#folder.read(start, index * PAGE_BYTES, PAGE_BYTES)
+      const isWhole = int64At(page, OFFSET_AT) === from && int32At(page, CRC_AT) === bulkCrc(page, 0, CRC_AT)
+      return isWhole ? page : undefined
+    } catch (error) {
+      this.#giveUp(start, error)
+      return undefined
+    }
+  }
+
+  #pageCountOf(start: number): number {
+    try {
+      if (!this.#pageCounts.has(start))
+        this.#pageCounts.set(start, Math.ceil(this.#folder.sizeOf(start) / PAGE_BYTES))
+    } catch (error) {
+      this.#giveUp(start, error)
+    }
+    return this.#pageCounts.get(start) ?? 0
+  }
+
+  /** Pages that could not be read may be outdated, so they must not appear later. */
+  #giveUp(start: number, error: unknown): void {
+    this.#pageCounts.set(start, 0)
+    this.#uncut.add(start)
+    this.#logger.warn({ start, error: messageOf(error) }, 'the checksums of a log file are unreadable; ignoring them')
+  }
+
+  #startOf(offset: number): number {
+    return offset - (offset % this.#fileBytes)
+  }
+}

@@ -1,0 +1,100 @@
+import { errnoOf } from '../../base/errors.ts'
+import type { Disk } from '../../base/host.ts'
+import { filesIn } from './file-folders.ts'
+import { offsetName, writeAll } from './file-sequence.ts'
+
+/**
+ * A folder with at most one small file for each file of the log, named like it. No file stays open. All methods
+ * throw the disk's errors.
+ */
+export class SideFolder {
+  readonly dir: string
+  readonly #disk: Disk
+  readonly #unsynced = new Set<number>()
+  #hasNewNames = false
+
+  constructor(disk: Disk, dir: string) {
+    this.#disk = disk
+    this.dir = dir
+  }
+
+  /** Offsets of the log files that have a file here. */
+  list(): number[] {
+    return filesIn(this.#disk, this.dir).map(Number)
+  }
+
+  /** 0 if there is no such file. */
+  sizeOf(start: number): number {
+    return this.#disk.statSync(this.#pathOf(start))?.sizeBytes ?? 0
+  }
+
+  /** What the file lacks reads as zeros. */
+  read(start: number, position: number, bytes: number): Buffer {
+    const content = Buffer.alloc(bytes)
+    if (bytes === 0) return content
+    const file = this.#disk.openSync(this.#pathOf(start), 'read')
+    try {
+      file.readSync(content, position)
+      return content
+    } finally {
+      file.closeSync()
+    }
+  }
+
+  write(start: number, position: number, content: Buffer): void {
+    if (this.sizeOf(start) === 0) {
+      if (!this.#disk.statSync(this.dir)) this.#disk.mkdirSync(this.dir)
+      this.#hasNewNames = true
+    }
+    const file = this.#disk.openSync(this.#pathOf(start), 'create')
+    try {
+      writeAll(file, content, position)
+      this.#unsynced.add(start)
+    } finally {
+      file.closeSync()
+    }
+  }
+
+  /** Shortens a file durably. */
+  cut(start: number, bytes: number): void {
+    if (!this.#disk.statSync(this.#pathOf(start))) return
+    const file = this.#disk.openSync(this.#pathOf(start), 'write')
+    try {
+      file.truncateSync(bytes)
+      file.datasyncSync()
+    } finally {
+      file.closeSync()
+    }
+  }
+
+  /** Makes all writes durable. After a failure, they are not synced again. */
+  async sync(): Promise<void> {
+    for (const start of [...this.#unsynced]) {
+      if (!this.#unsynced.delete(start)) continue
+      const file = this.#disk.openSync(this.#pathOf(start), 'write')
+      try {
+        await file.datasync()
+      } finally {
+        file.closeSync()
+      }
+    }
+    if (!this.#hasNewNames) return
+    this.#hasNewNames = false
+    await this.#disk.syncDir(this.dir)
+  }
+
+  deleteBefore(offset: number): void {
+    for (const start of this.list().filter((each) => each < offset)) {
+      this.#unsynced.delete(start)
+      try {
+        this.#disk.unlinkSync(this.#pathOf(start))
+      } catch (error) {
+        if (errnoOf(error) !== 'ENOENT') throw error
+      }
+    }
+  }
+
+  #pathOf(start: number): string {
+    return `${this.dir}/${offsetName(start)}`
+  }
+}

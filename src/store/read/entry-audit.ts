@@ -1,0 +1,71 @@
+import { messageOf } from '../../base/errors.ts'
+import type { Logger } from '../../base/host.ts'
+import { PropertyScan } from '../../protocol/message/property-scan.ts'
+import { ownOffsetOf, RecordScan } from '../../protocol/message/record-scan.ts'
+import { SystemTopic } from '../../protocol/model/names.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { delaySecondsOf } from '../consume-queue/delay-levels.ts'
+import type { QueueEntry } from '../consume-queue/queue-entry.ts'
+import type { TagsCode } from '../consume-queue/tags-code.ts'
+
+/** Maximum number of log lines about single entries. */
+const LINES_MAX = 100
+
+interface Parts {
+  readonly logger: Logger
+  readonly queues: ConsumeQueueTable
+  readonly tagsCode: TagsCode
+  /** See `MessageStore.recordOf`. */
+  readonly recordOf: (queue: ConsumeQueue, queueOffset: number) => Buffer | undefined
+}
+
+/** Compares the tags code of queue entries with their records. `EntryRepair` handles the other fields. */
+export class EntryAudit {
+  /** Number of tags codes that were written again since the start. */
+  repairedCount = 0
+  readonly #parts: Parts
+  readonly #record = new RecordScan()
+  readonly #properties = new PropertyScan()
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  /** Like `ConsumeQueue.entrySync`, but an entry from a file is compared with its record, and repaired. */
+  entry(queue: ConsumeQueue, queueOffset: number): QueueEntry | undefined {
+    const found = queue.entrySync(queueOffset)
+    if (!found || queueOffset >= queue.trustedFrom) return found
+    const record = this.#parts.recordOf(queue, queueOffset)
+    if (!record) return found
+    const tagsCode = this.tagsCodeOf(queue, (queue.entrySync(queueOffset) ?? found).tagsCode, record, 0)
+    return { physicalOffset: ownOffsetOf(record), bytes: record.length, tagsCode }
+  }
+
+  /**
+   * Returns the right tags code of the whole record at `at`, and repairs its entry.
+   * @param found what the entry has
+   */
+  tagsCodeOf(queue: ConsumeQueue, found: number, buffer: Buffer, at: number): number {
+    const record = this.#record
+    record.readChecked(buffer, at)
+    const { bytes, physicalOffset, queueOffset, storeTimestampMs } = record
+    // the delays may have been others when the entry was written
+    if (queue.topic === SystemTopic.SCHEDULE && delaySecondsOf(found, storeTimestampMs) !== undefined) return found
+    this.#properties.read(buffer, record.propertiesAt, record.propertiesEnd)
+    const tagsCode = this.#parts.tagsCode.of(queue.topic, this.#properties, storeTimestampMs)
+    if (tagsCode !== found) this.#repair(queue, queueOffset, { physicalOffset, bytes, tagsCode })
+    return tagsCode
+  }
+
+  #repair(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry): void {
+    const { logger, queues } = this.#parts
+    const place = { topic: queue.topic, queueId: queue.queueId, queueOffset }
+    try {
+      queues.writes.repair(queue, queueOffset, entry)
+      if (++this.repairedCount <= LINES_MAX) logger.warn(place, 'repaired the tag hash or due time of a queue entry')
+    } catch (error) {
+      logger.warn({ ...place, error: messageOf(error) }, 'could not repair a queue entry; using its record instead')
+    }
+  }
+}

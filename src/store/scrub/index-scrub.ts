@@ -1,0 +1,143 @@
+import { int32At, int64At } from '../../protocol/bytes/big-endian.ts'
+import { RecordScan } from '../../protocol/message/record-scan.ts'
+import type { CommitLog } from '../commit-log/commit-log.ts'
+import { LogWalk } from '../commit-log/log-walk.ts'
+import { endOfWholeBefore } from '../commit-log/whole-records.ts'
+import type { Redispatch } from '../dispatch/redispatch.ts'
+import { type EntryChecksums, type EntryRun, GROUP_ENTRIES } from '../files/entry-checksums.ts'
+import type { IndexFile } from '../index/index-file.ts'
+import { ENTRY_BYTES, LOG_OFFSET_AT } from '../index/index-search.ts'
+import type { IndexService } from '../index/index-service.ts'
+import type { AsyncLookup } from '../read/async-lookup.ts'
+import { storedMsIn } from '../read/record-lookup.ts'
+import { type ScrubCheck, type ScrubStep, SEEK_BYTES } from './scrubber.ts'
+
+const GROUP_BYTES = GROUP_ENTRIES * ENTRY_BYTES
+const READ_ENTRIES = 64 * GROUP_ENTRIES
+
+/** Bytes of the log between two index files in which a message with a key is looked for. */
+const BETWEEN_BYTES = 256 * 1024
+
+/** Ends with a description of the damage, if there is any. */
+type Examination = AsyncGenerator<ScrubStep, string | undefined>
+
+export interface IndexScrubParts {
+  readonly log: CommitLog
+  readonly entryChecksums: EntryChecksums
+  readonly redispatch: Redispatch
+  readonly search: AsyncLookup
+}
+
+/** Checks the files of the key index. The first damaged one and all later ones are built again from the log. */
+export class IndexScrub implements ScrubCheck {
+  readonly name = 'key index'
+  readonly #index: IndexService
+  readonly #parts: IndexScrubParts
+  readonly #record = new RecordScan()
+
+  constructor(index: IndexService, parts: IndexScrubParts) {
+    this.#index = index
+    this.#parts = parts
+  }
+
+  /** @param position path of a file */
+  async *check(position = ''): AsyncGenerator<ScrubStep> {
+    const index = this.#index
+    const files = [...index.files]
+    for (const [at, file] of files.entries()) {
+      if (file.path < position) continue
+      yield { bytes: SEEK_BYTES, position: file.path }
+      try {
+        const damage = (await this.#checkHeader(file)) ?? this.#checkStart(file, files[at - 1]) ?? (yield* this.#checkContent(file))
+        if (damage !== undefined) await index.rebuildFrom(file, damage)
+      } catch (error) {
+        // the file has expired, or is being built again
+        if (!file.isClosed) throw error
+      }
+    }
+  }
+
+  async #checkHeader(file: IndexFile): Promise<string | undefined> {
+    const { beginMs, beginOffset, endMs, endOffset, nextEntry } = file
+    if (nextEntry === 1) return undefined
+    const fits = async (number: number, offset: number, storedMs: number): Promise<boolean> => {
+      if (int64At(await file.entries(number, 1), LOG_OFFSET_AT) !== offset) return false
+      const record = await this.#parts.search.recordAt(offset)
+      return !record || storedMsIn(record) === storedMs
+    }
+    const isRight = (await fits(1, beginOffset, beginMs)) && (await fits(nextEntry - 1, endOffset, endMs))
+    return isRight ? undefined : 'its header does not match its entries'
+  }
+
+  #checkStart(file: IndexFile, before: IndexFile | undefined): string | undefined {
+    const { log, redispatch } = this.#parts
+    const indexedAt = before?.endOffset ?? -1
+    const from = Math.max(indexedAt, log.minOffset)
+    const walk = new LogWalk(log.files, from, undefined, BETWEEN_BYTES)
+    while (walk.end < from + BETWEEN_BYTES || walk.recordCount < 2) {
+      if (!walk.next() || walk.record.physicalOffset >= file.beginOffset) break
+      if (walk.record.physicalOffset > indexedAt && redispatch.keysOf(walk.record).count > 0)
+        return 'the messages before it are missing'
+    }
+    return undefined
+  }
+
+  /**
+   * Slots change all the time, so they have no checksum. But exactly one slot or entry links to each entry. So all
+   * links add up to the sum of the entries' numbers.
+   */
+  async *#checkContent(file: IndexFile): Examination {
+    const { nextEntry } = file
+    let sum = yield* file.sumOfSlots()
+    let lastOffset = 0
+    for (let from = 1; from < nextEntry; from += READ_ENTRIES) {
+      const read = await file.entries(from, Math.min(READ_ENTRIES, nextEntry - from))
+      yield { bytes: read.length }
+      for (let at = 0, number = from; at < read.length; at += ENTRY_BYTES, number++)
+        sum = (sum + int32At(read, at + 16) - number) | 0
+      for (let at = 0; at < read.length; at += GROUP_BYTES) {
+        const entries = read.subarray(at, at + GROUP_BYTES)
+        const group = { entries, first: from - 1 + at / ENTRY_BYTES, offsetAt: LOG_OFFSET_AT }
+        const damage = this.#parts.entryChecksums.has(group) ? undefined : yield* this.#compare(file, group, lastOffset)
+        if (damage !== undefined) return damage
+        lastOffset = int64At(entries, entries.length - ENTRY_BYTES + LOG_OFFSET_AT)
+      }
+    }
+    return sum === 0 ? undefined : 'a slot or a link is wrong'
+  }
+
+  /** @param offsetBefore log offset in the entry before the group */
+  async *#compare(file: IndexFile, group: EntryRun, offsetBefore: number): Examination {
+    const { entryChecksums, log, search } = this.#parts
+    let [lastOffset, isComplete] = [offsetBefore, true]
+    let record: Buffer | undefined
+    for (let at = 0; at < group.entries.length; at += ENTRY_BYTES) {
+      const number = group.first + 1 + at / ENTRY_BYTES
+      const offset = int64At(group.entries, at + LOG_OFFSET_AT)
+      if (offset < lastOffset || offset >= log.end) return `entry ${number} is out of order`
+      if (offset >= log.minOffset && (!record || offset > lastOffset)) {
+        record = await search.recordAt(offset)
+        yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
+      }
+      lastOffset = offset
+      if (offset < log.minOffset) continue
+      // an entry may point to a damaged record, but not into a whole one
+      const isRight = record
+        ? this.#isEntryOf(record, group.entries.subarray(at), number > 1 ? file.beginMs : undefined)
+        : endOfWholeBefore(log.files, offset) <= offset
+      if (!isRight) return `entry ${number} does not match the log`
+      isComplete &&= record !== undefined
+    }
+    if (isComplete) entryChecksums.add(group)
+    return undefined
+  }
+
+  /** @param beginMs undefined for the first entry, whose time is never read */
+  #isEntryOf(bytes: Buffer, entry: Buffer, beginMs: number | undefined): boolean {
+    const record = this.#record
+    record.readChecked(bytes, 0)
+    const { count, hashes } = this.#parts.redispatch.keysOf(record)
+    if (!hashes.subarray(0, count).includes(int32At(entry, 0))) return false
+    return !beginMs || int32At(entry, 12) === Math.max(Math.floor((record.storeTimestampMs - beginMs) / 1000), 0)
+  }
+}

@@ -1,0 +1,111 @@
+import type { Clock } from '../../base/host.ts'
+import { WorkSlices } from '../../base/work-slices.ts'
+import type { ConsumeQueue } from '../consume-queue/consume-queue.ts'
+import type { ConsumeQueueTable } from '../consume-queue/consume-queue-table.ts'
+import { CQ_ENTRY_BYTES, entryAt, type QueueEntry } from '../consume-queue/queue-entry.ts'
+import { orIfUnreadable } from '../consume-queue/unreadable-queues.ts'
+import { type EntryChecksums, type EntryRun, GROUP_ENTRIES, groupStart } from '../files/entry-checksums.ts'
+import type { AsyncLookup } from '../read/async-lookup.ts'
+import type { DamagedRecords } from '../read/damaged-records.ts'
+import type { EntryAudit } from '../read/entry-audit.ts'
+import type { EntryRepair } from '../read/entry-repair.ts'
+import type { RecordLookup } from '../read/record-lookup.ts'
+import { type ScrubCheck, type ScrubStep, SEEK_BYTES } from './scrubber.ts'
+
+const GROUP_BYTES = GROUP_ENTRIES * CQ_ENTRY_BYTES
+const READ_ENTRIES = 64 * GROUP_ENTRIES
+
+/** Opening a queue takes several reads. */
+const OPEN_BYTES = 8 * SEEK_BYTES
+
+/** RocketMQ's light queues point to the records of other topics. */
+const LIGHT_PREFIX = '%LMQ%'
+
+export interface QueueScrubParts {
+  readonly clock: Clock
+  readonly queues: ConsumeQueueTable
+  readonly entryChecksums: EntryChecksums
+  readonly entryAudit: EntryAudit
+  readonly entryRepair: EntryRepair
+  readonly damaged: DamagedRecords
+  readonly lookup: RecordLookup
+  readonly search: AsyncLookup
+}
+
+/** Reads the files of all queues. Entries without a matching checksum are compared with the log, and repaired. */
+export class QueueScrub implements ScrubCheck {
+  readonly name = 'queues'
+  readonly #parts: QueueScrubParts
+
+  constructor(parts: QueueScrubParts) {
+    this.#parts = parts
+  }
+
+  /** @param position `topic/queueId` */
+  async *check(position = '/0'): AsyncGenerator<ScrubStep> {
+    const { clock, queues } = this.#parts
+    const { folders } = queues
+    const [firstTopic = '', firstId] = position.split('/')
+    for (const topic of [...(await folders.listNames(new WorkSlices(clock)))].sort()) {
+      if (topic < firstTopic || topic.startsWith(LIGHT_PREFIX)) continue
+      // unreadable queues have their own report
+      const queueIds = orIfUnreadable([], () => (folders.hasFolder(topic) ? folders.queueIdsOnDisk(topic) : []))
+      for (const queueId of queueIds) {
+        if (topic === firstTopic && queueId < Number(firstId)) continue
+        yield { bytes: OPEN_BYTES, position: `${topic}/${queueId}` }
+        const queue = orIfUnreadable(undefined, () => queues.existing(topic, queueId))
+        if (queue) yield* this.#checkQueue(queue)
+      }
+    }
+  }
+
+  async *#checkQueue(queue: ConsumeQueue): AsyncGenerator<ScrubStep> {
+    const { files, syncedOffset } = queue
+    const fileEntries = files.fileBytes / CQ_ENTRY_BYTES
+    for (let next = queue.localStart; next < syncedOffset && files.has(next * CQ_ENTRY_BYTES); ) {
+      const from = groupStart(next, fileEntries)
+      const count = Math.min(READ_ENTRIES, syncedOffset - from, fileEntries - (from % fileEntries))
+      const read = Buffer.alloc(count * CQ_ENTRY_BYTES)
+      await files.read(read, from * CQ_ENTRY_BYTES)
+      yield { bytes: read.length }
+      for (let at = 0; at < read.length; at += GROUP_BYTES) {
+        const group = { entries: read.subarray(at, at + GROUP_BYTES), first: from + at / CQ_ENTRY_BYTES, offsetAt: 0 }
+        if (!this.#parts.entryChecksums.has(group)) yield* this.#compare(queue, group)
+      }
+      next = Math.max(from + count, queue.localStart)
+    }
+  }
+
+  async *#compare(queue: ConsumeQueue, group: EntryRun): AsyncGenerator<ScrubStep> {
+    let isRight = true
+    for (let at = 0; at < group.entries.length; at += CQ_ENTRY_BYTES) {
+      const entry = entryAt(group.entries, at)
+      const queueOffset = group.first + at / CQ_ENTRY_BYTES
+      if (queueOffset < queue.localStart) continue
+      const record = await this.#parts.search.recordAt(entry.physicalOffset)
+      yield { bytes: Math.max(record?.length ?? 0, SEEK_BYTES) }
+      if (queueOffset >= queue.maxOffset) return
+      if (queueOffset < queue.localStart || this.#matches(queue, queueOffset, entry, record)) continue
+      isRight = false
+      await this.#repair(queue, queueOffset)
+    }
+    if (isRight) this.#parts.entryChecksums.add(group)
+  }
+
+  #matches(queue: ConsumeQueue, queueOffset: number, entry: QueueEntry, record: Buffer | undefined): boolean {
+    const { damaged, entryAudit } = this.#parts
+    if (record?.length !== entry.bytes || !damaged.isWhole(queue, { queueOffset, ...entry }, record, 0)) return false
+    return entryAudit.tagsCodeOf(queue, entry.tagsCode, record, 0) === entry.tagsCode
+  }
+
+  async #repair(queue: ConsumeQueue, queueOffset: number): Promise<void> {
+    const { entryRepair, lookup, queues } = this.#parts
+    // memory may still have the right entry
+    const known = lookup.recordOf(queue, queueOffset) && this.#parts.entryAudit.entry(queue, queueOffset)
+    if (known) queues.writes.repair(queue, queueOffset, known)
+    // the check of the log reports damaged records
+    else if (!lookup.pointsToRecord(queue, queueOffset) && !lookup.isGapAt(queue, queueOffset)) {
+      if (!entryRepair.isRecordLost(queue, queueOffset)) await entryRepair.repair(queue, queueOffset)
+    }
+  }
+}
