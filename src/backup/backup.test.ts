@@ -214,6 +214,14 @@ describe('a backup', () => {
     assert.deepEqual(await machine.restoredBodies('/new'), bodies.toSpliced(PER_FILE, PER_FILE).slice(1))
   })
 
+  it('reports damage outside of a body, and does not restore that message', async () => {
+    const { bodies, machine } = await withMessages(35)
+    await machine.clock.advance(2000)
+    machine.disk.corrupt(logFile(0), 45, 1)
+    assert.match((await machine.backup()).problems.join(), /from offset 0 .* does not match the checksum/)
+    assert.deepEqual(await machine.restoredBodies('/new'), bodies.slice(1))
+  })
+
   it('keeps its intact copy of a record that the store damages later', async () => {
     const { bodies, machine } = await withMessages(25)
     const [piece] = piecesIn((await machine.backup()).manifest)

@@ -450,6 +450,24 @@ describe('DelaySchedule', () => {
     await again.test.close()
   })
 
+  it('delivers on time if a bit of the due time is flipped', async () => {
+    const { test, disk } = faultyBroker()
+    test.topic('orders', 1)
+    test.put({ topic: 'orders', body: 'a', properties: { DELAY: '3' } })
+    await test.clock.settle()
+    await test.close()
+    for (const byte of [12, 16, 18, 19]) {
+      const image = disk.afterProcessKill()
+      image.corrupt('/store/consumequeue/SCHEDULE_TOPIC_XXXX/2/00000000000000000000', byte, 0x10)
+      const again = killed(image, TEST_START_MS + 9000).test
+      await again.clock.advance(995)
+      assert.deepEqual(await again.bodies('orders'), [])
+      await again.clock.advance(10)
+      assert.deepEqual(await again.bodies('orders'), ['a'])
+      await again.close()
+    }
+  })
+
   it('uses the configured levels', async () => {
     const test = BrokerFixture.open({ store: { delayLevels: '3s 1m' } })
     test.topic('orders', 1)

@@ -1,0 +1,170 @@
+import assert from 'node:assert/strict'
+import { before, describe, it } from 'node:test'
+import fc from 'fast-check'
+import { readFile } from '../../base/atomic-file.ts'
+import type { FaultyDisk } from '../../base/host/simulated/faulty-disk.ts'
+import { crc32Of } from '../../protocol/bytes/crc32.ts'
+import { deleteBelow } from '../files/delete-below.ts'
+import { offsetName } from '../files/file-sequence.ts'
+import { StoreInspector } from '../store-inspector.ts'
+import { TEST_START_MS } from '../test-kit/test-store.ts'
+import { LOG_FILE_BYTES, overwrite, TaggedStore } from '../test-kit/test-tagged.ts'
+import { changedBytes } from './changed-byte.ts'
+
+const COUNT = 400
+const LOG = `/store/commitlog/${offsetName(0)}`
+const SUMS_DIR = '/store/ternmq/checksums'
+const SUMS = `${SUMS_DIR}/${offsetName(0)}`
+
+let stopped: FaultyDisk
+let places: number[]
+let digest: number | undefined
+
+const placeOf = (n: number): number => places[n] ?? assert.fail()
+const tagOf = (n: number): number => placeOf(n + 1) - 3
+const digestOf = (test: TaggedStore): Promise<number | undefined> =>
+  test.finish(test.store.checksums.digest(7, placeOf(COUNT)))
+
+function flip(disk: FaultyDisk, offset: number, xor = 1): void {
+  const within = offset % LOG_FILE_BYTES
+  disk.corrupt(`/store/commitlog/${offsetName(offset - within)}`, within, xor)
+}
+
+function openedAfter(damage: (disk: FaultyDisk) => void, from = stopped): TaggedStore {
+  const disk = from.afterProcessKill()
+  damage(disk)
+  return new TaggedStore(disk)
+}
+
+describe('LogChecksums', () => {
+  before(async () => {
+    const test = new TaggedStore()
+    places = [...(await test.fill(COUNT)), test.store.log.end]
+    digest = (await digestOf(test)) ?? assert.fail()
+    stopped = await test.stop()
+  })
+
+  it('withhold only the record that has a flipped bit, in any of its bytes', async () => {
+    const n = places.findLastIndex((place) => place < 4096)
+    for (let at = placeOf(n); at < placeOf(n + 1); at += 3) {
+      const test = openedAfter((disk) => flip(disk, at, 1 << (at % 8)))
+      assert.deepEqual(await test.missing(COUNT), [n], `byte ${at}`)
+      assert.deepEqual(test.reported, [at < 4096 ? { from: 0, end: 4096 } : { from: 4096, end: 8192 }])
+    }
+  })
+
+  it('keep a damaged tag from every way to read, also in the last record', async () => {
+    for (const n of [50, COUNT - 1]) {
+      const open = (): TaggedStore => openedAfter((disk) => flip(disk, tagOf(n)))
+      const [at, bytes] = [placeOf(n), placeOf(n + 1) - placeOf(n)]
+      assert.equal(open().store.recordAt(at), undefined)
+      assert.equal(await open().store.search.recordAt(at), undefined)
+      assert.deepEqual(await open().store.loadRecord(at, bytes), Buffer.alloc(bytes))
+      const test = open()
+      await test.fill(1)
+      assert.deepEqual(await test.missing(COUNT + 1), [n])
+      const disk = await test.stop()
+      const { gaps } = new StoreInspector({ disk }, '/store').inspect()
+      assert.deepEqual(gaps.map(({ from, end }) => [from, end]), [[at, at + bytes]])
+      deleteBelow(disk, '/store/consumequeue')
+      assert.deepEqual(await new TaggedStore(disk).missing(COUNT + 1), [n])
+    }
+  })
+
+  it('keep the neighbours of damage that the records show, and no record of a block with other damage', async () => {
+    const garbled = (bytes: number): Promise<number[]> =>
+      openedAfter((disk) => overwrite(disk, LOG, tagOf(5) - 1, Buffer.alloc(bytes, 0xee))).missing(COUNT)
+    assert.deepEqual(await garbled(30), [5, 6])
+    assert.deepEqual(await garbled(3), [...places.filter((place) => place < 4096).keys()])
+  })
+
+  it('cover what was written a second before a kill', async () => {
+    const test = new TaggedStore()
+    await test.fill(COUNT)
+    await test.host.clock.advance(1000)
+    assert.deepEqual(await openedAfter((disk) => flip(disk, tagOf(300)), test.disk).missing(COUNT), [300])
+  })
+
+  it('are built again after any damage of their files', async () => {
+    const damages: ((disk: FaultyDisk) => void)[] = [
+      (disk) => disk.corrupt(SUMS, 7, 1),
+      (disk) => overwrite(disk, SUMS, 100),
+      (disk) => overwrite(disk, SUMS, 0, readFile(disk, `${SUMS_DIR}/${offsetName(LOG_FILE_BYTES)}`)),
+      (disk) => deleteBelow(disk, SUMS_DIR),
+    ]
+    for (const damage of damages) {
+      const test = openedAfter(damage)
+      assert.deepEqual(await test.missing(COUNT), [])
+      await test.scrub()
+      assert.deepEqual([test.reported, await digestOf(test)], [[], digest])
+      assert.deepEqual(readFile(await test.stop(), SUMS), readFile(stopped, SUMS))
+    }
+  })
+
+  it('are not made of damaged records', async () => {
+    const test = openedAfter((disk) => {
+      deleteBelow(disk, SUMS_DIR)
+      flip(disk, placeOf(50) + 89)
+    })
+    await test.scrub()
+    assert.deepEqual([test.reported, await digestOf(test)], [[{ from: placeOf(50), end: placeOf(51) }], undefined])
+  })
+
+  it('are ignored after another program has cut the log and written it again', async () => {
+    const cuts = [1, 100, 270, 380, COUNT - 1].flatMap((kept) => [0, 1, 60, 400].map((added) => ({ kept, added })))
+    for (const { added, kept } of cuts) {
+      const other = new TaggedStore(stopped, { endsAt: placeOf(kept) }, TEST_START_MS + 5000)
+      await other.fill(added)
+      const restore = (disk: FaultyDisk): void => {
+        deleteBelow(disk, SUMS_DIR)
+        for (const name of stopped.listSync(SUMS_DIR))
+          overwrite(disk, `${SUMS_DIR}/${name}`, 0, readFile(stopped, `${SUMS_DIR}/${name}`))
+      }
+      const back = openedAfter(restore, await other.stop())
+      await back.fill(40)
+      const test = new TaggedStore(await back.stop())
+      const missing = await test.missing(kept + added + 40)
+      assert.deepEqual([missing, back.reported, test.reported], [[], [], []], `${kept} and ${added}`)
+    }
+  })
+
+  it('are equal on a copy that was cut, and differ for other messages', async () => {
+    const bytes = Buffer.alloc(placeOf(COUNT))
+    new TaggedStore(stopped).store.log.files.readSync(bytes, 0)
+    const copy = new TaggedStore()
+    const { checksums, log } = copy.store
+    const follower = copy.store.followLog()
+    follower.append(Buffer.from(bytes).fill(7, placeOf(100)))
+    log.writeSync()
+    assert.notEqual((await digestOf(copy)) ?? digest, digest)
+    checksums.write()
+    log.cutAt(placeOf(100))
+    follower.append(bytes.subarray(placeOf(100)))
+    log.writeSync()
+    assert.deepEqual([checksums.judge(bytes.subarray(0, 4096), 0), await digestOf(copy)], ['intact', digest])
+  })
+
+  it('tell the right bytes of a damaged block from others', async () => {
+    const test = openedAfter((disk) => flip(disk, tagOf(50)))
+    const verdicts = [stopped, test.disk].map((disk) => test.store.checksums.judge(readFile(disk, LOG) ?? assert.fail(), 0))
+    assert.deepEqual([verdicts, await digestOf(test)], [['intact', 'damaged'], digest])
+  })
+
+  it('restore the zeros at the end of a file', async () => {
+    const test = openedAfter((disk) => flip(disk, LOG_FILE_BYTES - 1))
+    await test.scrub()
+    assert.deepEqual([test.reported, readFile(test.disk, LOG)], [[], readFile(stopped, LOG)])
+  })
+})
+
+describe('changedBytes', () => {
+  it('finds any changed byte', () => {
+    const blocks = fc.uint8Array({ minLength: 1, maxLength: 4096, size: 'max' })
+    const finds = fc.property(blocks, fc.nat(), fc.integer({ min: 1, max: 255 }), (block, place, xor) => {
+      const [changed, at] = [Buffer.from(block), place % block.length]
+      changed.writeUInt8(changed.readUInt8(at) ^ xor, at)
+      return changedBytes(crc32Of(changed) ^ crc32Of(Buffer.from(block)), block.length).some((found) => found.at === at)
+    })
+    fc.assert(finds, { seed: 1, numRuns: 50 })
+  })
+})
