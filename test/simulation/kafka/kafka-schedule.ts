@@ -1,8 +1,8 @@
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import { ErrorCode } from '#ternmq/gateways/kafka/codec/error-code.ts'
 import { CreateTopics } from '#ternmq/gateways/kafka/topics/create-topics.ts'
@@ -53,7 +53,7 @@ const DISK_FAILURE = /EIO|ENOSPC|crashed/
 /** Simulates Kafka's producers and consumers with one broker, a master and its slave, or a Raft group. */
 export class KafkaSchedule {
   readonly #random: SeededRandom
-  readonly #clock = new VirtualClock(START_MS)
+  readonly #clock = new SimulationClock(START_MS)
   readonly #world: World
   readonly #namesrv: ServerMachine
   readonly #servers: Servers

@@ -1,9 +1,9 @@
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { MqError } from '#ternmq/base/errors.ts'
 import { below, fraction } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { TEST_START_MS, type TestStore, testSettings } from '#ternmq/store/test-kit/test-store.ts'
 import { draw } from '../draw.ts'
 import { GroupLedger, type Queue } from '../group/group-ledger.ts'
@@ -56,7 +56,7 @@ export const eventNames = (Object.keys(events) as Event[]).filter((event) => eve
 export class ReplicationSchedule {
   readonly #random: SeededRandom
   readonly #notes: Notes
-  readonly #clock = new VirtualClock(TEST_START_MS)
+  readonly #clock = new SimulationClock(TEST_START_MS)
   readonly #network: SimulatedNetwork
   readonly #members: GroupMember[]
   readonly #replications = new Map<GroupMember, HaReplication>()

@@ -1,3 +1,4 @@
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { errnoOf, MqError } from '#ternmq/base/errors.ts'
 import type { DiskOp } from '#ternmq/base/host/simulated/disk-faults.ts'
@@ -5,7 +6,7 @@ import { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { PowerLossOutcome } from '#ternmq/base/host/simulated/unsynced.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
+import type { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import { type Logger, PAGE_BYTES, type Random } from '#ternmq/base/host.ts'
 import { POSITIONS_FILE, usablePositions } from '#ternmq/store/recovery/recovery-positions.ts'
 import type { StoreSettings } from '#ternmq/store/store-settings.ts'
@@ -125,7 +126,7 @@ export class StoreSchedule {
       // one in four schedules has the log in two directories
       ...(below(this.#random.fork('folders'), 4) === 0 && { commitLogDirs: LOG_DIRS }),
     })
-    const clock = new VirtualClock(TEST_START_MS)
+    const clock = new SimulationClock(TEST_START_MS)
     this.#disk = new FaultyDisk({
       clock: { nowMs: () => this.#clock.nowMs() },
       capacityBytes: CAPACITY_BYTES,
@@ -524,7 +525,7 @@ export class StoreSchedule {
       crash === 'kill' ? this.#disk.afterProcessKill() : this.#disk.afterPowerLoss(crash, this.#random)
     left.capacityBytes = CAPACITY_BYTES
     if (crash !== 'kill') this.#powerLosses++
-    const clock = new VirtualClock(this.#clock.nowMs() + START_MS)
+    const clock = new SimulationClock(this.#clock.nowMs() + START_MS)
     this.#earlierUptimeMs = this.#uptimeMs + START_MS
     this.#disk = left
     if (below(this.#random, 5) === 0) this.#crashWithin(40)

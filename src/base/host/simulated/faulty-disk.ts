@@ -191,6 +191,11 @@ export class FaultyDisk implements Disk {
     return this.#successor(this.#unsynced.copy(this.#live.tree.root))
   }
 
+  /** Returns another disk with the present content, and without faults. This one continues. */
+  copy(options: FaultyDiskOptions = this.#options): FaultyDisk {
+    return new FaultyDisk(options, this.#unsynced.copy(this.#live.tree.root))
+  }
+
   /** Returns the disk after a power loss. `random` is used only for the outcome `torn`. */
   afterPowerLoss(outcome: PowerLossOutcome, random: Random): FaultyDisk {
     this.crash()

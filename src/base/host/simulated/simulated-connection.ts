@@ -186,7 +186,7 @@ export class SimulatedConnection implements Connection {
       this.#incomingBytes -= next.bytes.length
     }
     if (chunks.length > 0) {
-      if (!this.#isEnded) this.#passData(Buffer.concat(chunks))
+      if (!this.#isEnded) this.#passData(chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks))
       if (this.#peer) this.#peer.#noteDrained()
     } else if (this.#incoming[0] && this.#incoming[0].atMs <= nowMs) {
       this.#peerEnded()

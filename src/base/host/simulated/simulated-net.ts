@@ -234,7 +234,7 @@ export class SimulatedNetwork {
   }
 
   #isCut(from: string, to: string): boolean {
-    return this.#cuts.has(pathName(from, to))
+    return this.#cuts.size > 0 && this.#cuts.has(pathName(from, to))
   }
 
   #pieces(bytes: Buffer): Buffer[] {

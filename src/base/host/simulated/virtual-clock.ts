@@ -129,6 +129,11 @@ export class VirtualClock implements Clock {
     return settled
   }
 
+  /** Resolves when all promises have settled that a callback has let settle. */
+  protected afterPromises(): Promise<void> {
+    return microtasks()
+  }
+
   /**
    * Completes pending work, then advances from timer to timer up to `endMs`, or until `done()` is
    * true.
@@ -147,7 +152,7 @@ export class VirtualClock implements Clock {
         let fire = this.#timers.take(instantMs, sequence)
         while (fire) {
           fire()
-          await microtasks()
+          await this.afterPromises()
           fire = this.#timers.take(instantMs, sequence)
         }
         if (this.#turnEnd.length > 0) await this.#endTurns()
@@ -164,7 +169,7 @@ export class VirtualClock implements Clock {
         throw new Error(`the virtual clock still has work after ${TURNS_MAX} turns at the same time`)
       }
       for (let left = this.#turnEnd.length; left > 0; left--) this.#turnEnd.shift()?.()
-      await microtasks()
+      await this.afterPromises()
     }
   }
 }
