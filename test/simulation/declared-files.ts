@@ -4,9 +4,9 @@ import { protocols } from '#ternmq/server/protocols.ts'
 import { catalogueOf } from '#ternmq/server/system/catalogue.ts'
 import { declaredTableFiles } from '#ternmq/server/test-kit/declared-tables.ts'
 
-const STORE = '/store/'
+export const STORE = '/store/'
 
-const declared = new FileCatalogue([
+export const declared = new FileCatalogue([
   ...catalogueOf(protocols).all,
   ...declaredTableFiles(),
 ])

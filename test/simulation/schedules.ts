@@ -1,5 +1,5 @@
 import type { Logger } from '#ternmq/base/host.ts'
-import { withDeclaredFiles } from './declared-files.ts'
+import { strictRun } from './strict-run.ts'
 import type { ScheduleKind } from './schedule-kind.ts'
 import { Tally } from './tally.ts'
 import { Trail } from './trail.ts'
@@ -67,7 +67,7 @@ async function runOne(
 ): Promise<{ sum: string; failure: string | undefined }> {
   const trail = new Trail()
   try {
-    await withDeclaredFiles(() => kind.run(seed, { ...notes, trail }))
+    await strictRun(() => kind.run(seed, { ...notes, trail }))
     return { sum: trail.sum, failure: undefined }
   } catch (error) {
     const failure = error instanceof Error ? (error.stack ?? error.message) : String(error)

@@ -1,11 +1,12 @@
+import { LOG_FOLDER, logDifferenceOf } from './replica-state.ts'
+import { StoreDamage } from './store-damage.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Endpoint, Logger } from '#ternmq/base/host.ts'
 import { endpointText } from '#ternmq/base/written/address.ts'
-import { readLog } from '#ternmq/replication/stream/record-mark.ts'
 import { draw } from '../draw.ts'
 import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
@@ -85,8 +86,8 @@ type PairEvent = keyof typeof noPair
 type Event = keyof typeof events | PairEvent
 
 /** Faults of a broker with a slave. */
-const pairEvents = { ...events, takeover: 4, slaveKill: 1, slaveCut: 1 } as const
-const noPair = { takeover: 0, slaveKill: 0, slaveCut: 0 } as const
+const pairEvents = { ...events, takeover: 4, slaveKill: 1, slaveCut: 1, damagedFile: 2, decayedLogs: 2 } as const
+const noPair = { takeover: 0, slaveKill: 0, slaveCut: 0, damagedFile: 0, decayedLogs: 0 } as const
 
 export const eventNames = Object.keys(pairEvents)
 
@@ -98,7 +99,7 @@ export class ClusterSchedule {
   readonly #random: SeededRandom
   readonly #notes: Notes
   readonly #log: Logger
-  readonly #clock = new VirtualClock(START_MS)
+  readonly #clock = new SimulationClock(START_MS)
   readonly #network: SimulatedNetwork
   readonly #namesrv: ServerMachine
   readonly #brokerAt: (address: string, more: Readonly<Record<string, string>>) => ServerMachine
@@ -113,6 +114,7 @@ export class ClusterSchedule {
   readonly #clients: ClientMachine[]
   readonly #stage: Stage
   readonly #deliveries: Deliveries
+  readonly #damage: StoreDamage
   readonly #isSync: boolean
   /** Functions that end the current faults. */
   #ends: (() => void)[] = []
@@ -134,6 +136,7 @@ export class ClusterSchedule {
       random: this.#random.fork('machines'),
       log: this.#log,
     }
+    this.#damage = new StoreDamage(world)
     const namesrv = `${NAMESRV}:9876`
     this.#namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
@@ -207,6 +210,7 @@ export class ClusterSchedule {
   async #step(): Promise<void> {
     const event = draw<Event>(this.#random, this.#slave ? pairEvents : { ...events, ...noPair })
     this.#notes.trail.note(event)
+    if (this.#slave && event === 'damagedFile') for (const each of [this.#broker, this.#slave]) this.#damage.remember(each)
     await this.#advance(below(this.#random, 2000))
     this.#begin(event)
     await this.#advance(200 + below(this.#random, 4000))
@@ -319,7 +323,17 @@ export class ClusterSchedule {
     const slave = this.#slave
     if (event === 'takeover') this.#takeOver()
     else if (event === 'slaveKill') slave?.crash('kill')
-    else if (slave) this.#cut(slave.address, 'both')
+    else if (slave && event === 'slaveCut') this.#cut(slave.address, 'both')
+    else if (slave && this.#isCopied && this.#damage.isRepaired && this.#damagePair(event, slave))
+      this.#notes.tally.add(`${event} of a complete pair`)
+  }
+
+  #damagePair(event: PairEvent, slave: ServerMachine): boolean {
+    if (event === 'decayedLogs') return this.#damage.decay([this.#broker, slave], LOG_FOLDER)
+    const machine = below(this.#random, 2) === 0 ? this.#broker : slave
+    const isHit = this.#damage.strike(machine, below(this.#random, 2) === 0 ? LOG_FOLDER : undefined)
+    if (isHit && machine !== slave) this.#stage.histories.brokerEnds()
+    return isHit
   }
 
   /** Interrupts the path from the broker to an address, or both directions. */
@@ -337,7 +351,8 @@ export class ClusterSchedule {
    */
   #takeOver(isLate = false): void {
     const [old, next] = [this.#broker, this.#slave]
-    if (!next || this.#hasChanged) return
+    // the master may have the last intact copy of a message
+    if (!next || this.#hasChanged || !this.#damage.isRepaired) return
     const readableEnd = old.system?.broker?.store.confirmedEnd ?? Number.POSITIVE_INFINITY
     if (!isLate && (next.system?.broker?.store.log.end ?? 0) < readableEnd) return
     this.#hasChanged = true
@@ -361,7 +376,7 @@ export class ClusterSchedule {
    * ahead.
    */
   async #takeOverLate(): Promise<void> {
-    if (!this.#slave || this.#hasChanged) return
+    if (!this.#slave || this.#hasChanged || !this.#damage.isRepaired) return
     this.#endFaults()
     this.#cut(this.#slave.address, 'both')
     await this.#advance(3000 + below(this.#random, 3000))
@@ -436,18 +451,22 @@ export class ClusterSchedule {
     await this.#clock.advanceUntilSettled(this.#namesrv.system?.close() ?? Promise.resolve(), 60_000)
   }
 
-  /** I9: the slave has the log of the master. */
+  /** I9, I26: the slave has the log of the master, at the latest after a pass of the scrubbers. */
   async #checkSlave(): Promise<void> {
     const slave = this.#slave
     if (!slave) return
-    const logOf = ({ system }: ServerMachine): Buffer | undefined => {
-      const log = system?.broker?.store.log
-      return log && readLog(log, 0, log.end)
-    }
     await this.#until(() => {
-      const [own, other] = [logOf(slave), logOf(this.#broker)]
-      return own !== undefined && other !== undefined && own.equals(other)
+      this.#damage.scrub((error) => {
+        this.#stage.failure ??= error
+      })
+      return this.#isCopied && logDifferenceOf([this.#broker, slave]) === undefined
     }, 'the slave has the same log')
+  }
+
+  /** Whether master and slave run, and have confirmed the whole log. */
+  get #isCopied(): boolean {
+    const end = this.#broker.system?.broker?.store.log.end ?? -1
+    return [this.#broker, this.#slave].every((each) => each?.system?.broker?.store.confirmedEnd === end)
   }
 
   async #stop(clients: readonly ClientMachine[]): Promise<void> {

@@ -16,6 +16,7 @@ export const clusterSchedules: ScheduleKind = {
     ...['pushed', 'popped'].flatMap((group) =>
       ['send', 'batch', 'oneway', 'delay', 'transaction'].map((kind) => `${group} received ${kind}`),
     ),
+    ...['damagedFile of a complete pair', 'decayedLogs of a complete pair'],
     ...['ordered received ordered', 'transaction checked', 'transaction parked'],
     ...['put', 'delete', 'read'].flatMap((request) =>
       ['confirmed', 'unknown'].map((outcome) => `topic ${request} ${outcome}`),

@@ -15,7 +15,7 @@ const CONNECT_MS_MAX = 1000
 const REQUEST_MS_MAX = 4000
 
 /** Errors after which Kafka's clients repeat a request. */
-const RETRIED: ReadonlySet<number | undefined> = new Set([
+export const RETRIED: ReadonlySet<number | undefined> = new Set([
   ...[ErrorCode.LEADER_NOT_AVAILABLE, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.REQUEST_TIMED_OUT],
   ...[ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR],
   ...[ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.NOT_ENOUGH_REPLICAS_AFTER_APPEND, ErrorCode.NOT_CONTROLLER],

@@ -1,3 +1,4 @@
+import { labelledLog } from '../timed-log.ts'
 import { FaultyDisk } from '#ternmq/base/host/simulated/faulty-disk.ts'
 import type { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import type { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
@@ -57,11 +58,11 @@ export class Machine {
     this.renew()
   }
 
-  /** Kills the process and prepares the next one, which has an empty disk. */
-  replaceDisk(): void {
+  /** Kills the process and prepares the next one, which has an empty disk or a copy of `original`. */
+  replaceDisk(original?: FaultyDisk): void {
     this.process.kill()
     this.#world.network.kill(this.address)
-    this.disk = this.#newDisk()
+    this.disk = this.#newDisk(original)
     this.renew()
   }
 
@@ -73,9 +74,10 @@ export class Machine {
     this.host = this.#newHost()
   }
 
-  #newDisk(): FaultyDisk {
+  #newDisk(original?: FaultyDisk): FaultyDisk {
     const clock = { nowMs: () => this.clock.nowMs() }
-    return new FaultyDisk({ clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath })
+    const options = { clock, capacityBytes: this.capacityBytes, onNewPath: noteNewPath }
+    return original?.copy(options) ?? new FaultyDisk(options)
   }
 
   #newProcess(): SimulatedProcess {
@@ -88,7 +90,7 @@ export class Machine {
     return {
       clock: this.clock,
       disk: this.disk,
-      log,
+      log: labelledLog(log, () => ({ on: this.address })),
       memoryBytes: 1024 ** 3,
       bootId: String(this.#powerLosses),
       net: new ProcessNet(network.net(this.address), this.process),

@@ -2,7 +2,9 @@
 export interface PlantedBug {
   readonly name: string
   /** Part of the simulation that must find it. */
-  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka'
+  readonly part: 'store' | 'replication' | 'cluster' | 'raft' | 'kafka' | 'matrix'
+  /** For `matrix`: the cells that must find it. */
+  readonly cell?: string
   /** Has found it before, and is tried first. After a change of the program, a search may have to find another. */
   readonly seed: number
   /** Path below `dist/`. */

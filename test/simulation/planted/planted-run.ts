@@ -46,7 +46,7 @@ export async function findPlantedBugs(
 }
 
 async function tryOne(
-  { file, find, replace, part, seed: known }: PlantedBug,
+  { cell = '', file, find, replace, part, seed: known }: PlantedBug,
   dir: string,
 ): Promise<{ isFound: boolean; text: string }> {
   const path = join(dir, 'dist', file)
@@ -62,7 +62,7 @@ async function tryOne(
   )
   try {
     const run = (...args: string[]): Promise<string> =>
-      outputOf(join(dir, 'dist/test/simulation/run.js'), ['--only', part, '--first', ...args])
+      outputOf(join(dir, 'dist/test/simulation/run.js'), ['--only', part, '--cell', cell, '--first', ...args])
     const first = await run('--seed', String(known), '--count', '1')
     const output = FAILURE.test(first) ? first : await run()
     const [, seed, reason] = output.match(FAILURE) ?? []

@@ -1,3 +1,5 @@
+import { LOG_FOLDER } from '../cluster/replica-state.ts'
+import { StoreDamage } from '../cluster/store-damage.ts'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { RequestCode } from '#ternmq/protocol/frame/request-code.ts'
 import type { ServerMachine } from '../cluster/server-machine.ts'
@@ -29,7 +31,15 @@ const groupFaults = {
 /** Faults and their weights. */
 export const raftFaults = { ...machineFaults, ...groupFaults } as const
 
-export type RaftFault = keyof typeof raftFaults
+/** Faults that only the part `raft` has. Decay hits running members, and `decayedLogs` all of them. */
+export const memberFaults = { damagedFile: 2, decayedFile: 1, decayedLogs: 2, slowSyncs: 1, clockSkew: 1.5 } as const
+
+export type RaftFault = keyof typeof raftFaults | keyof typeof memberFaults
+
+export const DAMAGE: readonly RaftFault[] = ['damagedLog', 'damagedJournal', 'damagedFile', 'decayedFile', 'decayedLogs']
+
+const HOUR_MS = 3_600_000
+const SKEWS_MS = [-8 * HOUR_MS, -10_000, 10_000, 8 * HOUR_MS, 9000 * HOUR_MS]
 
 interface Parts {
   readonly world: World
@@ -44,28 +54,32 @@ interface Parts {
 
 /** Makes the members of a group and their network fail, within what the group promises to survive. */
 export class RaftFaults {
-  /** Machines whose disks have changed committed bytes. */
-  readonly damaged = new Set<ServerMachine>()
+  readonly damage: StoreDamage
   /** Whether acknowledged messages may be lost. */
   hasLost = false
   #isLossAhead = false
+  #skewed: ServerMachine | undefined
+  readonly #syncMs = new Map<ServerMachine, number>()
   readonly #parts: Parts
   readonly #slowed = new WeakSet<object>()
   readonly #ends: (() => void)[] = []
 
   constructor(parts: Parts) {
     this.#parts = parts
+    this.damage = new StoreDamage(parts.world)
   }
 
   /** @returns false if the group need not survive this fault now */
   begin(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, isLazy, world } = this.#parts
     const isLoss =
-      ['lostDisk', 'lostWitness', 'damagedLog', 'damagedJournal'].includes(fault) ||
+      ['lostDisk', 'lostWitness', ...DAMAGE].includes(fault) ||
       (isLazy && fault === 'powerLoss')
     if (isLoss && (!group.isWhole || this.#isWeakened)) return false
     if (isLazy && fault === 'blackout' && !this.#parts.mayLose) return false
     this.hasLost ||= isLazy && fault === 'blackout'
+    if (fault === 'wallJump' || fault === 'clockSkew') this.#ends.push(() => machine.clock.setAhead(0))
+    if (fault === 'slowSyncs' || fault === 'clockSkew') return this.#impair(fault, machine)
     if (fault in machineFaults) this.#ends.push(beginFault(fault as MachineFault, machine, world.random))
     else if (['isolation', 'oneWayCut', 'pairCut', 'reset'].includes(fault)) this.#cut(fault, machine)
     else if (['addMember', 'removeMember', 'transfer'].includes(fault)) return this.#change(fault, machine)
@@ -74,13 +88,14 @@ export class RaftFaults {
   }
 
   /** Lets each sync of the present disk take a moment, so that other things happen meanwhile. */
-  addLatency({ disk }: ServerMachine): void {
+  addLatency(machine: ServerMachine): void {
+    const { disk } = machine
     const { clock, random } = this.#parts.world
     if (this.#slowed.has(disk)) return
     this.#slowed.add(disk)
     disk.slowDown(
       ({ kind }) => kind === 'datasync',
-      () => new Promise((resolve) => void clock.after(below(random, 20), resolve)),
+      () => new Promise((resolve) => void clock.after(this.#syncMs.get(machine) ?? below(random, 20), resolve)),
     )
   }
 
@@ -96,7 +111,7 @@ export class RaftFaults {
 
   /** A member notices a damaged message only when it reads it. */
   get #isWeakened(): boolean {
-    return this.damaged.size > 0 || this.#isLossAhead
+    return !this.damage.isRepaired || this.#isLossAhead
   }
 
   #hit(fault: RaftFault, machine: ServerMachine): boolean {
@@ -148,24 +163,27 @@ export class RaftFaults {
     this.#parts.commands.push({ ...DELETION, to: `${machine.address}:10911` })
   }
 
-  /** Changes a byte, and kills the process so that it is read from the disk. */
   #damage(fault: RaftFault, machine: ServerMachine): boolean {
+    const { leader, voters } = this.#parts.group
+    // a removed member has no replica, and only what is committed must be repaired
+    if (!voters.includes(machine) || leader?.store.confirmedEnd !== leader?.store.log.end) return false
+    if (fault === 'damagedLog') return this.damage.strike(machine, LOG_FOLDER)
+    if (fault === 'damagedJournal') return this.damage.strike(machine, 'ternmq/raft/')
+    if (fault === 'damagedFile') return this.damage.strike(machine)
+    return fault === 'decayedFile' ? this.damage.decay([machine]) : this.damage.decay(voters, LOG_FOLDER)
+  }
+
+  /** Both faults outlast restarts. Only one machine ever has a skewed clock, so that a majority has the true time. */
+  #impair(fault: RaftFault, machine: ServerMachine): boolean {
     const { group, world } = this.#parts
-    const { disk } = machine
-    const store = group.brokerOf(machine)?.store
-    if (!store || store.lastRecordAt < 0) return false
-    if (fault === 'damagedLog') {
-      const { files } = store.log
-      const start = files.startOf(store.lastRecordAt)
-      // the magic of the last committed record
-      disk.corrupt(files.pathOf(start), store.lastRecordAt - start + 4, 0x55)
-      this.damaged.add(machine)
-    } else {
-      const path = `/store/ternmq/raft/${disk.listSync('/store/ternmq/raft').at(-1)}`
-      // damage of the last records cannot be told from a torn write
-      disk.corrupt(path, below(world.random, Math.max((disk.statSync(path)?.sizeBytes ?? 0) - 500, 1)), 0x55)
+    if (fault === 'slowSyncs') {
+      this.#syncMs.set(machine, 400 + below(world.random, 1000))
+      this.#ends.push(() => this.#syncMs.delete(machine))
+      return true
     }
-    machine.crash('kill')
+    if (!group.isWhole || (this.#skewed ?? machine) !== machine) return false
+    this.#skewed = machine
+    machine.clock.setAhead(SKEWS_MS[below(world.random, SKEWS_MS.length)] ?? 0)
     return true
   }
 

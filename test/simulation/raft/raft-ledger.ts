@@ -2,6 +2,8 @@ import assert from 'node:assert/strict'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { decodeConsumerOffsets } from '#ternmq/protocol/body/consumer-offsets-body.ts'
 import { fastJsonBytes } from '#ternmq/protocol/json/fastjson-writer.ts'
+import { decodeMessage } from '#ternmq/protocol/message/message-codec.ts'
+import { BLANK_BYTES, RecordMagic } from '#ternmq/protocol/message/record-draft.ts'
 import { SystemTopic } from '#ternmq/protocol/model/names.ts'
 import { readLog } from '#ternmq/replication/stream/record-mark.ts'
 import { storedMessages } from '#ternmq/testing/stored-messages.ts'
@@ -16,6 +18,11 @@ export class RaftLedger {
   /** Begins with `#log`, and has room for more. */
   #memory = Buffer.alloc(0)
   readonly #checkedEnds = new WeakMap<Broker, number>()
+  /** Up to where `checkRecords` has read the log. */
+  #readEnd = 0
+  readonly #queueEnds = new Map<string, number>()
+  /** The last log offset of each message id. */
+  readonly #places = new Map<string, number>()
   readonly #leaders = new Map<number, string>()
 
   get leaderCount(): number {
@@ -30,13 +37,13 @@ export class RaftLedger {
 
   /**
    * I2, I9: what consumers can read at a member is a part of one log, for all time.
-   * @param isDamaged whether older bytes of its disk were changed
+   * @param intactFrom the log offset before which its disk may be damaged
    */
-  compare(name: string, broker: Broker, isDamaged: boolean): void {
+  compare(name: string, broker: Broker, intactFrom: number): void {
     const { confirmedEnd, log } = broker.store
-    const checkedEnd =
-      this.#checkedEnds.get(broker) ?? (isDamaged ? Math.min(confirmedEnd, this.#log.length) : 0)
+    const checkedEnd = Math.max(this.#checkedEnds.get(broker) ?? 0, intactFrom, log.minOffset)
     if (confirmedEnd <= checkedEnd) return
+    assert(checkedEnd <= this.#log.length, `I9: the log of ${name} begins after all that was committed`)
     const bytes = readLog(log, checkedEnd, confirmedEnd - checkedEnd)
     const known = this.#log.subarray(checkedEnd, confirmedEnd)
     assert(
@@ -54,23 +61,50 @@ export class RaftLedger {
     this.#log = this.#memory.subarray(0, end)
   }
 
-  /** I1: the last leader has all acknowledged messages. */
-  checkAcknowledged(leader: Broker, sent: Iterable<Sent>): void {
+  /**
+   * I2: no queue offset is used twice, also after its message has expired. I27: no store time is ahead.
+   * @param latestMs the latest store time that is allowed now
+   */
+  checkRecords(latestMs: number): void {
+    const log = this.#log
+    while (this.#readEnd + BLANK_BYTES <= log.length) {
+      const at = this.#readEnd
+      this.#readEnd += log.readInt32BE(at)
+      if (log.readInt32BE(at + 4) === RecordMagic.BLANK) continue
+      const { body, queueId, queueOffset, storeTimestampMs, topic } = decodeMessage(log, at)
+      assert(storeTimestampMs <= latestMs, `I27: the store time at log offset ${at} is ${storeTimestampMs - latestMs} ms too late`)
+      if (!TOPICS.includes(topic)) continue
+      const queue = `${topic}/${queueId}`
+      const next = this.#queueEnds.get(queue) ?? 0
+      assert(queueOffset === next, `I2: ${queue} continues with ${queueOffset} instead of ${next}`)
+      this.#queueEnds.set(queue, next + 1)
+      this.#places.set(String(body).split(' ')[0] ?? '', at)
+    }
+  }
+
+  /** I1: a member has all acknowledged messages, except those before `expiredEnd` in the log. */
+  checkAcknowledged(broker: Broker, sent: Iterable<Sent>, expiredEnd: number): void {
     const stored = new Set(
-      TOPICS.flatMap((topic) => storedMessages(leader, topic).map(({ text }) => text.split(' ')[0])),
+      TOPICS.flatMap((topic) => storedMessages(broker, topic).map(({ text }) => text.split(' ')[0])),
     )
+    const hasExpired = (id: string): boolean => (this.#places.get(id) ?? expiredEnd) < expiredEnd
     for (const { id, kind, outcome } of sent)
       if (outcome === 'ok' && kind !== 'transaction')
-        assert(stored.has(id), `I1: ${id} (${kind}) was acknowledged, and is lost`)
+        assert(stored.has(id) || hasExpired(id), `I1: ${id} (${kind}) was acknowledged, and is lost`)
+    for (const [queue, end] of this.#queueEnds) {
+      const [topic = '', queueId] = queue.split('/')
+      const found = broker.store.queues.existing(topic, Number(queueId))?.maxOffset
+      assert(found === end, `I2: ${queue} ends at ${found} instead of ${end}`)
+    }
   }
 }
 
-/** Queues and tables of a member, as text that is the same at all members. */
-export function stateOf(broker: Broker): string[] {
+/** Tables of a member, and its queues from a log offset on, as text that is the same at all members. */
+export function stateOf(broker: Broker, from = 0): string[] {
   const { groups, offsets, previousHolders, store, topics } = broker
   const own = topics.all().filter(({ isSystem }) => !isSystem)
   const queues = own.flatMap(({ name }) =>
-    storedMessages(broker, name).map(
+    storedMessages(broker, name).filter(({ commitLogOffset }) => commitLogOffset >= from).map(
       ({ commitLogOffset, queue, queueOffset }) =>
         `${name}/${queue.queueId} ${queueOffset} ${commitLogOffset}`,
     ),

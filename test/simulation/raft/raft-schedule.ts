@@ -1,8 +1,9 @@
+import { differenceOf, logDifferenceOf } from '../cluster/replica-state.ts'
+import { SimulationClock } from '../machine/simulation-clock.ts'
 import assert from 'node:assert/strict'
 import { below } from '#ternmq/base/host/simulated/random-range.ts'
 import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
 import { SimulatedNetwork } from '#ternmq/base/host/simulated/simulated-net.ts'
-import { VirtualClock } from '#ternmq/base/host/simulated/virtual-clock.ts'
 import type { Logger } from '#ternmq/base/host.ts'
 import type { Broker } from '#ternmq/broker/broker.ts'
 import { ClientMachine } from '../cluster/client-machine.ts'
@@ -19,13 +20,20 @@ import type { World } from '../machine/machine.ts'
 import type { Notes } from '../schedule-kind.ts'
 import { timedLog } from '../timed-log.ts'
 import { administering, type Command } from './administering.ts'
-import { type RaftFault, RaftFaults, raftFaults } from './raft-faults.ts'
+import { DAMAGE, memberFaults, type RaftFault, RaftFaults, raftFaults } from './raft-faults.ts'
 import { RaftLedger, stateOf } from './raft-ledger.ts'
 import { CAPACITY_BYTES, SimulatedGroup } from './simulated-group.ts'
 
 const START_MS = 1_795_000_000_000
 const NAMESRV = '10.0.0.9'
 const STEP_MS = 100
+const ALL_HOURS = Array.from({ length: 24 }, (_, hour) => String(hour).padStart(2, '0')).join(';')
+
+/** How far the time of a group may be from the true time, while a majority of its clocks is right. */
+const DRIFT_MS_MAX = 2000
+
+/** How long a member with such a fault may lead, if the others are well. */
+const LEADS_MS_MAX = { slowSyncs: 10_000, clockSkew: 15_000 } as const
 
 /** Lines of the members' logs that show which paths a run has taken. */
 export const COUNTED_LINES = [
@@ -37,6 +45,7 @@ export const COUNTED_LINES = [
   'the broker of this member has failed',
   'the former store of',
   'is removed from the group',
+  'deleted old messages',
 ] as const
 
 const FAILURE = /the broker of this member (has failed|cannot start)|failed unexpectedly/
@@ -49,7 +58,7 @@ const DISK_FAILURE = /EIO|ENOSPC|crashed|sync failed|is damaged/
 export class RaftSchedule {
   readonly #random: SeededRandom
   readonly #notes: Notes
-  readonly #clock = new VirtualClock(START_MS)
+  readonly #clock = new SimulationClock(START_MS)
   readonly #world: World
   readonly #namesrv: ServerMachine
   readonly #group: SimulatedGroup
@@ -64,6 +73,12 @@ export class RaftSchedule {
   readonly #hasLargeMessages: boolean
   /** Weights for faults that are too rare otherwise, because they need a certain group. */
   readonly #stressed: Partial<Record<RaftFault, number>>
+  /** Whether log files expire as soon as the store can do without them. Consumers would miss messages then. */
+  readonly #expires: boolean
+  /** Whether a majority of the clocks can be wrong. */
+  readonly #losesTime: boolean
+  /** A fault of the first leader that lasts until another member leads. */
+  readonly #impairment: keyof typeof LEADS_MS_MAX | undefined
   #leaderTerm = 0
 
   constructor(seed: number, notes: Notes) {
@@ -83,6 +98,9 @@ export class RaftSchedule {
     this.#isLazy = below(random, 3) === 0
     this.#hasConsumers = below(random, 4) === 0
     this.#hasLargeMessages = below(random, 8) === 0
+    this.#expires = !this.#hasConsumers && below(random, 3) === 0
+    this.#losesTime = !this.#hasConsumers && below(random, 2) === 0
+    this.#impairment = ([this.#isLazy ? undefined : 'slowSyncs', 'clockSkew'] as const)[below(random, 12)]
     this.#namesrv = new ServerMachine(world, NAMESRV, {
       part: 'namesrv',
       flags,
@@ -93,6 +111,8 @@ export class RaftSchedule {
     const group = new SimulatedGroup(world, hasSpare(seed) ? 4 : 3, {
       namesrvAddr: namesrv,
       preferredLeaderId,
+      deleteWhen: ALL_HOURS,
+      fileReservedTime: this.#expires ? '0' : this.#losesTime ? flags.fileReservedTime : '1',
       mappedFileSizeCommitLog: String(this.#hasLargeMessages ? 1024 * 1024 : 64 * 1024),
       raftAckFrom: this.#isLazy ? 'PAGE_CACHE' : 'DISK',
     })
@@ -163,21 +183,38 @@ export class RaftSchedule {
     // otherwise, faults meet the beginning of the group
     if (below(this.#random, 5) > 0) await this.#until(() => this.#group.isWhole, 'the group has begun')
     for (const client of this.#clients) client.start()
+    if (this.#impairment) await this.#impairLeader(this.#impairment)
     const steps = 6 + below(this.#random, 8)
     for (let step = 0; step < steps; step++) await this.#step()
     await this.#finish()
   }
 
+  /** I28: a healthy member takes over. The fault continues into the next step. */
+  async #impairLeader(fault: keyof typeof LEADS_MS_MAX): Promise<void> {
+    const group = this.#group
+    await this.#advance(1000)
+    await this.#until(() => group.isWhole, 'the group has begun')
+    const [leader] = group.leaders as [ServerMachine]
+    this.#world.log.info({ fault, member: group.nameOf(leader) }, 'EVENT')
+    this.#faults.begin(fault, leader)
+    const what = `leader replaced after ${fault}`
+    await this.#until(() => (group.leaders[0] ?? leader) !== leader, `I28: ${what}`, LEADS_MS_MAX[fault])
+    this.#notes.tally.add(what)
+  }
+
   async #step(): Promise<void> {
     const { tally, trail } = this.#notes
     const random = this.#random
-    // a message for later follows the clock of the leader that stores it
     const fault = draw(random, {
       ...raftFaults,
+      ...memberFaults,
       ...this.#stressed,
-      ...(this.#hasConsumers && { wallJump: 0 }),
+      ...(!this.#losesTime && { wallJump: 0 }),
     })
+    if (below(random, 3) === 0) for (const each of this.#group.machines) this.#faults.damage.remember(each)
     await this.#advance(below(random, below(random, 2) === 0 ? 100 : 1500))
+    // damage needs a moment in which all members have the same log
+    for (let left = DAMAGE.includes(fault) ? 10 : 0; left > 0 && !this.#group.isWhole; left--) await this.#advance(STEP_MS)
     const machine = this.#group.drawTarget()
     const role = machine === this.#group.leaders[0] ? 'the leader' : 'another member'
     const isBegun = this.#faults.begin(fault, machine)
@@ -202,18 +239,25 @@ export class RaftSchedule {
         this.#notes.trail.count(machine.disk.opCount)
       }
       this.#checkLeaders()
+      this.#ledger.checkRecords(this.#losesTime ? Number.POSITIVE_INFINITY : this.#clock.nowMs() + DRIFT_MS_MAX)
+      if (this.#expires && below(this.#random, 20) === 0) this.#expire(group.drawTarget())
       if (this.#stage.failure !== undefined) throw this.#stage.failure
     }
   }
 
+  /** Few brokers live long enough for their own deletion, which comes every 10 s. */
+  #expire(machine: ServerMachine): void {
+    const store = machine.process.isPaused ? undefined : this.#group.brokerOf(machine)?.store
+    store?.deleteExpired().catch((error) => this.#world.log.info({ error: String(error) }, 'EXPIRY FAILED'))
+  }
+
   #checkMember(machine: ServerMachine, broker: Broker): void {
     const name = this.#group.nameOf(machine)
-    const isDamaged = this.#faults.damaged.has(machine)
-    this.#ledger.compare(name, broker, isDamaged)
+    this.#ledger.compare(name, broker, this.#faults.damage.intactFrom(machine))
     // a broker that starts again has the tables of an earlier entry at first
     const place = this.#places.get(broker) ?? `${name} since ${this.#clock.monoMs()} ms`
     this.#places.set(broker, place)
-    if (!isDamaged) checkCommitted(this.#stage.ledger, broker, { place })
+    checkCommitted(this.#stage.ledger, broker, { place })
   }
 
   #checkLeaders(): void {
@@ -249,26 +293,23 @@ export class RaftSchedule {
     const statuses = (): string =>
       JSON.stringify(
         group.machines.map((machine) => machine.system?.refusal ?? group.brokerOf(machine)?.store.log.end),
-      )
+      ) + JSON.stringify(group.status?.members.map(({ name, problem, role }) => `${name} ${role} ${problem}`))
     await this.#until(
       () => group.isWhole,
       () => `the group is whole: ${statuses()}`,
       120_000,
     )
     stage.histories.networkSettled()
-    if (this.#hasConsumers) await this.#checkDeliveries()
+    const deliveries = this.#hasConsumers ? await this.#untilDelivered() : undefined
     await this.#clock.advanceUntilSettled(Promise.all(this.#clients.map((client) => client.stop())), 60_000)
-    const sound = (): Broker[] =>
-      group.voters
-        .filter((each) => !this.#faults.damaged.has(each))
-        .flatMap((each) => group.brokerOf(each) ?? [])
     await this.#until(
-      () => group.isWhole && differenceOf(sound()) === undefined,
-      () => `all members are the same: ${differenceOf(sound())}`,
+      () => group.isWhole && this.#difference() === undefined,
+      () => `all members are the same: ${group.isWhole ? this.#difference() : statuses()}`,
       30_000,
     )
     if (!this.#faults.hasLost) {
-      this.#ledger.checkAcknowledged(sound()[0] as Broker, stage.ledger.sent)
+      for (const broker of this.#voters) this.#ledger.checkAcknowledged(broker, stage.ledger.sent, this.#expiredEnd)
+      deliveries?.checkStored()
       stage.histories.check()
     }
     this.#notes.tally.add('leaders', this.#ledger.leaderCount)
@@ -276,11 +317,29 @@ export class RaftSchedule {
     await this.#clock.advanceUntilSettled(Promise.all(stops), 60_000)
   }
 
-  async #checkDeliveries(): Promise<void> {
+  get #voters(): Broker[] {
+    return this.#group.voters.flatMap((each) => this.#group.brokerOf(each) ?? [])
+  }
+
+  /** The log offset before which a member may lack messages. */
+  get #expiredEnd(): number {
+    return this.#expires ? Math.max(...this.#voters.map(({ store }) => store.log.minOffset)) : 0
+  }
+
+  /** I26: a pass of the scrubber repairs the damage that no reader has met. */
+  #difference(): string | undefined {
+    this.#faults.damage.scrub((error) => {
+      this.#stage.failure ??= error
+    })
+    const from = this.#expiredEnd
+    return logDifferenceOf(this.#group.voters, from) ?? differenceOf(this.#voters.map((broker) => stateOf(broker, from)))
+  }
+
+  async #untilDelivered(): Promise<Deliveries> {
     const deliveries = new Deliveries(this.#stage, () => this.#group.leader)
     const isDone = (): boolean => this.#group.leader !== undefined && deliveries.outstanding() === undefined
     await this.#until(isDone, () => `all is delivered: ${deliveries.outstanding()}`, 300_000)
-    deliveries.checkStored()
+    return deliveries
   }
 }
 
@@ -297,19 +356,10 @@ function hasSpare(seed: number): boolean {
 function stressedOf(seed: number, isLazy: boolean): Partial<Record<RaftFault, number>> {
   if (hasSpare(seed)) return { removeMember: 15 }
   if (seed % 16 === 3) return { damagedJournal: 20 }
+  if (seed % 16 === 11) return { damagedLog: 10, decayedLogs: 10 }
   if (seed % 16 === 5) return { lostDeletion: 10 }
   if (isLazy && seed % 4 === 1) return { blackout: 20 }
   return isLazy && seed % 2 === 0 ? { lostWitness: 30 } : {}
-}
-
-/** Describes what one of these brokers has and another one lacks. */
-function differenceOf(brokers: readonly Broker[]): string | undefined {
-  const states = brokers.map((broker) => new Set(stateOf(broker)))
-  for (const [index, state] of states.entries()) {
-    const lines = [...state].filter((line) => states.some((other) => !other.has(line)))
-    if (lines.length > 0) return `not all have ${lines.slice(0, 3).join(', ')}, as number ${index} has`
-  }
-  return undefined
 }
 
 /** Counts `COUNTED_LINES`. A broker may fail only because of its disk. */
@@ -319,8 +369,8 @@ function countingLog(log: Logger, { tally }: Notes, onBug: (text: string) => voi
     (fields, text) => {
       const line = COUNTED_LINES.find((each) => text.includes(each))
       if (line) tally.add(line)
-      const whole = `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
-      if (FAILURE.test(text) && !DISK_FAILURE.test(whole)) onBug(whole)
+      const whole = FAILURE.test(text) && `${text} ${(fields as { err?: Error }).err?.stack ?? ''}`
+      if (whole && !DISK_FAILURE.test(whole)) onBug(whole)
       log[level](fields, text)
     }
   return { debug: log.debug, info: counting('info'), warn: counting('warn'), error: counting('error') }

@@ -1,5 +1,5 @@
 import type { ScheduleKind } from '../schedule-kind.ts'
-import { raftFaults } from './raft-faults.ts'
+import { memberFaults, raftFaults } from './raft-faults.ts'
 import { COUNTED_LINES, RaftSchedule } from './raft-schedule.ts'
 
 /** Schedules of a Raft group with clients. */
@@ -9,8 +9,9 @@ export const raftSchedules: ScheduleKind = {
     'a Raft group with its NameServer and clients, with failing machines, disks and networks, and changing members',
   count: 150,
   expected: [
-    ...Object.keys(raftFaults).flatMap((fault) => [`${fault} of the leader`, `${fault} of another member`]),
+    ...Object.keys({ ...raftFaults, ...memberFaults }).flatMap((fault) => [`${fault} of the leader`, `${fault} of another member`]),
     ...COUNTED_LINES,
+    ...['slowSyncs', 'clockSkew'].map((fault) => `leader replaced after ${fault}`),
     ...['send', 'batch', 'delay', 'ordered', 'transaction'].flatMap((kind) => [
       `${kind} ok`,
       `${kind} unknown`,

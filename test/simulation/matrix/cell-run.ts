@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import type { Logger } from '#ternmq/base/host.ts'
+import { differenceOf, LOG_FOLDER, logDifferenceOf } from '../cluster/replica-state.ts'
+import type { ServerMachine } from '../cluster/server-machine.ts'
+import { contentOf, inflict, pathsIn, usedBytesOf } from '../machine/file-faults.ts'
+import { type Cell, ROLES } from './cells.ts'
+import { KafkaData } from './kafka-data.ts'
+import { Replicas } from './replicas.ts'
+import { ROUNDS, RocketmqCheck } from './rocketmq-data.ts'
+import { LEADER } from './store-images.ts'
+import { tablesOf, userOf } from './table-data.ts'
+
+/** The values of tables that the clients of a cell, or the time, change. All others must stay. */
+const CHANGING = /^(delayOffset|transaction\w+|producerIds|queueHolders)\.json|^consumerOffset\.json.*@(resumed|popped|CID_)/
+
+/** A Raft member that starts this much earlier mostly wins the first election. */
+const HEAD_START_MS = 500
+
+/**
+ * Starts the replicas with one damaged file, lets the damaged one lead, and uses all data.
+ * @throws an error if anything is lost, repeated or left unrepaired
+ */
+export async function runCell(cell: Cell, log: Logger): Promise<void> {
+  const { damage, ending, images, name, role } = cell
+  const replicas = new Replicas(images.shape, { seed: name, log, disks: images[ending] })
+  const { machines } = replicas
+  const damaged = machines[ROLES[role].index] as ServerMachine
+  if (damage) inflict(damaged.disk, damage)
+  await replicas.startNamesrv()
+  damaged.start()
+  if (role === 'slave') await failOver(replicas, damaged)
+  else if (images.shape === 'group') await replicas.clock.advance(HEAD_START_MS)
+  for (const machine of machines) if (machine !== damaged) machine.start()
+  await replicas.handTo(damaged)
+
+  const client = await replicas.finish('the login', replicas.connect(userOf(ROUNDS.length - 1)))
+  const check = new RocketmqCheck(client, replicas)
+  check.consume()
+  await replicas.finish('sending', check.send())
+  await replicas.finish('the check of Kafka', new KafkaData(replicas).check(images.producers))
+  await replicas.until(() => check.missing ?? replicas.problem)
+
+  await replicas.finish('scrubbing', Promise.resolve(damaged.system?.broker?.store.scrubber.runPass()))
+  await replicas.until(
+    () =>
+      check.missing ?? replicas.problem ?? logDifferenceOf(machines) ?? differenceOf(machines.map(queuesOf)) ?? differenceOf(machines.map(tablesOf)),
+  )
+  await replicas.finish('the search by key', check.findByKey())
+  checkKept(cell, damaged)
+}
+
+/** The slave is promoted while its master is down. If it refuses, the master returns for a planned change. */
+async function failOver(replicas: Replicas, slave: ServerMachine): Promise<void> {
+  await replicas.until(() => (slave.system ? undefined : 'the slave does not start'))
+  if ((await replicas.promote(slave, false)) !== undefined) return
+  replicas.machines[LEADER]?.configure({ brokerRole: 'SLAVE', brokerId: '2' })
+  await replicas.clock.advance(100)
+}
+
+/** Equal replicas could all have taken over the damage. */
+function checkKept({ damage, ending, file, images }: Cell, machine: ServerMachine): void {
+  const tables = new Set(tablesOf(machine))
+  const lost = images.tables.find((line) => !tables.has(line) && !CHANGING.test(line))
+  assert(lost === undefined, `a table has lost ${lost}`)
+  const before = images[ending][0] ?? assert.fail()
+  for (const path of pathsIn(before, LOG_FOLDER)) {
+    const old = contentOf(before, path) ?? assert.fail()
+    const end = usedBytesOf(old)
+    assert(end === 0 || contentOf(machine.disk, path)?.compare(old, 0, end, 0, end) === 0, `I1: ${path} has changed`)
+  }
+  if (damage?.content && file?.rules.detectedBy !== 'nothing')
+    assert(!contentOf(machine.disk, damage.path)?.equals(damage.content), 'I26: the file is still damaged after scrubbing')
+}
+
+/** The entries of all queues. */
+function queuesOf({ system }: ServerMachine): string[] {
+  const { queues } = system?.broker?.store ?? assert.fail('a replica does not run')
+  return [...queues.idEnds().keys()].flatMap((topic) => queues.allOf(topic)).flatMap((queue) =>
+    Array.from({ length: queue.maxOffset }, (_, offset) => `${queue.topic}/${queue.queueId} ${offset} ${Object.values(queue.entrySync(offset) ?? {})}`),
+  )
+}

@@ -1,0 +1,93 @@
+import { strictRun } from '../strict-run.ts'
+import { messageOf } from '#ternmq/base/errors.ts'
+import { SeededRandom } from '#ternmq/base/host/simulated/seeded-random.ts'
+import type { Logger } from '#ternmq/base/host.ts'
+import { withDeclaredFiles } from '../declared-files.ts'
+import { silent } from '../schedules.ts'
+import { ABSENT, coverageProblems } from './absent-files.ts'
+import { runCell } from './cell-run.ts'
+import { type Cell, cellsOf, ROLES, type Role } from './cells.ts'
+import type { Shape } from './replicas.ts'
+import { buildImages, type StoreImages } from './store-images.ts'
+
+/** Number of cells with `--short`. */
+export const SHORT_CELL_COUNT = 100
+
+interface MatrixOptions {
+  /** Selects cells by name. */
+  readonly pattern: RegExp
+  readonly seed: number
+  /** Size of a sample. Default: all cells. */
+  readonly count: number | undefined
+  readonly failuresMax: number
+  /** Whether the cells are printed instead of run. */
+  readonly isListing: boolean
+  /** Used if only one cell runs. */
+  readonly log: Logger
+}
+
+/** Runs the matrix of damaged files. @returns the number of failures */
+export async function runMatrix(print: (line: string) => void, options: MatrixOptions): Promise<number> {
+  const { count, failuresMax, isListing, log, pattern, seed } = options
+  const allRoles = Object.keys(ROLES) as Role[]
+  // the name of a cell needs the images of one shape only
+  const named = allRoles.find((role) => new RegExp(`^${role}:[^|]*$`).test(pattern.source))
+  const all = await withDeclaredFiles(() => allCells(named ? [named] : allRoles, seed))
+  const cells = sampleOf(all.filter(({ name }) => pattern.test(name)), seed).slice(0, count)
+  const problems = named ? [] : coverageProblems(all)
+  if (cells.length === 0) problems.push(`no cell matches ${pattern.source}; --list prints the names`)
+  for (const problem of problems) print(`not ok matrix: ${problem}`)
+  if (isListing) {
+    for (const line of cells.map(describe).sort()) print(line)
+    for (const [reason, files] of Object.entries(ABSENT)) print(`no cells for ${files.join(', ')}: ${reason}`)
+    return problems.length
+  }
+  const startMs = performance.now()
+  let [runCount, failedCount] = [0, 0]
+  for (const cell of cells) {
+    runCount++
+    try {
+      await strictRun(() => runCell(cell, cells.length === 1 ? log : silent))
+    } catch (error) {
+      print(`not ok matrix, seed ${seed}: ${describe(cell)}: ${messageOf(error)}`)
+      print(`  to repeat: npm run test:faults -- simulation --only matrix --seed ${seed} --cell ${cell.name}`)
+      if (++failedCount >= failuresMax) break
+    }
+  }
+  const seconds = ((performance.now() - startMs) / 1000).toFixed(0)
+  const absentCount = Object.values(ABSENT).flat().length
+  print(`matrix: ${runCount} of ${all.length} cells in ${seconds} s; ${absentCount} declared files have none (--list)`)
+  return problems.length + failedCount
+}
+
+async function allCells(roles: readonly Role[], seed: number): Promise<Cell[]> {
+  const built: Partial<Record<Shape, StoreImages>> = {}
+  const cells: Cell[] = []
+  for (const role of roles) {
+    const { shape } = ROLES[role]
+    built[shape] ??= await buildImages(shape, silent)
+    cells.push(...cellsOf(role, built[shape], seed))
+  }
+  return cells
+}
+
+/**
+ * Orders cells so that each beginning is a sample: the declared files take turns. A file that is repaired from a
+ * replica has eight times as many turns, and one that is repaired from the log three times.
+ */
+function sampleOf(cells: readonly Cell[], seed: number): Cell[] {
+  const weights: Readonly<Record<string, number>> = { replica: 8, log: 3 }
+  const counts = new Map<Cell['file'], number>()
+  const sorted = (list: readonly Cell[], rankOf: (cell: Cell) => number): Cell[] =>
+    list.map((cell) => ({ cell, rank: rankOf(cell) })).sort((one, other) => one.rank - other.rank).map(({ cell }) => cell)
+  const shuffled = sorted(cells, ({ name }) => new SeededRandom(`${seed} ${name}`).u32())
+  return sorted(shuffled, ({ file }) => {
+    const count = counts.get(file) ?? 0
+    counts.set(file, count + 1)
+    return count / (weights[file?.rules.repairedFrom ?? ''] ?? 1)
+  })
+}
+
+function describe({ damage, ending, name }: Cell): string {
+  return damage ? `${name} (${ending}, ${damage.path} at byte ${damage.at})` : name
+}
