@@ -23,6 +23,7 @@ const JRAFT = 'no: used inside a controller only'
 const missingReasons: Readonly<Partial<Record<RequestCodeName, string>>> = {
   TERN_TRANSFER_LEADER: RAFT,
   TERN_REMOVE_MEMBER: RAFT,
+  TERN_RECOVER_GROUP: RAFT,
   TERN_STATE_ORIGIN: 'broker, NameServer',
   QUERY_BROKER_OFFSET: UNUSED,
   GET_TOPIC_CONFIG_LIST: UNUSED,

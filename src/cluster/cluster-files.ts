@@ -1,7 +1,8 @@
+import { LINEAGE_FILE } from './raft/identity/lineage-note.ts'
 import type { StoreFile } from '../base/store-file.ts'
 import { GROUP_FILE } from './master-slave/group-note.ts'
 import { GROUP_NAME_FILE } from './registration/group-name.ts'
 import { REFUSAL_FILE } from './registration/refusal-note.ts'
 
 /** The files of this layer. */
-export const clusterFiles: readonly StoreFile[] = [GROUP_NAME_FILE, REFUSAL_FILE, GROUP_FILE]
+export const clusterFiles: readonly StoreFile[] = [GROUP_NAME_FILE, REFUSAL_FILE, GROUP_FILE, LINEAGE_FILE]

@@ -1,3 +1,4 @@
+import { type RecoveryOrder } from '../protocol/body/recovery-order.ts'
 import type { Turn } from '../base/turn.ts'
 import type { Broker } from '../broker/broker.ts'
 import type { RoleChanges } from '../broker/replication/role-changes.ts'
@@ -22,6 +23,8 @@ export interface MemberChanges {
   /** Begins to hand the leadership to a member. */
   transfer(name: string): void
   remove(name: string): void
+  /** Begins to continue with this member's store. The only one of these that needs no leader. */
+  recover(order: RecoveryOrder): void
 }
 
 /** A Raft group, as one of its members sees it. */

@@ -1,3 +1,4 @@
+import { parseHolder, RAFT_GROUPS_NAMESPACE } from '../protocol/model/group-lineage.ts'
 import { dirname } from 'node:path'
 import { MqError } from '../base/errors.ts'
 import type { Clock, Disk, Logger, Timer } from '../base/host.ts'
@@ -106,6 +107,7 @@ export class NameServer {
         routes,
         direct,
         clock: host.clock,
+        holderOf: (brokerName) => parseHolder(kv.get(RAFT_GROUPS_NAMESPACE, brokerName)),
         orderTopicConfs: () =>
           settings.returnOrderTopicConfigToBroker ? kv.list(ORDER_TOPIC_CONFIG) : undefined,
         log,

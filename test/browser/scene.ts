@@ -58,7 +58,7 @@ export async function startScene({ size, settings = {} }: SceneOptions): Promise
     cli.credentials = ROOT
     const ternmq = <Result>(...words: readonly string[]): Promise<Result> => cli.json<Result>(...words)
     const isSlaveInSync = async (): Promise<boolean | undefined> => {
-      const rows = await ternmq<{ address: string; isInSync?: boolean }[]>('broker', 'replication')
+      const rows = await cli.rows<{ address: string; isInSync?: boolean }>('broker', 'replication')
       return rows.find(({ address }) => address === slave)?.isInSync
     }
 

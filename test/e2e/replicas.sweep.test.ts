@@ -38,7 +38,7 @@ async function start(t: TestContext, dir: string, ...options: string[]): Promise
   const { clients } = await server.logged('ready', 'clients')
   const namesrv = ['-n', String(clients).replace('NAMESRV_ADDR=', '')]
   const cli = new TestCli()
-  const members = (): Promise<Member[]> => cli.json('broker', 'replication', ...namesrv)
+  const members = (): Promise<Member[]> => cli.rows('broker', 'replication', ...namesrv)
   const isVoting = ({ isInSync, role }: Member): boolean => isInSync && /LEADER|FOLLOWER/.test(role)
   return {
     server,

@@ -931,7 +931,8 @@ describe('a master that has lost its disk', () => {
       todos.map(({ what, todo }) => [what, todo]),
       ['master of group', 'slave 1 of group', 'name of group'].map((what) => [what, advice]),
     )
-    const members = await cli.json<{ address: string; role: string }[]>('broker', 'replication')
+    const members = await cli.rows<{ address: string; role: string }>('broker', 'replication')
+    assert.match((await cli.run('broker', 'replication')).error, /group has no master/)
     assert.equal(members.find(({ address }) => address === master.address)?.role, 'REFUSED_MASTER')
     const extFields = { ...SEND_FIELDS, topic: 'orders', queueId: '0' }
     await assert.rejects(

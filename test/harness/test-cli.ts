@@ -37,6 +37,8 @@ export class TestCli {
   /** Columns of the terminal. */
   width = 80
   clock: Clock = new RealClock()
+  /** The machine of the command. Default: this one. */
+  host: ConnectOptions['host']
   /** Credentials of the user. */
   credentials: { accessKey: string; secretKey: string } | undefined
   /** Those for the source of an import. */
@@ -97,6 +99,7 @@ export class TestCli {
       connect: async (namesrv, origin, side) => {
         const client = await connectAs(origin, {
           namesrv,
+          ...(this.host && { host: this.host }),
           ...(this.tls && { tls: this.tls }),
           ...(side ? this.sourceCredentials : this.credentials),
         })
@@ -130,6 +133,13 @@ export class TestCli {
   async json<Answer>(...words: readonly string[]): Promise<Answer> {
     const { out, error, exitCode } = await this.run(...words, '--json')
     if (exitCode !== 0) throw new Error(`ternmq ${words.join(' ')}: ${error}`)
+    return JSON.parse(out)
+  }
+
+  /** Like `json`, for a command that prints its rows also when they show a failure. */
+  async rows<Row>(...words: readonly string[]): Promise<Row[]> {
+    const { out, error } = await this.run(...words, '--json')
+    if (out === '') throw new Error(`ternmq ${words.join(' ')}: ${error}`)
     return JSON.parse(out)
   }
 }

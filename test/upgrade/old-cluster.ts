@@ -33,7 +33,7 @@ export async function releasesOf(
   namesrv: string,
   brokers: readonly { address: string }[],
 ): Promise<string[]> {
-  const rows = await new TestCli({ namesrv }).json<Record<string, unknown>[]>('broker', 'replication')
+  const rows = await new TestCli({ namesrv }).rows<Record<string, unknown>>('broker', 'replication')
   return brokers.map(({ address }) => {
     const row = rows.find((each) => each.address === address)
     return `${row?.version}/${row?.featureLevel}`

@@ -9,6 +9,7 @@ export function hasLeader(group: RaftStatus): boolean {
 /** Why a group accepts no messages. */
 export function withoutLeader(group: RaftStatus): string {
   const { reachableCount, term, voterCount } = group
+  if (group.isFenced) return 'no leader, because these members are fenced: another group has the name'
   if (term === 0) return 'no leader, because none of the running members has joined a group yet'
   if (!lacksMajority(group)) return 'no leader, although a majority runs'
   return `no leader, because only ${reachableCount} of ${voterCount} voters can be reached, and ${majorityOf(voterCount)} are needed`
@@ -16,10 +17,11 @@ export function withoutLeader(group: RaftStatus): string {
 
 /** What to do about a group without a leader. */
 export function adviceForLeader(group: RaftStatus): string {
+  if (group.isFenced) return 'start that group if it is down. If it is lost, run: ternmq broker recover'
   const down = group.members.filter(({ role }) => role === 'DOWN')
   const names = down.map(({ name, raftAddress }) => `${name} (${raftAddress})`).join(', ')
   if (down.length > 0 && lacksMajority(group))
-    return `start the members that are down, or open their ports for each other: ${names}`
+    return `start the members that are down, or open their ports for each other: ${names}. ${IF_MAJORITY_LOST}`
   if (group.term > 0 && lacksMajority(group))
     return `repair the members that are not part of the group. ${IF_MAJORITY_LOST}`
   if (group.members.some(({ problem, role }) => problem !== '' && role !== 'DOWN'))

@@ -1,3 +1,4 @@
+import { statusAt, unregisteredMembers } from '../cluster/refused-brokers.ts'
 import { IF_SLOW, isUnanswered } from './address-checks.ts'
 import type { Clock } from '../../base/host.ts'
 import { ClientError } from '../../client/client-error.ts'
@@ -26,7 +27,7 @@ export async function checkReplication(
   { all, clock }: { readonly all: readonly BrokerAddress[]; readonly clock: Clock },
   report: Report,
 ): Promise<void> {
-  for (const group of await replicationGroups(cluster, clock, all)) {
+  for (const group of await replicationGroups(cluster, clock, [...all, ...(await fencedMembers(cluster, all))])) {
     if (group.raft) {
       for (const { finding, todo, what } of raftFindings(group.raft)) report(what, finding, todo)
       continue
@@ -43,6 +44,13 @@ export async function checkReplication(
     await checkFileSizes(cluster, group, report)
     await checkUsers(cluster, group, report)
   }
+}
+
+/** Other brokers that are kept out of the routes are reported with their names. */
+async function fencedMembers(cluster: Cluster, all: readonly BrokerAddress[]): Promise<BrokerAddress[]> {
+  const others = await unregisteredMembers(cluster, all)
+  const statuses = await Promise.all(others.map(({ address }) => statusAt(cluster, address)))
+  return others.filter((_, index) => statuses[index]?.raft)
 }
 
 /** Checks whether a SYNC_MASTER waits for as many slaves as there are. */

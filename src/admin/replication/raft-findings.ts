@@ -1,3 +1,4 @@
+import { highestOf } from '../../base/lists.ts'
 import { hasSlowDisk, isInRoster, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
@@ -24,6 +25,7 @@ export function raftFindings(group: RaftGroup): RaftFinding[] {
   }
   return [
     leaderFinding(group),
+    ...rivalFindings(group),
     ...members.filter(({ name, problem }) => name !== leader || problem !== '').map((member) => memberFinding(group, member)),
     ...members.filter((member) => member.problem === '' && hasSlowDisk(member)).map((member) => diskFinding(group, member)),
     ...(recentElectionCount > ELECTIONS_MAX ? [elections] : []),
@@ -36,6 +38,31 @@ function diskFinding({ brokerName }: RaftGroup, { name, syncMs = 0 }: MemberStat
     finding: `a sync takes ${Math.round(syncMs)} ms`,
     todo: 'check its disk, and whether it is short of CPU',
   }
+}
+
+/** Describes both groups before any advice, because each can have messages that the other lacks. */
+export function rivalFindings(group: RaftGroup): RaftFinding[] {
+  const { brokerName, rivals = [] } = group
+  const recover = `ternmq broker recover ${brokerName} --from ADDRESS`
+  return rivals.map((rival) => ({
+    what: `name of ${brokerName}`,
+    finding: `two Raft groups have it: ${groupText(group)}; and ${groupText(rival)}`,
+    todo: hasLeader(group)
+      ? `to keep the first, stop the members of the second, and move their stores aside: they can have messages that the first lacks. To keep the second, stop the first, and run: ${recover}`
+      : `start the missing members of the first. If they are lost, choose a store with: ${recover}`,
+  }))
+}
+
+/** The members that run with a store of this group. */
+export function runningMembers({ members }: RaftGroup): MemberStatus[] {
+  return members.filter(({ otherGroup, processId }) => processId > 0 && otherGroup === undefined)
+}
+
+function groupText(group: RaftGroup): string {
+  const members = runningMembers(group)
+  const state = group.isFenced ? 'fenced' : hasLeader(group) ? 'in service' : 'without a leader'
+  const places = members.map(({ address, name }) => `${name} at ${address}`).join(', ')
+  return `${group.lineage?.id || 'one without an id'} (${state}, log end ${highestOf(members.map(({ logEnd }) => logEnd))}, ${places})`
 }
 
 function leaderFinding(group: RaftGroup): RaftFinding {

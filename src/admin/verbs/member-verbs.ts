@@ -1,3 +1,4 @@
+import { recover } from './recover-verb.ts'
 import { ClientError } from '../../client/client-error.ts'
 import type { RaftStatus } from '../../protocol/body/replication-status.ts'
 import { RequestCode } from '../../protocol/frame/request-code.ts'
@@ -68,7 +69,7 @@ const setReplicas = verb('broker', 'set-replicas', {
   },
 })
 
-export const memberVerbs: readonly Verb[] = [remove, setReplicas]
+export const memberVerbs: readonly Verb[] = [remove, recover, setReplicas]
 
 /**
  * The chosen Raft group, and the member to ask: the leader, if it is registered. `isCertain`: whether the

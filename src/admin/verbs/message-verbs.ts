@@ -251,7 +251,11 @@ const probe = verb('message', 'probe', {
       rows.push({ broker: queue.brokerName, queue: queue.queueId, status, tookMs })
     }
     const average = rows.reduce((sum, row) => sum + Number(row.tookMs), 0) / Math.max(rows.length, 1)
-    return table(rows, ['broker', 'queue', 'status', 'tookMs'], `average ${average.toFixed(3)} ms`)
+    const failed = rows.filter(({ status }) => status !== 'SEND_OK').length
+    return {
+      ...table(rows, ['broker', 'queue', 'status', 'tookMs'], `average ${average.toFixed(3)} ms`),
+      failure: failed > 0 ? `${failed} of ${rows.length} sends did not end with SEND_OK` : undefined,
+    }
   },
 })
 

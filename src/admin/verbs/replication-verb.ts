@@ -1,5 +1,6 @@
+import { rivalFindings, runningMembers } from '../replication/raft-findings.ts'
 import { ClientError } from '../../client/client-error.ts'
-import { isInRoster, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
+import { COMPARE_GROUPS, isInRoster, isMemberUp, type MemberStatus } from '../../protocol/body/replication-status.ts'
 import { partsOfProblem } from '../cluster/problem-text.ts'
 import { adviceForLeader, hasLeader, withoutLeader } from '../cluster/raft-leader.ts'
 import { unregisteredMembers } from '../cluster/refused-brokers.ts'
@@ -8,6 +9,7 @@ import {
   type GroupMember,
   isRefusedMaster,
   missingCopies,
+  type ReplicationGroup,
   replicationGroups,
 } from '../replication/replication-groups.ts'
 import { REFUSES } from '../replication/replication-report.ts'
@@ -21,6 +23,9 @@ const COLUMNS = [
 
 /** With a Raft group. */
 const RAFT_COLUMNS = ['broker', 'member', 'id', 'role', 'term', ...COLUMNS.slice(COLUMNS.indexOf('address'))]
+
+/** With two Raft groups of one name. */
+const RIVAL_COLUMNS = RAFT_COLUMNS.toSpliced(1, 0, 'raftGroup')
 
 const replication = verb('broker', 'replication', {
   about:
@@ -39,7 +44,7 @@ const replication = verb('broker', 'replication', {
       throw new ClientError('noPermission', `${all[0].address} ${all[0].problem}`)
     const rows = groups.flatMap((group): Row[] => {
       const { brokerName, members, raft } = group
-      if (raft) return raft.members.map((member) => memberRow(raft, member))
+      if (raft) return raftRows(raft)
       const inSync = members.filter(({ isInSync, role }) => role === 'SLAVE' && isInSync).length
       return members.map((member) => {
         const problem = member.problem || (member.role === 'SYNC_MASTER' ? missingCopies(group) : '')
@@ -65,9 +70,11 @@ const replication = verb('broker', 'replication', {
       problem: { heading: 'problem', text: (problem: Value) => partsOfProblem(String(problem ?? '')).reason },
     }
     const rafts = groups.flatMap(({ raft }) => raft ?? [])
-    const notes = [...rafts.flatMap(leaderAdvice), ...adviceOf(rows)]
-    const columns = rafts.length === 0 ? COLUMNS : RAFT_COLUMNS
-    return { ...table(rows, columns, notes), shown }
+    const rivalries = rafts.flatMap(rivalFindings).flatMap(({ finding, todo, what }) => [`The ${what}: ${finding}.`, `Advice: ${todo}`])
+    const notes = [...rivalries, ...rafts.flatMap(leaderAdvice), ...adviceOf(rows)]
+    const columns = rafts.length === 0 ? COLUMNS : rivalries.length === 0 ? RAFT_COLUMNS : RIVAL_COLUMNS
+    const failure = groups.flatMap((group) => failuresOf(group, !input.broker?.includes(':'))).join('; ')
+    return { ...table(rows, columns, notes), shown, failure: failure || undefined }
   },
 })
 
@@ -77,7 +84,8 @@ export const replicationVerbs: readonly Verb[] = [replication]
 function adviceOf(rows: readonly Row[]): string[] {
   return rows.flatMap(({ address, broker, member, problem }) => {
     const text = String(problem ?? '')
-    if (partsOfProblem(text).advice === undefined) return []
+    const { advice } = partsOfProblem(text)
+    if (advice === undefined || advice === COMPARE_GROUPS) return []
     return [member === undefined ? `At ${address}, ${text}` : `Member ${member} of ${broker}: ${text}`]
   })
 }
@@ -88,6 +96,30 @@ function leaderAdvice(group: RaftGroup): string[] {
     : [`${group.brokerName} has ${withoutLeader(group)}: ${adviceForLeader(group)}`]
 }
 
+/**
+ * States in which a group accepts no messages, or its copies disagree.
+ * @param isWhole false if only one of its brokers was asked
+ */
+function failuresOf({ brokerName, members, raft }: ReplicationGroup, isWhole: boolean): string[] {
+  const isRunning = ({ isInSync, problem, role }: GroupMember): boolean =>
+    problem.startsWith(REFUSES) || (role === 'SLAVE' ? isInSync : role !== undefined)
+  const diverged = [...members, ...(raft?.members ?? [])].filter(({ isDiverged }) => isDiverged)
+  return [
+    ...(raft && !hasLeader(raft) ? [`${brokerName} has no leader`] : []),
+    ...(!raft && isWhole && !members.some(isRunning) ? [`${brokerName} has no master`] : []),
+    ...(!isWhole && members[0] && members[0].role === undefined ? [`${brokerName} does not respond`] : []),
+    ...(raft?.rivals ? [`two Raft groups have the name ${brokerName}`] : []),
+    ...diverged.map(({ address }) => `the log at ${address} has diverged`),
+  ]
+}
+
+/** A member of another group is listed with that group. */
+function raftRows(group: RaftGroup): Row[] {
+  const others = (group.rivals ?? []).flatMap((rival) => runningMembers(rival).map((member) => memberRow(rival, member)))
+  const own = group.members.filter(({ address, otherGroup }) => !otherGroup || !others.some((row) => row.address === address))
+  return [...own.map((member) => memberRow(group, member)), ...others]
+}
+
 function memberRow(group: RaftGroup, member: MemberStatus): Row {
   const isUp = isMemberUp(member)
   // only a leader knows what a member lacks
@@ -96,7 +128,7 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
     broker: group.brokerName,
     member: member.name,
     id: member.brokerId < 0 ? undefined : member.brokerId,
-    role: member.role,
+    role: group.isFenced && isUp && !member.otherGroup ? 'FAULTY' : member.role,
     term: member.term || undefined,
     address: member.address || undefined,
     processId: (member.role !== 'DOWN' && member.processId) || undefined,
@@ -110,6 +142,7 @@ function memberRow(group: RaftGroup, member: MemberStatus): Row {
     inSync: group.members.filter(({ isInSync, role }) => isInSync && role === 'FOLLOWER').length,
     leader: hasLeader(group) ? group.leader : undefined,
     raftAddress: member.raftAddress,
+    raftGroup: member.otherGroup ?? (group.lineage?.id || undefined),
   }
 }
 

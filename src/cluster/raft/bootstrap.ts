@@ -1,3 +1,12 @@
+import { RESTORED_FILE } from '../../broker/offsets/restore-point.ts'
+import { replaceAloneSync } from '../../base/lone-file.ts'
+import { highestOf } from '../../base/lists.ts'
+import { storeStandingOf } from './store-standing.ts'
+import { holderText } from '../../protocol/model/group-lineage.ts'
+import { MqError } from '../../base/errors.ts'
+import { type RecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import { majorityOf } from '../../protocol/model/majority.ts'
+import { type NameGuard } from './identity/name-guard.ts'
 import type { Host } from '../../base/host.ts'
 import { firstStep } from '../../replication/raft/founding.ts'
 import type { MemberReport } from '../../replication/raft/links/member-report.ts'
@@ -15,7 +24,11 @@ const QUIET_TICKS = ticksOf(3000)
 /** Time before a member begins a group of its own. Members that its dLegerPeers lacks may have one, and call it. */
 const ALONE_TICKS = ticksOf(500)
 
+/** NameServers that know no group ids prefer the higher term. The old members may have held further elections. */
+const RECOVERY_TERMS = 1000
+
 interface Parts {
+  readonly guard: NameGuard
   readonly host: Host
   readonly config: ClusterSettings
   readonly folder: RaftFolder
@@ -29,6 +42,8 @@ export class Bootstrap {
   readonly #parts: Parts
   #problemTicks = 0
   #aloneTicks = 0
+  /** Set from an operator's order until the group has begun. After a crash in between, the operator repeats it. */
+  #recovery: { readonly givenUp: readonly string[]; readonly formerTerm: number } | undefined
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -40,9 +55,13 @@ export class Bootstrap {
    * @throws the disk's error
    */
   tick(member: MemberBroker, own: MemberReport): boolean {
-    const { config, host, peers } = this.#parts
+    const { config, guard, host, peers } = this.#parts
+    if (this.#recovery) {
+      this.#found(member, 0)
+      return true
+    }
     const others = [...peers.values()].flatMap(({ name, report }) =>
-      report ? [[name, report] as const] : [],
+      report && !report.lineage?.replacedBy ? [[name, report] as const] : [],
     )
     const step = firstStep(config.dLegerSelfId, own, new Map(others))
     if (step.kind === 'wait') {
@@ -51,12 +70,38 @@ export class Bootstrap {
       return false
     }
     if (step.kind === 'found' && own.peers.length === 1 && ++this.#aloneTicks < ALONE_TICKS) return false
-    this.problem = ''
-    if (step.kind === 'found') member.found()
-    else member.join(step.leader)
-    const text = step.kind === 'found' ? 'this member has begun a new group' : 'this member joins the group'
-    host.log.info({ group: config.dLegerGroup }, text)
-    return true
+    if (step.kind === 'join') {
+      this.problem = ''
+      member.join(step.leader)
+      host.log.info({ group: config.dLegerGroup }, 'this member joins the group')
+      return true
+    }
+    const problem = guard.foundingProblem()
+    if (problem === undefined) this.#found(member, own.peers.length > 1 ? majorityOf(own.peers.length) : 0)
+    else this.#wait(problem)
+    return problem === undefined
+  }
+
+  get isRecovering(): boolean {
+    return this.#recovery !== undefined
+  }
+
+  /**
+   * Takes an operator's order to continue with this store.
+   * @throws MqError refused
+   */
+  recover(member: MemberBroker, own: MemberReport, { givenUp, groupId, keepsGroup }: RecoveryOrder): void {
+    const { guard, peers } = this.#parts
+    const reports = [own, ...[...peers.values()].flatMap(({ report }) => report ?? [])]
+    const { servingRival } = guard
+    const leader = reports.find(({ isServing }) => isServing)?.address
+    if (leader !== undefined) throw new MqError('refused', `the member at ${leader} leads a group of this name`)
+    if (servingRival) throw new MqError('refused', `${holderText(servingRival)} is in service. To give it up, stop its members first`)
+    if (groupId !== storeStandingOf(member).groupId)
+      throw new MqError('refused', 'this store is in another group by now. Compare the stores again')
+    const formerTerm = Math.max(member.seal?.term ?? 0, highestOf(reports.map(({ term }) => term)))
+    if (keepsGroup) guard.prevail(givenUp)
+    else this.#recovery = { givenUp: [...givenUp, groupId], formerTerm }
   }
 
   /**
@@ -74,6 +119,18 @@ export class Bootstrap {
       ? `its store is damaged. The old log is kept in ${CUT_FOLDER.pathIn(rootDir)}: delete it when this member is in sync`
       : 'the messages after its own have expired at the leader'
     host.log.warn({}, `this member copies all messages of the group again, because ${why}`)
+  }
+
+  #found(member: MemberBroker, votersAwaited: number): void {
+    const { config, guard, host } = this.#parts
+    const formerTerm = this.#recovery?.formerTerm ?? member.seal?.term ?? 0
+    // as after a restore, consumers may have read further than this store
+    if (formerTerm > 0) replaceAloneSync(host.disk, RESTORED_FILE.pathIn(config.storePathRootDir), Buffer.alloc(0))
+    const { id, replaces } = guard.begin(this.#recovery?.givenUp)
+    member.found({ groupId: id, term: formerTerm > 0 ? formerTerm + RECOVERY_TERMS : 1, votersAwaited })
+    this.#recovery = undefined
+    this.problem = ''
+    host.log.info({ group: config.dLegerGroup, id, replaces: replaces.join() }, 'this member has begun a new group')
   }
 
   #wait(problem: string): void {

@@ -1,7 +1,10 @@
+import { storeStandingOf } from './store-standing.ts'
+import { type NameGuard } from './identity/name-guard.ts'
 import type { Host } from '../../base/host.ts'
 import { lowestOf } from '../../base/lists.ts'
 import { RELEASE, type Release } from '../../base/release.ts'
 import {
+  COMPARE_GROUPS,
   type MemberStatus,
   NO_MASTER,
   NO_REPLICA,
@@ -10,7 +13,7 @@ import {
 import { RecordScan } from '../../protocol/message/record-scan.ts'
 import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
-import type { MemberReport } from '../../replication/raft/links/member-report.ts'
+import { groupOf, isOfOtherGroup, type MemberReport } from '../../replication/raft/links/member-report.ts'
 import type { Peer } from '../../replication/raft/links/peer.ts'
 import { type Roster, votersOf } from '../../replication/raft/log/roster.ts'
 import type { ClusterSettings } from '../cluster-config.ts'
@@ -29,6 +32,7 @@ const ELECTIONS_MAX = 100
 interface Parts {
   readonly host: Pick<Host, 'clock' | 'log' | 'release'>
   readonly config: ClusterSettings
+  readonly guard: Pick<NameGuard, 'fence' | 'groupId' | 'lineage'>
   readonly peers: ReadonlyMap<string, Peer>
   readonly member: () => MemberBroker | undefined
   /** Returns the report of this member. */
@@ -41,7 +45,6 @@ export class GroupView {
   readonly #lags: LagReader
   /** The highest term that this member has had. It stays while its broker starts again. */
   #term = 0
-  #groupId = ''
   #ledTerm = 0
   #electionCount = 0
   #electionsMs: number[] = []
@@ -62,14 +65,15 @@ export class GroupView {
 
   /** The other member that handles the requests of clients, if there is one. */
   get leader(): Peer | undefined {
+    if (this.#parts.guard.fence !== '') return undefined
     const serving = this.#others.filter(({ report }) => report?.isServing && report.term >= this.#term)
     return serving.sort((one, other) => (other.report?.term ?? 0) - (one.report?.term ?? 0))[0]
   }
 
   /** Called after each change. @returns whether there is a new leader */
   update(own: MemberReport): boolean {
-    if (own.standing === 'running') [this.#term, this.#groupId] = [own.term, own.groupId]
-    else if (own.standing !== 'paused') [this.#term, this.#groupId] = [0, '']
+    if (own.standing === 'running') this.#term = own.term
+    else if (own.standing !== 'paused') this.#term = 0
     const term = own.isServing ? own.term : (this.leader?.report?.term ?? 0)
     if (term <= this.#ledTerm) return false
     if (this.#ledTerm > 0) {
@@ -130,6 +134,7 @@ export class GroupView {
   get leaderProblem(): string {
     const own = this.#parts.report()
     const group = `group ${this.#parts.config.dLegerGroup}`
+    if (this.#parts.guard.fence !== '') return `this member is fenced: ${own.problem}`
     if (own.standing === 'new') return `${group} has no leader yet: ${own.problem}`
     if (own.standing === 'damaged')
       return `${group} has no leader, and this member cannot help: ${own.problem}`
@@ -145,7 +150,8 @@ export class GroupView {
   }
 
   status(): ReplicationStatus {
-    const { config } = this.#parts
+    const { config, guard } = this.#parts
+    const member = this.#parts.member()
     const own = this.#parts.report()
     const { leader } = this
     const { roster, term } = leader?.report ?? this.#bestOf(own)
@@ -169,6 +175,9 @@ export class GroupView {
         electionCount: this.#electionCount,
         recentElectionCount: this.#recentElections.length,
         members,
+        lineage: guard.lineage,
+        isFenced: guard.fence !== '',
+        store: member && storeStandingOf(member),
       },
     }
   }
@@ -183,6 +192,8 @@ export class GroupView {
     return this.#namesOf(roster).map((name) => {
       const [isSelf, peer] = [name === config.dLegerSelfId, peers.get(name)]
       const report = isSelf ? own : peer?.report
+      // clients must not be sent to a member of another group
+      const isForeign = report !== undefined && this.#isForeign(report)
       return {
         name,
         address: (report ?? peer?.lastReport)?.address ?? '',
@@ -191,11 +202,11 @@ export class GroupView {
         get isInSync() {
           return statusOf(name).isInSync
         },
-        isHeard: isSelf || peer?.isHeard === true,
+        isHeard: isSelf || (peer?.isHeard === true && !isForeign),
         hasFallenSilent: peer?.hasFallenSilent === true,
         isSlow: peer?.lastReport?.isSlow === true,
         isInRoster: seats.some((member) => member.name === name),
-        isRemoved: report !== undefined && this.#roleOf(report, own, roster) === 'REMOVED',
+        isRemoved: isForeign || (report !== undefined && this.#roleOf(report, own, roster) === 'REMOVED'),
         ports: (isSelf ? own : peer?.lastReport)?.ports,
       }
     })
@@ -235,8 +246,8 @@ export class GroupView {
     return others.reduce((best, each) => (each.term > best.term ? each : best), own)
   }
 
-  #isForeign({ groupId }: MemberReport): boolean {
-    return groupId !== '' && this.#groupId !== '' && groupId !== this.#groupId
+  #isForeign(report: MemberReport): boolean {
+    return isOfOtherGroup(report, this.#parts.guard.groupId)
   }
 
   #counts(own: MemberReport, { seats }: Roster): { voterCount: number; reachableCount: number } {
@@ -273,6 +284,7 @@ export class GroupView {
       release: this.#releaseOf(name),
       features: report?.features,
       term: report?.term ?? 0,
+      ...(report && this.#isForeign(report) && { otherGroup: groupOf(report) }),
       logEnd,
       lagBytes,
       lagMs,
@@ -306,7 +318,7 @@ export class GroupView {
         `${this.#parts.config.dLegerSelfId} has no connection to it. Start it, or repair the network`
       )
     if (!this.#isForeign(report)) return report.problem
-    return 'its store belongs to another group of the same name. Keep the members of one group, and start the others with empty folders'
+    return `its store belongs to another group of the same name. ${COMPARE_GROUPS}`
   }
 
   /**

@@ -1,3 +1,5 @@
+import { type GroupGate } from '../registration/broker-registration.ts'
+import { type Seal } from '../../broker/retention/retained-format.ts'
 import { meshTransport } from '../../replication/raft/links/mesh-transport.ts'
 import { ReplicaCalls } from '../../replication/calls/replica-calls.ts'
 import { Fitness, type Handicap } from '../../replication/raft/fitness.ts'
@@ -7,7 +9,6 @@ import type { StepRunner, Steps } from '../../base/steps.ts'
 import { WorkSlices } from '../../base/work-slices.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { Replication } from '../../broker/replication/replication.ts'
-import { majorityOf } from '../../protocol/model/majority.ts'
 import { MASTER_ID } from '../../protocol/model/master-id.ts'
 import { DerivedFiles } from '../../replication/raft/derived-files.ts'
 import { FrameKind } from '../../replication/raft/links/frame-link.ts'
@@ -28,7 +29,7 @@ import { Cluster, type Membership } from '../cluster.ts'
 import type { Advertised, ProcessParts } from '../process-parts.ts'
 import { ownAddressOf } from './member-mesh.ts'
 import { MemberTables } from './member-tables.ts'
-import { followerIdOf, raftPeersOf } from './raft-peers.ts'
+import { followerIdOf } from './raft-peers.ts'
 
 export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' | 'timing'> {
   /** Returns the handicap of the process and its machine. */
@@ -43,6 +44,7 @@ export interface MemberParts extends ProcessParts, Pick<NodeParts, 'syncTimes' |
   readonly peers: ReadonlyMap<string, Peer>
   readonly replication: Replication
   readonly membership: Membership
+  readonly group: GroupGate
   readonly events: NodeEvents
   /** Called with the log offset of a damaged message that a reader is about to skip. */
   readonly onDamage: (logOffset: number) => void
@@ -62,6 +64,8 @@ export class MemberBroker {
   node: RaftNode | undefined
   /** Why the store cannot be used. */
   damage: string | undefined
+  /** What the store has promised before it lost its Raft log. */
+  seal: Seal | undefined
   readonly #parts: MemberParts
   readonly #follower: LogFollower
   readonly #tables: MemberTables
@@ -132,21 +136,25 @@ export class MemberBroker {
     this.fitness.add(() => (this.#follower.refusal === undefined ? undefined : fullDisk(broker)))
     this.#tables = new MemberTables(broker, users, config)
     const { direct, membership, signer } = parts
-    const registration = setup.registration(broker)
+    const registration = { ...setup.registration(broker), group: parts.group }
     this.cluster = new Cluster(broker, { turn, signer, direct, registration, membership })
   }
 
+  /** See `GuardedStore`. */
+  get groupId(): string | undefined {
+    return this.node?.report.groupId ?? (this.damage === undefined ? undefined : this.seal?.groupId)
+  }
+
   /** Begins a group with what this store has. This member is its only voter at first. */
-  found(): void {
-    const { config, host } = this.#parts
-    const peers = raftPeersOf(config.values)
+  found({ groupId, term, votersAwaited }: { groupId: string; term: number; votersAwaited: number }): void {
+    const { config } = this.#parts
     const name = config.values.dLegerSelfId
     const node = this.#drawNode()
     const seats = [{ name, node, address: ownAddressOf(config.values), isVoter: true }]
-    const roster = { seats, votersAwaited: peers.size > 1 ? majorityOf(peers.size) : 0, removed: [] }
+    const roster = { seats, votersAwaited, removed: [] }
     const tables = encodeChanges(encodeTablesSync(this.#tables.contents()))
-    const snapshot = { index: 1, term: 1, logEnd: this.broker.store.confirmedEnd, roster, tables }
-    this.#create({ groupId: host.random.bytes(8).toString('hex'), node }, snapshot)
+    const snapshot = { index: 1, term, logEnd: this.broker.store.confirmedEnd, roster, tables }
+    this.#create({ groupId, node }, snapshot)
   }
 
   /** Lets an empty store join a group. */
@@ -218,6 +226,7 @@ export class MemberBroker {
     const { broker } = this
     setup.opened(broker)
     broker.follow()
+    if (found.kind !== 'journal') this.seal = found.seal
     this.#groupId = (found.kind === 'journal' ? found.journaled.state : found.seal)?.groupId ?? ''
     if (found.kind === 'damaged') this.damage = found.reason
     if (found.kind !== 'journal') return

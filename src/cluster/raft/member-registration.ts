@@ -46,6 +46,11 @@ export class MemberRegistration {
     this.#announce()
   }
 
+  /** Called when this member has entered a group, or its group has got or lost the name. */
+  groupChanged(): void {
+    if (this.#present && this.#isAnnounced && !this.#isLeaving) this.#announce()
+  }
+
   /** Called when the broker is about to be closed. */
   closes(wasLeader: boolean): void {
     if (wasLeader) this.#keptUntilMs = this.#host.clock.monoMs() + this.#timing.ms(KEPT_MS_MAX)

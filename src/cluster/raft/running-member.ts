@@ -1,3 +1,5 @@
+import { type RecoveryOrder } from '../../protocol/body/recovery-order.ts'
+import { NameGuard } from './identity/name-guard.ts'
 import { MemberHealth } from './member-health.ts'
 import { type Handicap, staysReady } from '../../replication/raft/fitness.ts'
 import { MqError, messageOf } from '../../base/errors.ts'
@@ -47,6 +49,7 @@ export class RunningMember {
   readonly #mesh: Mesh
   readonly #ports: ClientPorts
   readonly #view: GroupView
+  readonly #guard: NameGuard
   readonly #bootstrap: Bootstrap
   readonly #handOver: HandOver
   readonly #health: MemberHealth
@@ -83,12 +86,23 @@ export class RunningMember {
     this.#mesh = meshOf(parts, timing, {
       report: () => this.#report,
       changed: (peer) => this.#peerChanged(peer),
-      frame: (peer, kind, content) => this.#member?.frame(peer, kind, content),
+      refused: (lineage) => this.#guard.met(lineage),
+      frame: (peer, kind, content) => {
+        if (this.#guard.worksWith(peer)) this.#member?.frame(peer, kind, content)
+      },
       client: (connection, protocol) => ports.acceptRelayed(connection, protocol),
     })
     const { peers } = this.#mesh
     const common = { config: config.values, peers }
+    const guard = new NameGuard({
+      ...{ ...common, host, namesrvAddrs: parts.namesrvAddrs, configured: raftPeersOf(config.values) },
+      address: () => endpointText(this.#advertised),
+      store: () => this.#member,
+      onChange: () => this.#admissionChanged(),
+    })
+    this.#guard = guard
     this.#view = new GroupView({
+      guard,
       ...common,
       host,
       member: () => this.#member,
@@ -97,7 +111,7 @@ export class RunningMember {
     this.#health = new MemberHealth({ ...parts, timing, peers, roster: () => this.#node?.roster })
     this.#handOver = new HandOver({ ...common, host, ports, timing, began: () => this.#changed() })
     config.onRequest = (values) => this.#handOver.checkPreferred(preferredLeadersOf(values))
-    this.#bootstrap = new Bootstrap({ ...common, host, folder: this.#folder })
+    this.#bootstrap = new Bootstrap({ ...common, host, guard, folder: this.#folder })
     this.#registration = new MemberRegistration(host, timing)
     const onSuccessor = (): void => this.#registration.successorServes()
     this.#leaderRoute = new LeaderRoute({ ...parts, mesh: this.#mesh, view: this.#view, onSuccessor })
@@ -127,6 +141,7 @@ export class RunningMember {
     this.#advertised = await setup.advertised(await ports.reserve())
     const member = await this.#open()
     this.#member = member
+    this.#guard.opened(member)
     this.endpoint = await ports.listen()
     await listenForMembers(this.#mesh, this.#parts)
     this.#opened(member)
@@ -143,7 +158,7 @@ export class RunningMember {
       await this.#handOver.leave(this.#member)
       await this.#linger()
     }
-    await this.#registration.stop()
+    await Promise.all([this.#guard.close(), this.#registration.stop()])
     this.#ports.drain()
     if (this.#ports.leader === 'self') this.broker?.refuseWaiting()
     await this.#ports.stop()
@@ -176,7 +191,8 @@ export class RunningMember {
       address: endpointText(this.#advertised),
       ports: ports.report,
       processId,
-      problem: this.#restarts.problem || this.#bootstrap.problem || memberProblem(member, isRemoved),
+      lineage: this.#guard.lineage,
+      problem: this.#guard.fence || this.#restarts.problem || this.#bootstrap.problem || memberProblem(member, isRemoved),
       peers: [...raftPeersOf(config.values).keys()].sort(),
       preferred: preferredLeadersOf(config.values),
       features: member?.broker.store.features.state ?? this.#features,
@@ -207,9 +223,10 @@ export class RunningMember {
     this.#timer = tickClock.after(TICK_MS, this.#tick)
     this.#mesh.tick(this.#view.addresses)
     this.#health.tick()
+    this.#guard.tick()
     const member = this.#member
-    if (member && !member.node && !this.#isLeaving) this.#enter(member)
-    member?.tick(this.#view.leader)
+    if (member && !member.node && !this.#isLeaving && this.#guard.fence === '') this.#enter(member)
+    if (this.#guard.isAdmitted || !member?.node) member?.tick(this.#view.leader)
     this.#considerHandOver()
     this.#ports.tick()
     this.#registration.tick()
@@ -232,8 +249,23 @@ export class RunningMember {
       this.#ended({ kind: 'failed', error })
       return
     }
+    this.#guard.opened(member)
+    this.#guard.review()
     this.#changed()
-    member.node?.start()
+  }
+
+  #admissionChanged(): void {
+    if (this.#guard.isAdmitted) this.#node?.start()
+    else if (this.#node?.leadership) this.#node.end({ kind: 'outdated' })
+    this.#changed()
+    this.#registration.groupChanged()
+  }
+
+  #recover(order: RecoveryOrder): void {
+    const member = this.#member
+    if (!member || this.#isLeaving) throw new MqError('busy', 'this member starts or stops. Try again')
+    this.#bootstrap.recover(member, this.#report, order)
+    if (this.#bootstrap.isRecovering && standingOf(member) !== 'new') this.#restart(member, () => this.#folder.clear(), 0)
   }
 
   /**
@@ -253,6 +285,7 @@ export class RunningMember {
     if (peer.report) this.#damages.add(peer.report.damagedAt)
     if (this.#health.peerChanged(peer, peer === this.#view.leader)) this.#mesh.report()
     if (!peer.report || peer.report.standing === 'paused') this.#member?.calls.disconnected(peer.name)
+    this.#guard.met(peer.report?.lineage)
     this.#node?.peerChanged(peer)
     this.#route()
   }
@@ -333,6 +366,7 @@ export class RunningMember {
       handicap: () => (this.#isLeaving ? STOPPING : this.#health.handicap),
       replication: this.#replication(),
       membership: this.#membership(),
+      group: this.#guard,
       onDamage: (logOffset) => this.#damaged(logOffset),
       // after the present call of the store, and before the next request
       onRefusal: () => void Promise.resolve().then(this.#considerHandOver),
@@ -349,6 +383,8 @@ export class RunningMember {
   #opened(member: MemberBroker): void {
     const { broker, cluster, node } = member
     this.#member = member
+    this.#guard.opened(member)
+    member.fitness.add(() => this.#guard.handicap)
     this.#restarts.problem = ''
     broker.store.features.onChange = () => this.#mesh.report()
     const { problem } = this.#report
@@ -358,7 +394,7 @@ export class RunningMember {
     this.#ports.serve()
     this.#changed()
     this.#registration.opened(cluster)
-    node?.start()
+    if (this.#guard.isAdmitted) node?.start()
   }
 
   #replication(): Replication {
@@ -388,6 +424,7 @@ export class RunningMember {
     return {
       nodes: () => this.#view.nodes(),
       transfer: (name: string): void => this.#node && this.#handOver.request(name, this.#node),
+      recover: (order) => this.#recover(order),
       remove: (name: string): void => {
         this.#handOver.checkRemoval(name)
         this.#node?.leadership?.remove(name)

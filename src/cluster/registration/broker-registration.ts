@@ -42,6 +42,16 @@ export interface RegistrationSettings {
   readonly startId?: string | undefined
   /** Shared by the brokers that a process runs one after the other, such as after an election. */
   readonly history: RegistrationHistory
+  /** Set for a member of a Raft group. */
+  readonly group?: GroupGate
+}
+
+/** Keeps a Raft group out of the routes while another one has its name. */
+export interface GroupGate {
+  /** Empty while the store is in no group. */
+  readonly groupId: string
+  /** @throws MqError if the NameServer does not respond */
+  mayRegister(namesrv: string): Promise<boolean>
 }
 
 /** What outlasts a broker in its process. */
@@ -84,6 +94,8 @@ export class BrokerRegistration {
   readonly #unreachable = new Map<string, string>()
   /** NameServers that have accepted a part of the topics since their last failure. */
   readonly #accepting = new Set<string>()
+  /** NameServers whose routes this broker has left to another one. */
+  readonly #withdrawn = new Set<string>()
   /** Whether a NameServer has just accepted this broker. */
   #isNew = false
   /** The master of this slave according to the last registration. */
@@ -143,6 +155,8 @@ export class BrokerRegistration {
    */
   get problem(): string | undefined {
     if (this.#settings.history.wasAccepted || this.#uploads.size === 0) return undefined
+    if (this.#settings.group && this.#withdrawn.size > 0)
+      return 'this member is not registered, because another Raft group has its name. See: ternmq broker replication'
     const [failure] = this.#unreachable
     if (failure === undefined || this.#accepting.size > 0)
       return 'this broker is registering its topics with the NameServers'
@@ -230,7 +244,7 @@ export class BrokerRegistration {
     this.pause()
     const hasLeft = this.#claim.leave()
     // RocketMQ 4 NameServers only check name and id, and would remove another broker's entry
-    const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address))
+    const own = this.#settings.namesrvAddrs.filter((address) => !this.#claim.isNameTaken(address) && !this.#withdrawn.has(address))
     await Promise.all(
       own.map((address) =>
         this.#attempt(address, async () => {
@@ -284,6 +298,8 @@ export class BrokerRegistration {
    */
   async #refresh(address: string, upload: TopicUpload): Promise<boolean> {
     if (this.#claim.isStandby) return this.#standBy(address)
+    const { group } = this.#settings
+    if (group && !(await group.mayRegister(address))) return this.#withdraw(address)
     const wasListed = this.#claim.isListedAt(address)
     if (!(await this.#claim.isFree(address))) return false
     const wasBusy = upload.isBusy
@@ -334,9 +350,16 @@ export class BrokerRegistration {
    * @returns false, as this broker is not registered
    */
   async #standBy(address: string): Promise<boolean> {
-    const isListed = (await this.#claim.memberAt(address, MASTER_ID)) === this.#claim.ownAddress
-    if (isListed) await this.#unregister(address)
+    await this.#withdraw(address)
     await this.#claim.standBy(address)
+    return false
+  }
+
+  /** Removes the entry of this broker, if there is one. @returns false, as this broker is not registered */
+  async #withdraw(address: string): Promise<boolean> {
+    const listed = await this.#claim.memberAt(address, this.#broker.role.brokerId)
+    if (listed === this.#claim.ownAddress && !this.#isStopped) await this.#unregister(address)
+    this.#withdrawn.add(address)
     return false
   }
 
@@ -356,7 +379,7 @@ export class BrokerRegistration {
   ): Promise<boolean> {
     const body = encodeRegisterBrokerBody({ topics, filterServerList: [] }, false)
     const { formerHolder } = this.#claim
-    const { directAddr, startId } = this.#settings
+    const { directAddr, group, startId } = this.#settings
     this.#lacksMessages = this.#isPoor
     const extFields = {
       ...this.#identity(),
@@ -364,6 +387,7 @@ export class BrokerRegistration {
       // for TernMQ NameServers; others ignore it
       ...(directAddr !== undefined && { directAddr }),
       ...(startId !== undefined && { startId }),
+      ...(group?.groupId ? { raftGroup: group.groupId } : {}),
       ...(this.#lacksMessages && { lacksMessages: 'true' }),
       ...(deleted.length > 0 && { deletedTopics: deleted.join(' ') }),
       haServerAddr: this.#settings.haServerAddr,
@@ -379,6 +403,7 @@ export class BrokerRegistration {
     if (response.code === ResponseCode.SUCCESS) {
       this.#claim.registered(address)
       this.#accepting.add(address)
+      this.#withdrawn.delete(address)
       const { haServerAddr, masterAddr } = response.extFields
       if (masterAddr && haServerAddr) this.#master = { address: masterAddr, haServerAddr }
       return true

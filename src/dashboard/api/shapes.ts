@@ -302,6 +302,7 @@ const brokerShapes = {
     inSync: count('slaves or followers of its group that are in sync'),
     ...{ replica: text('of a slave: as address'), ackOffset: count('of a slave: as maxOffset') },
     ...{ term: count('of Raft'), leader: text('the member that leads'), raftAddress: text() },
+    raftGroup: text('the id of its Raft group'),
   }),
   LeaderChange: objectOf({
     ...{ ...time('at', 'when it changed'), ...plain(text, 'broker', 'address'), term: count('of Raft') },

@@ -1,3 +1,5 @@
+import { admitToGroup } from './group-admission.ts'
+import { holderText, type NameHolder } from '../../protocol/model/group-lineage.ts'
 import { asQuery, asTraffic, type Declarations } from '../../auth/requests/declaration.ts'
 import { onCluster } from '../../auth/requests/rights.ts'
 import { MqError } from '../../base/errors.ts'
@@ -31,6 +33,8 @@ export interface BrokerPort {
    * Order configuration of all topics; undefined if responses to registrations do not include it.
    */
   orderTopicConfs(): ReadonlyMap<string, string> | undefined
+  /** Returns the Raft group that has a brokerName. */
+  holderOf(brokerName: string): NameHolder | undefined
   readonly log: Logger
   /** For refusals that anybody can cause without limit. Default: `log`. */
   readonly refusalLog?: Logger
@@ -132,6 +136,16 @@ function handleRequest(
 }
 
 function handleRegistration(registration: RegisteredBroker, port: BrokerPort): Response | Promise<Response> {
+  const { brokerName } = registration
+  const holder = port.holderOf(brokerName)
+  if (holder) {
+    const strangers = admitToGroup(registration, holder, [...port.routes.membersOf(brokerName)])
+    if (!strangers) return groupRefusal(holder, registration, port)
+    if (strangers.length > 0) {
+      port.routes.unregister(strangers.map((address) => ({ brokerName, address })))
+      port.log.warn({ brokerName, removed: strangers.join() }, 'removed the members of another Raft group of this name')
+    }
+  }
   const conflict = port.routes.conflictOf(registration)
   return conflict ? registerAgainst(conflict, registration, port) : registerUnlessRefused(registration, port)
 }
@@ -224,6 +238,11 @@ function refusal(holder: string, registration: RegisteredBroker, { log, routes }
   }
 }
 
+function groupRefusal(holder: NameHolder, { brokerAddr, brokerName }: RegisteredBroker, { log, refusalLog = log }: BrokerPort): Response {
+  refusalLog.warn({ brokerName, brokerAddr, kept: holder.id }, 'registration refused: another Raft group has this name')
+  return { code: ResponseCode.SYSTEM_ERROR, remark: `the name ${brokerName} belongs to Raft ${holderText(holder)}` }
+}
+
 function brokerAddressOf(request: Request): BrokerAddress {
   return { brokerName: request.text('brokerName'), address: request.text('brokerAddr') }
 }
@@ -247,6 +266,7 @@ function registrationOf(request: Request, topics: TopicConfigTable): RegisteredB
     haServerAddr: request.text('haServerAddr'),
     direct: directAddressOf(request),
     startId: request.optionalText('startId'),
+    raftGroup: request.optionalText('raftGroup'),
     formerHolder: request.optionalText('formerHolder'),
     lacksMessages: request.optionalText('lacksMessages') === 'true',
     deletedTopics: request.optionalText('deletedTopics')?.split(' '),

@@ -30,6 +30,8 @@ export interface BrokerMember {
   readonly direct?: DirectAddress | undefined
   /** See `ListedBroker`. */
   readonly startId?: string | undefined
+  /** See `RegisteredBroker`. */
+  readonly raftGroup?: string | undefined
   /** Version of its topics when they were last read. */
   readonly dataVersion: DataVersion
   /** Whether it lacks messages that others of its name have. */

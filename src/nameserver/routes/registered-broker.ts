@@ -14,6 +14,8 @@ export interface RegisteredBroker {
   readonly direct?: DirectAddress | undefined
   /** See `ListedBroker`. */
   readonly startId?: string | undefined
+  /** Id of its Raft group. Only TernMQ 0.4.0 and newer state it. */
+  readonly raftGroup?: string | undefined
   readonly zoneName: string | undefined
   /** Undefined for brokers before 5.0, which do not support acting masters. */
   readonly enableActingMaster: boolean | undefined
@@ -58,5 +60,6 @@ export function checkRegistration(registration: RegisteredBroker): void {
   checkAddress(registration.brokerAddr)
   if (registration.haServerAddr !== '') checkName('HA address', registration.haServerAddr)
   if (registration.startId !== undefined) checkName('start id', registration.startId)
+  if (registration.raftGroup !== undefined) checkName('Raft group', registration.raftGroup)
   if (registration.zoneName) checkName('zone', registration.zoneName)
 }

@@ -454,9 +454,10 @@ function isUnitSub(topicSysFlag: number): boolean {
   return (topicSysFlag & TopicSysFlag.UNIT_SUB) !== 0
 }
 
-function listingOf({ direct, startId }: RegisteredBroker): Pick<BrokerMember, 'direct' | 'startId'> {
+function listingOf({ direct, raftGroup, startId }: RegisteredBroker): Pick<BrokerMember, 'direct' | 'raftGroup' | 'startId'> {
   return {
     ...(direct && { direct: { ...direct, address: copiedString(direct.address) } }),
+    ...(raftGroup && { raftGroup: copiedString(raftGroup) }),
     ...(startId && { startId: copiedString(startId) }),
   }
 }

@@ -28,6 +28,7 @@ class Trial {
   readonly asked: string[] = []
   readonly warnings: string[] = []
   readonly #register = brokerHandlers({
+    holderOf: () => undefined,
     direct: new DirectRoutes({ membersOf: () => [], directPort: 0 }),
     routes: this.routes,
     clock: new VirtualClock(0),

@@ -1,3 +1,4 @@
+import { type GroupLineage, lineageIn } from '../model/group-lineage.ts'
 import { RELEASE_0_2, type Release } from '../../base/release.ts'
 import { type JsonBody, JsonFields } from '../json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures, releaseIn } from '../model/group-features.ts'
@@ -60,7 +61,21 @@ export function isInRoster({ role }: MemberStatus): boolean {
 
 /** What an operator can do when a Raft group cannot have a leader again. */
 export const IF_MAJORITY_LOST =
-  'If a majority of the stores is lost for good: stop all members, delete ternmq/raft in the best store, empty the folders of all others, and start them'
+  'If a majority of the stores is lost for good, start the members that are left, and run: ternmq broker recover'
+
+/** What an operator must do first if two Raft groups have one name. */
+export const COMPARE_GROUPS = 'Delete nothing before you have compared both groups: ternmq broker replication'
+
+/** The store of a member, for the choice of the best one. */
+export interface StoreStanding {
+  /** The group that has written it, and the position of its last entry. Empty and 0 if they are unknown. */
+  readonly groupId: string
+  readonly lastTerm: number
+  readonly lastIndex: number
+  /** Store time of its newest confirmed message; 0 if it has none. */
+  readonly newestMs: number
+  readonly isDamaged: boolean
+}
 
 /** A member of a Raft group. Its `address` is empty if it has not run since the start of the one that reports. */
 export interface MemberStatus extends ReplicaStatus {
@@ -69,6 +84,8 @@ export interface MemberStatus extends ReplicaStatus {
   /** `host:port` for the other members. */
   readonly raftAddress: string
   readonly role: (typeof MEMBER_ROLES)[number]
+  /** Set if its store belongs to another group of the same name: the id of that group. */
+  readonly otherGroup?: string | undefined
   /** 0 if it is unknown. */
   readonly term: number
   /** How long a sync of its log takes. Absent if it has not reported that. */
@@ -94,6 +111,11 @@ export interface RaftStatus {
   readonly recentElectionCount: number
   /** All members, by name, including this one. */
   readonly members: readonly MemberStatus[]
+  /** These three are about the member that reports. Releases before 0.4.0 lack them. */
+  readonly lineage?: GroupLineage | undefined
+  readonly store?: StoreStanding | undefined
+  /** Whether another group has the name. */
+  readonly isFenced?: boolean | undefined
 }
 
 /** Response to TERN_GET_REPLICATION. */
@@ -181,15 +203,28 @@ function readRaft(fields: JsonFields): RaftStatus {
     reachableCount: fields.integer('reachableCount'),
     electionCount: fields.integer('electionCount'),
     recentElectionCount: fields.integer('recentElectionCount'),
+    ...(fields.has('lineage') && { lineage: lineageIn(fields), isFenced: fields.flag('isFenced') }),
+    ...(fields.has('store') && { store: readStanding(fields.object('store')) }),
     members: fields.objects('members', (member) => ({
       ...readReplica(member),
       name: member.text('name'),
       raftAddress: member.text('raftAddress'),
       role: member.word('role', MEMBER_ROLES),
       term: member.integer('term'),
+      ...(member.has('otherGroup') && { otherGroup: member.text('otherGroup') }),
       ...(member.has('syncMs') && { syncMs: member.number('syncMs') }),
       ...(member.flag('isSlow', false) && { isSlow: true }),
     })),
+  }
+}
+
+function readStanding(fields: JsonFields): StoreStanding {
+  return {
+    groupId: fields.text('groupId'),
+    lastTerm: fields.integer('lastTerm'),
+    lastIndex: fields.integer('lastIndex'),
+    newestMs: fields.integer('newestMs'),
+    isDamaged: fields.flag('isDamaged'),
   }
 }
 

@@ -23,7 +23,7 @@ export function firstStep(name: string, self: Candidate, others: ReadonlyMap<str
   const begun = [...others].filter(([, { standing }]) => standing !== 'new').map(([each]) => each)
   if (leader && self.logEnd > 0)
     return wait(
-      'its store has messages, but the group exists already. Only the first member can bring messages: start this one with an empty folder',
+      'its store has messages, but the group exists already. Only the first member can bring messages. Compare both with ternmq broker replication; to join, move this store aside, and start with an empty folder',
     )
   if (leader) return { kind: 'join', leader }
   if (begun.length > 0) return wait(withoutLeader(self, begun.sort().join(' and ')))

@@ -1,3 +1,4 @@
+import { RAFT_GROUPS_NAMESPACE } from '../../../protocol/model/group-lineage.ts'
 import { Caller } from '../../../access/caller.ts'
 import type { Access } from '../../../auth/policy.ts'
 import type { AuditRule } from '../../../auth/requests/declaration.ts'
@@ -84,8 +85,8 @@ export class RequestAudit implements Watcher {
         return false
       case RequestCode.PUT_KV_CONFIG:
       case RequestCode.DELETE_KV_CONFIG:
-        // brokers write to this namespace
-        return header.optionalText('namespace') !== KEPT_OUT_NAMESPACE
+        // brokers write to these namespaces
+        return ![KEPT_OUT_NAMESPACE, RAFT_GROUPS_NAMESPACE].includes(header.optionalText('namespace') ?? '')
       default:
         return this.#parts.declarationOf(header.code)?.audit !== 'ofTools'
     }

@@ -1,3 +1,4 @@
+import { decodeRecoveryOrder } from '../../../protocol/body/recovery-order.ts'
 import { asLocalChange, type Declarations } from '../../../auth/requests/declaration.ts'
 import { onCluster } from '../../../auth/requests/rights.ts'
 import type { MemberChanges } from '../../../cluster/cluster.ts'
@@ -7,6 +8,7 @@ import { RequestCode } from '../../../protocol/frame/request-code.ts'
 export const memberRequests = {
   TERN_TRANSFER_LEADER: asLocalChange(onCluster('Update')),
   TERN_REMOVE_MEMBER: asLocalChange(onCluster('Update')),
+  TERN_RECOVER_GROUP: asLocalChange(onCluster('Update'), { atMember: 'own' }),
 } satisfies Declarations
 
 /** @param check throws if the sender of a request may not change the group */
@@ -15,6 +17,11 @@ export function memberHandlers(changes: MemberChanges, check: (request: Request)
     [RequestCode.TERN_TRANSFER_LEADER]: (request) => {
       check(request)
       changes.transfer(request.text('name'))
+      return {}
+    },
+    [RequestCode.TERN_RECOVER_GROUP]: (request) => {
+      check(request)
+      changes.recover(decodeRecoveryOrder(request.body))
       return {}
     },
     [RequestCode.TERN_REMOVE_MEMBER]: (request) => {

@@ -1,3 +1,4 @@
+import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import { MqError } from '../../../base/errors.ts'
 import type { Connection, Random } from '../../../base/host.ts'
 import { RELEASE_0_2, type Release } from '../../../base/release.ts'
@@ -41,14 +42,18 @@ export class Handshake {
   readonly #parts: HandshakeParts
   readonly #link: FrameLink
   readonly #nonce: string
+  readonly #lineage: GroupLineage | undefined
   /** The nonces of the caller and of the callee. */
   #nonces: readonly string[] = []
   #expected: number = FrameKind.HELLO
   #client: ClientEnds | undefined
   /** The other side, once it has proved that it belongs to the cluster. */
   other: Identity | undefined
+  /** Its group, likewise. A refusal has it too, so that the member of a replaced group learns of that. */
+  otherLineage: GroupLineage | undefined
 
-  constructor(parts: HandshakeParts, link: FrameLink) {
+  constructor(parts: HandshakeParts, link: FrameLink, lineage?: GroupLineage) {
+    this.#lineage = lineage
     this.#parts = parts
     this.#link = link
     this.#nonce = parts.random.bytes(16).toString('hex')
@@ -73,6 +78,7 @@ export class Handshake {
   frame(kind: number, content: Buffer, refusalOf: (other: Identity) => string | undefined): boolean {
     if (kind !== this.#expected && kind !== FrameKind.REFUSED) throw notOfGroup()
     const fields = JsonFields.ofBody(content, 'handshake of a member')
+    if (this.#expected === FrameKind.ACCEPTED) this.otherLineage = lineageIn(fields)
     if (kind === FrameKind.REFUSED) throw new MqError('refused', fields.text('reason').slice(0, 500))
     if (kind === FrameKind.HELLO) this.#challenge(fields.text('nonce'))
     else if (kind === FrameKind.CHALLENGE) this.#prove(fields)
@@ -81,7 +87,7 @@ export class Handshake {
       this.other = readIdentity(fields.object('identity'), this.#parts.self)
       const reason = differenceOf(this.#parts.self, this.other) ?? refusalOf(this.other)
       if (reason !== undefined) this.#refuse(reason)
-      if (kind === FrameKind.PROOF) this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self })
+      if (kind === FrameKind.PROOF) this.#link.sendJson(FrameKind.ACCEPTED, { identity: this.#parts.self, lineage: this.#lineage })
       return true
     }
     return false
@@ -103,12 +109,14 @@ export class Handshake {
     this.#link.sendJson(FrameKind.PROOF, {
       proof,
       identity: self,
+      lineage: this.#lineage,
       client: this.#client && clientJson(this.#client),
     })
   }
 
   #takeProof(fields: JsonFields): void {
     this.#check('caller', fields.text('proof'))
+    this.otherLineage = lineageIn(fields)
     const client = fields.optionalObject('client')
     this.#client = client && readClient(client)
   }
@@ -123,7 +131,7 @@ export class Handshake {
   }
 
   #refuse(reason: string): never {
-    this.#link.sendJson(FrameKind.REFUSED, { reason })
+    this.#link.sendJson(FrameKind.REFUSED, { reason, lineage: this.other && this.#lineage })
     this.#link.flush()
     throw new MqError('refused', reason)
   }

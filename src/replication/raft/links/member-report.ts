@@ -1,3 +1,4 @@
+import { type GroupLineage, lineageIn } from '../../../protocol/model/group-lineage.ts'
 import { JsonFields } from '../../../protocol/json/json-fields.ts'
 import { FIRST_LEVEL, featuresIn, type GroupFeatures } from '../../../protocol/model/group-features.ts'
 import type { LogPosition } from '../engine/engine.ts'
@@ -37,6 +38,8 @@ export interface MemberReport extends MemberHealthReport {
   /** The names in its preferredLeaderId. */
   readonly preferred: readonly string[]
   readonly features: GroupFeatures
+  /** Also known while it is `paused` or `damaged`. Undefined before 0.4.0. */
+  readonly lineage?: GroupLineage | undefined
   /** Whether its store has topics or groups. */
   readonly hasTables: boolean
   readonly logStart: number
@@ -88,6 +91,7 @@ export const NO_NODE: Omit<
   | 'peers'
   | 'preferred'
   | 'features'
+  | 'lineage'
   | 'hasTables'
   | 'logStart'
   | 'logEnd'
@@ -112,6 +116,15 @@ export const NO_NODE: Omit<
   isCopying: false,
 }
 
+/** Id of the group of a member's store. Empty if it is in none. */
+export function groupOf({ groupId, lineage }: MemberReport): string {
+  return groupId || (lineage?.id ?? '')
+}
+
+export function isOfOtherGroup(report: MemberReport | undefined, id: string): boolean {
+  return report !== undefined && id !== '' && groupOf(report) !== '' && groupOf(report) !== id
+}
+
 export function encodeReport(report: MemberReport): Buffer {
   return Buffer.from(JSON.stringify(Object.assign({}, report, portsJson(report.ports))))
 }
@@ -129,6 +142,7 @@ export function decodeReport(content: Buffer): MemberReport {
     peers: fields.texts('peers'),
     preferred: fields.texts('preferred'),
     features: featuresIn(fields) ?? FIRST_LEVEL,
+    lineage: lineageIn(fields),
     hasTables: fields.flag('hasTables'),
     logStart: fields.integer('logStart'),
     logEnd: fields.integer('logEnd'),

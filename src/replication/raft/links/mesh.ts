@@ -1,3 +1,4 @@
+import { type GroupLineage } from '../../../protocol/model/group-lineage.ts'
 import { MqError, messageOf } from '../../../base/errors.ts'
 import type { Connection, Endpoint, Host, Listener } from '../../../base/host.ts'
 import type { Turn } from '../../../base/turn.ts'
@@ -8,7 +9,7 @@ import { Newcomers } from '../../master/newcomers.ts'
 import { type Timing, ticksOf } from '../timing.ts'
 import { FrameKind, FrameLink } from './frame-link.ts'
 import { Handshake, type HandshakeParts, type Identity } from './handshake.ts'
-import { decodeReport, encodeReport, type MemberReport } from './member-report.ts'
+import { decodeReport, encodeReport, groupOf, isOfOtherGroup, type MemberReport } from './member-report.ts'
 import { Peer } from './peer.ts'
 import type { ClientEnds } from './reported-ports.ts'
 
@@ -33,6 +34,8 @@ export interface MeshEvents {
   report(): MemberReport
   /** Called when a report has arrived, and when the last connection of a member is lost. */
   changed(peer: Peer): void
+  /** Called with the group of a member after a handshake that one side has refused. */
+  refused(lineage: GroupLineage): void
   /** The content is valid during the call. */
   frame(peer: Peer, kind: number, content: Buffer): void
   /** Called with a connection on which another member passes on the requests of a client. */
@@ -205,28 +208,32 @@ export class Mesh {
       { turn, pool },
       {
         frame: (kind, content) => {
-          if (!handshake.frame(kind, content, (other) => this.#refusalOf(other))) return
+          if (!handshake.frame(kind, content, (other) => this.#refusalOf(other, handshake.otherLineage))) return
           forget()
           this.#handshakeEnded(link, handshake, outcomes)
         },
         closed: (error) => {
           forget()
+          if (handshake.otherLineage) this.#parts.events.refused(handshake.otherLineage)
           outcomes.failed(error instanceof MqError ? error : new HangUpError(error))
         },
       },
     )
-    const handshake = new Handshake(this.#parts, link)
+    const handshake = new Handshake(this.#parts, link, this.#parts.events.report().lineage)
     this.#handshake.add(link)
     if (!timer) this.#newcomers.add(link, host.clock.monoMs())
     return handshake
   }
 
-  #refusalOf({ address, instance, name, release }: Identity): string | undefined {
+  #refusalOf({ address, instance, name, release }: Identity, lineage: GroupLineage | undefined): string | undefined {
     const peer = this.peers.get(name)
     if (peer && !peer.isLinked) peer.release = release
     const unsupported = unsupportedBy(release, this.#parts.events.report().features)
     if (unsupported !== undefined) return `${name} is too old: ${unsupported}`
     if (!peer?.isHeard || peer.instance === instance) return undefined
+    // a member of another group must not block the name for one of this group, or for an empty one
+    const id = groupOf(this.#parts.events.report())
+    if (isOfOtherGroup(peer.report, id) && (lineage?.id === id || lineage?.id === '')) return undefined
     const places = peer.address === address ? address : `${peer.address} and ${address}`
     return `two running members are ${name} (${places}): stop the old one, or give each its own dLegerSelfId`
   }

@@ -1,0 +1,316 @@
+import { type Handicap } from '../../../replication/raft/fitness.ts'
+import { MqError } from '../../../base/errors.ts'
+import type { Host } from '../../../base/host.ts'
+import { waitUntil } from '../../../base/wait-until.ts'
+import { COMPARE_GROUPS } from '../../../protocol/body/replication-status.ts'
+import { type GroupLineage, holderText, joinedIds, type NameHolder, NO_LINEAGE } from '../../../protocol/model/group-lineage.ts'
+import { majorityOf } from '../../../protocol/model/majority.ts'
+import { groupOf, isOfOtherGroup, type MemberReport } from '../../../replication/raft/links/member-report.ts'
+import type { Peer } from '../../../replication/raft/links/peer.ts'
+import { NO_ROSTER, type Roster, votersOf } from '../../../replication/raft/log/roster.ts'
+import type { RemotingClient } from '../../../remoting/remoting-client.ts'
+import type { ClusterSettings } from '../../cluster-config.ts'
+import type { GroupGate } from '../../registration/broker-registration.ts'
+import { LineageNote } from './lineage-note.ts'
+import { type Evidence, mayTake, type Rival, rivalOfFounder, rivalOfMember } from './name-rules.ts'
+import { NameWatch } from './name-watch.ts'
+import { addressesOf, surroundingGroup } from './peer-groups.ts'
+
+/** Time that other members, and a minority of the NameServers, get to respond at a start. */
+const CONTACT_MS = 1000
+const REVIEW_MS = 1000
+
+/** See `NameWatch`. */
+const ABSENT_MS_MIN = 5000
+const ABSENT_ELECTIONS = 5
+
+/** The open store of a member. */
+export interface GuardedStore {
+  /** The group that it is in, also if it is damaged. Undefined if it is in none, or cannot tell. */
+  readonly groupId: string | undefined
+  readonly damage: string | undefined
+  readonly node: { readonly roster: Roster } | undefined
+  readonly cluster: { readonly client: RemotingClient }
+}
+
+interface Parts {
+  readonly host: Host
+  readonly config: ClusterSettings
+  readonly namesrvAddrs: readonly string[]
+  /** dLegerPeers: `host:port` by name. */
+  readonly configured: ReadonlyMap<string, string>
+  readonly peers: ReadonlyMap<string, Peer>
+  /** Returns `host:port` of this member for clients. */
+  readonly address: () => string
+  readonly store: () => GuardedStore | undefined
+  /** Called when `isAdmitted` or `fence` has changed. */
+  readonly onChange: () => void
+}
+
+/** Decides whether the group of a member may use its brokerName, and keeps its entry at the NameServers. */
+export class NameGuard implements GroupGate {
+  /** Whether this member may stand for election. False at a start, until the NameServers were asked. */
+  isAdmitted = false
+  /** Why this member takes no part in its group, and what to do. Empty unless another group has the name. */
+  fence = ''
+  readonly #parts: Parts
+  readonly #note: LineageNote
+  readonly #watches: readonly NameWatch[]
+  /** These two stay while the broker starts again. */
+  #isInGroup = false
+  #roster = NO_ROSTER
+  /** Whether this member has begun its group while no NameServer responded. */
+  #isUnannounced = false
+  #startedMs: number | undefined
+  #reviewedMs = 0
+  #isClosed = false
+
+  constructor(parts: Parts) {
+    const { config, configured, host, namesrvAddrs } = parts
+    const { brokerName, dLegerSelfId, raftElectionTimeoutMs, storePathRootDir: rootDir } = config
+    this.#parts = parts
+    this.#note = new LineageNote(host, { rootDir, scope: `${brokerName} at ${namesrvAddrs.toSorted().join(';')}` })
+    const invoke: RemotingClient['invoke'] = (...request) =>
+      parts.store()?.cluster.client.invoke(...request) ?? Promise.reject(new MqError('shuttingDown', 'the broker starts again'))
+    const watchParts = {
+      ...{ host, brokerName, client: { invoke }, raftAddress: configured.get(dLegerSelfId) ?? '' },
+      absentMs: Math.max(ABSENT_MS_MIN, ABSENT_ELECTIONS * raftElectionTimeoutMs),
+      own: () => (this.#isInGroup ? this.#own : { ...this.#own, id: '' }),
+      onLook: () => this.review(),
+    }
+    this.#watches = namesrvAddrs.map((namesrv) => new NameWatch(namesrv, watchParts))
+  }
+
+  /** That of the present group. */
+  get lineage(): GroupLineage {
+    return this.#isInGroup ? this.#note.lineage : NO_LINEAGE
+  }
+
+  get groupId(): string {
+    return this.lineage.id
+  }
+
+  get handicap(): Handicap | undefined {
+    return this.fence === '' ? undefined : { kind: 'fenced', text: this.fence }
+  }
+
+  /** A fenced member neither votes nor confirms, so a leader of an earlier release loses its majority. */
+  worksWith({ report }: Peer): boolean {
+    return this.fence === '' && !isOfOtherGroup(report, this.groupId)
+  }
+
+  /** Another group that had a leader at the last look. */
+  get servingRival(): NameHolder | undefined {
+    return this.#reached.find(({ sighting }) => sighting?.isLed && sighting.holder?.id !== this.groupId)?.sighting?.holder
+  }
+
+  /** Called when the store is open, and when it has entered a group. */
+  opened({ damage, groupId }: GuardedStore): void {
+    this.#note.opened(groupId)
+    this.#isInGroup = (groupId ?? damage) !== undefined && this.#note.lineage.id !== ''
+    this.#startedMs ??= this.#parts.host.clock.monoMs()
+    // a fence of an earlier run applies before the first frame
+    this.fence = this.#isInGroup ? this.fence || this.#fenceOf(this.#note.rival) : ''
+    this.isAdmitted &&= this.#isInGroup
+  }
+
+  /** Called with the lineage in each handshake and report. */
+  met(other: GroupLineage | undefined): void {
+    if (!other || !this.#isInGroup) return
+    const before = this.#note.lineage
+    this.#note.learn(other)
+    if (this.#note.lineage !== before) this.#reviewedMs = Number.NEGATIVE_INFINITY
+  }
+
+  tick(): void {
+    if (!this.#parts.store() || this.#isClosed) return
+    for (const watch of this.#watches) if (watch.isDue) void this.#visit(watch)
+    if (!this.isAdmitted || this.#parts.host.clock.monoMs() - this.#reviewedMs >= REVIEW_MS) this.review()
+    this.#note.tick()
+  }
+
+  review(): void {
+    const { host, onChange, store } = this.#parts
+    if (!store() || this.#isClosed) return
+    this.#reviewedMs = host.clock.monoMs()
+    this.#roster = this.#leader?.roster ?? store()?.node?.roster ?? NO_ROSTER
+    const fence = this.#isInGroup ? this.#fenceOf(this.#findRival()) : ''
+    const isAdmitted = this.#isInGroup && fence === '' && (this.isAdmitted || this.#hasLeader || this.#hasAsked)
+    if (fence === this.fence && isAdmitted === this.isAdmitted) return
+    if (fence !== '' && fence !== this.fence) host.log.error({}, `this member is fenced: ${fence}`)
+    else if (fence !== this.fence) host.log.info({}, 'this member is no longer fenced')
+    this.fence = fence
+    this.isAdmitted = isAdmitted
+    onChange()
+  }
+
+  async mayRegister(namesrv: string): Promise<boolean> {
+    const watch = this.#watches.find((each) => each.namesrv === namesrv)
+    if (!watch) return this.fence === ''
+    await watch.look()
+    if (watch.state === 'down') throw watch.failure
+    // an empty member learns its group from the others
+    if (!this.#isInGroup) await waitUntil(this.#parts.host.clock, () => this.#isClosed || this.#isWelcomeAt(watch), CONTACT_MS)
+    return this.#settle(watch)
+  }
+
+  /** Why this store must not begin a group yet. Undefined if it may. */
+  foundingProblem(): string | undefined {
+    const { config, configured } = this.#parts
+    const former = this.#note.lineage.id
+    if (!this.#hasAsked) return 'it asks the NameServers for other groups of its name'
+    if (former !== '' && configured.size === 1 && this.#watches.length > 0 && this.#reached.length === 0)
+      return `its store was in group ${former}, which may still run. Start a NameServer, so that it can check that`
+    const rival = rivalOfFounder(this.#evidence(this.#reached))
+    if (!rival) return undefined
+    this.#remember(rival)
+    const taken = `it begins no group, because ${holderText(rival.holder)} has the name ${config.brokerName}`
+    if (!rival.isLasting) return `${taken}. It does when that group has left the routes for some seconds`
+    return `${taken}. For a trial, use another NameServer or brokerName. To replace that group, stop it, and run: ternmq broker recover ${config.brokerName}`
+  }
+
+  /**
+   * Stores the lineage of a group that this store is about to begin.
+   * @param givenUp set if an operator has chosen this store over all other groups
+   * @throws the disk's error
+   */
+  begin(givenUp?: readonly string[]): GroupLineage {
+    const former = this.#note.lineage
+    const id = this.#parts.host.random.bytes(8).toString('hex')
+    const replaces = joinedIds(former.replaces, [former.id], givenUp ? [...this.#otherIds, ...givenUp] : [])
+    const follows = joinedIds(former.follows, this.#otherIds).filter((each) => !replaces.includes(each))
+    this.#note.begin({ id, replaces, follows, replacedBy: '' })
+    this.#isUnannounced = this.#reached.length === 0
+    return this.#note.lineage
+  }
+
+  /** Called when an operator has chosen this group over all others. */
+  prevail(givenUp: readonly string[]): void {
+    this.#note.add({ replaces: [...this.#otherIds, ...givenUp].filter((id) => id !== this.groupId) })
+    this.#note.rival = undefined
+    this.review()
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await Promise.all(this.#watches.map((watch) => watch.unlist()))
+  }
+
+  /** Outside a group: the former group, with the members that would begin the next one. */
+  get #own(): NameHolder {
+    const { address, config, configured, peers } = this.#parts
+    const { seats, votersAwaited } = this.#roster
+    const names = seats.length > 0 && votersAwaited === 0 ? seats.map(({ name }) => name) : [...configured.keys()]
+    const members = addressesOf(names, peers, this.groupId)
+    if (names.includes(config.dLegerSelfId)) members[config.dLegerSelfId] = address()
+    return Object.assign({}, this.#note.lineage, { members })
+  }
+
+  get #reached(): NameWatch[] {
+    return this.#watches.filter(({ state }) => state === 'up')
+  }
+
+  get #reports(): MemberReport[] {
+    return [...this.#parts.peers.values()].flatMap(({ report }) => report ?? [])
+  }
+
+  get #hasLeader(): boolean {
+    return this.#leader !== undefined
+  }
+
+  get #leader(): MemberReport | undefined {
+    return this.#reports.find(({ groupId, isLeader }) => isLeader && groupId === this.groupId)
+  }
+
+  /** A NameServer that is down counts as asked: a group must work without one. */
+  get #hasAsked(): boolean {
+    const { configured, host } = this.#parts
+    const isLate = host.clock.monoMs() - (this.#startedMs ?? 0) >= CONTACT_MS
+    // the only voter needs no election, in which it would meet the other members
+    if (!isLate && votersOf(this.#roster).length === 1 && this.#reports.length < configured.size - 1) return false
+    if (this.#watches.every(({ state }) => state !== 'unknown')) return true
+    return isLate && this.#reached.length >= majorityOf(this.#watches.length)
+  }
+
+  get #otherIds(): string[] {
+    const holders = [this.#note.rival, ...this.#watches.map(({ sighting }) => sighting?.holder)]
+    const lists = holders.flatMap((each) => (each ? [each.follows, each.replaces, [each.id]] : []))
+    return joinedIds(...lists, [this.#note.lineage.replacedBy])
+  }
+
+  #evidence(watches: readonly NameWatch[]): Evidence {
+    const { configured, peers } = this.#parts
+    return {
+      own: this.#own,
+      sightings: watches.flatMap(({ sighting }) => sighting ?? []),
+      surrounding: surroundingGroup([...configured.keys()], peers, this.groupId),
+      remembered: this.#note.rival,
+      hasLeader: this.#hasLeader,
+    }
+  }
+
+  #findRival(): NameHolder | undefined {
+    for (const { lineage } of this.#reports) if (lineage) this.#note.learn(lineage)
+    for (const { stored } of this.#watches) if (stored) this.#note.learn(stored)
+    if (this.#isUnannounced && this.#reached.length > 0) {
+      this.#isUnannounced = false
+      this.#note.add({ follows: this.#otherIds.filter((id) => id !== this.groupId) })
+    }
+    // the first NameServer to respond may be the only one that disagrees
+    if (!this.isAdmitted && !this.#hasLeader && !this.#hasAsked) return this.#note.rival
+    const rival = rivalOfMember(this.#evidence(this.#watches))
+    this.#remember(rival)
+    return rival?.holder
+  }
+
+  #remember(rival: Rival | undefined): void {
+    if (!rival || rival.isLasting) this.#note.rival = rival?.holder
+  }
+
+  #fenceOf(rival: NameHolder | undefined): string {
+    const { id, replacedBy } = this.#note.lineage
+    if (replacedBy !== '') return `its group ${id} was replaced by group ${replacedBy}. ${COMPARE_GROUPS}`
+    if (!rival) return ''
+    return `its store is of group ${id}, but ${holderText(rival)} has the name ${this.#parts.config.brokerName}. ${COMPARE_GROUPS}`
+  }
+
+  #isWelcomeAt({ sighting }: NameWatch): boolean {
+    if (!sighting || this.fence !== '') return false
+    const { holder, isDeserted } = sighting
+    if (this.#isInGroup) return mayTake(this.#own, sighting) || (this.isAdmitted && isDeserted)
+    if (!holder || Object.values(holder.members).includes(this.#parts.address())) return true
+    return this.#reports.some((report) => groupOf(report) === holder.id)
+  }
+
+  async #visit(watch: NameWatch): Promise<void> {
+    await watch.look()
+    if (watch.state === 'up') await this.#settle(watch)
+  }
+
+  /** Updates the entries of a NameServer. @returns whether this member may be in its routes */
+  async #settle(watch: NameWatch): Promise<boolean> {
+    if (this.#isClosed) return this.#isWelcomeAt(watch)
+    if (!this.#isWelcomeAt(watch)) {
+      await watch.list(this.#parts.address())
+      return false
+    }
+    // only a member with a seat knows the others
+    const isSeated = this.#roster.seats.some(({ name }) => name === this.#parts.config.dLegerSelfId)
+    const entry = this.isAdmitted && isSeated ? updatedEntry(watch.stored, this.#own) : undefined
+    if (entry) await watch.put(entry)
+    await watch.unlist()
+    return entry !== undefined || !this.#isInGroup || (watch.stored?.id ?? this.groupId) === this.groupId
+  }
+}
+
+/** @returns undefined if the stored entry has all that this member knows */
+function updatedEntry(stored: NameHolder | undefined, own: NameHolder): NameHolder | undefined {
+  if (stored?.id !== own.id) return own
+  const members = Object.entries(own.members).map(([name, address]) => [name, address || (stored.members[name] ?? '')] as const)
+  const isSame =
+    members.length === Object.keys(stored.members).length &&
+    members.every(([name, address]) => stored.members[name] === address) &&
+    own.replaces.every((id) => stored.replaces.includes(id)) &&
+    own.follows.every((id) => stored.follows.includes(id))
+  return isSame ? undefined : { ...own, members: Object.fromEntries(members) }
+}

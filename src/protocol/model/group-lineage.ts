@@ -1,0 +1,74 @@
+import { MqError } from '../../base/errors.ts'
+import { JsonFields, readText } from '../json/json-fields.ts'
+
+/** Namespace of the NameServers' key-value configuration: the `NameHolder` of each brokerName. */
+export const RAFT_GROUPS_NAMESPACE = 'TERNMQ_RAFT_GROUPS'
+
+/** A handshake must have room for both lists of a lineage. */
+const IDS_MAX = 32
+
+/** A Raft group, and the earlier groups of its name. */
+export interface GroupLineage {
+  /** Empty for a store that was never in a group. */
+  readonly id: string
+  /** Groups that an operator has given up for this one. They are fenced wherever they are found. */
+  readonly replaces: readonly string[]
+  /** Groups that were absent when this one began. It may be a trial, so it takes no NameServer that they use. */
+  readonly follows: readonly string[]
+  /** The group that replaces this one. Empty if none is known. */
+  readonly replacedBy: string
+}
+
+export const NO_LINEAGE: GroupLineage = { id: '', replaces: [], follows: [], replacedBy: '' }
+
+/** A group that has a brokerName. */
+export interface NameHolder extends GroupLineage {
+  /** `host:port` for clients, by dLegerSelfId. Empty if it is unknown. */
+  readonly members: Readonly<Record<string, string>>
+}
+
+/** Joins lists of group ids, and keeps the last ones. */
+export function joinedIds(...lists: readonly (readonly string[])[]): string[] {
+  return [...new Set(lists.flat())].filter((id) => id !== '').slice(-IDS_MAX)
+}
+
+/** @throws MqError badBody */
+export function readLineage(fields: JsonFields): GroupLineage {
+  return {
+    id: fields.text('id'),
+    replaces: fields.texts('replaces'),
+    follows: fields.texts('follows'),
+    replacedBy: fields.text('replacedBy', ''),
+  }
+}
+
+/** Reads the field `lineage`, which releases before 0.4.0 lack. */
+export function lineageIn(fields: JsonFields): GroupLineage | undefined {
+  const lineage = fields.optionalObject('lineage')
+  return lineage && readLineage(lineage)
+}
+
+/** @throws MqError badBody */
+export function readHolder(fields: JsonFields): NameHolder {
+  return Object.assign(readLineage(fields), {
+    members: Object.fromEntries(fields.table('members', readText)),
+  })
+}
+
+/** Operators can write any value to a NameServer. An invalid one counts as absent, and the group replaces it. */
+export function parseHolder(value: string | undefined): NameHolder | undefined {
+  if (value === undefined) return undefined
+  try {
+    const holder = readHolder(JsonFields.ofBody(Buffer.from(value), 'holder of a name'))
+    return holder.id === '' ? undefined : holder
+  } catch (error) {
+    if (error instanceof MqError) return undefined
+    throw error
+  }
+}
+
+/** Names a group for people. */
+export function holderText({ id, members }: NameHolder): string {
+  const addresses = Object.values(members).filter((address) => address !== '')
+  return `${id === '' ? 'a group of an earlier release' : `group ${id}`} at ${addresses.join(', ')}`
+}
